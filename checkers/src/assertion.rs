@@ -13,6 +13,7 @@ use swelkie_protocol::text::short;
 use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_percent};
 
 use crate::catalog::{MetricCatalog, MetricKind, nearest};
+use crate::excuses::Class;
 use crate::kinds::AnomalyKind;
 use crate::metrics::{Metric, Metrics};
 use crate::verdict::{Anomaly, Validity};
@@ -255,7 +256,7 @@ impl Assertion {
         let text = format!("`{}` does not hold: measured {measured}", short(&self.text));
         Err((
             Validity::Invalid,
-            Anomaly::new(AnomalyKind::Assertion, text),
+            Anomaly::new(AnomalyKind::Assertion, text).with_class(Class::Shortfall),
         ))
     }
 
@@ -263,7 +264,7 @@ impl Assertion {
         let text = format!("`{}` cannot be evaluated: {reason}", short(&self.text));
         (
             Validity::Unknown,
-            Anomaly::new(AnomalyKind::Assertion, text),
+            Anomaly::new(AnomalyKind::Assertion, text).with_class(Class::Shortfall),
         )
     }
 

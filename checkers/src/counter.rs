@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 
 use crate::catalog::{MetricCatalog, MetricKind};
+use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
@@ -178,7 +179,7 @@ fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -
         .with_node(history, read.node)
         .with_time(read.end_time())
         .with_operations([index])
-        .provisional()
+        .with_class(Class::Convergence)
 }
 
 /// Reports the reads that are out of bounds, unless they only repeat one of the `wrong_sums` of the

@@ -13,8 +13,6 @@
 //! history of n operations that adds m values therefore takes O(n + m·nodes) memory, regardless of
 //! the size of each read.
 
-use std::collections::BTreeMap;
-
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::timestamp;
@@ -165,26 +163,11 @@ pub struct NodeRecord {
     pub last_served: Nanos,
 }
 
-/// A reason why a node that does not answer its clients need not have hung.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Silence {
-    /// The node still responded to other nodes.
-    RespondsToPeers,
-    /// The node may need the node with this index, which is down for good.
-    PeerDown(usize),
-    /// Since the node's last reply, the harness discarded a long line of the node with this index.
-    LineDiscarded(usize),
-    /// The requests went to an adapter, which may have hung instead of its server.
-    Adapter,
-}
-
 /// All client operations of a run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct History {
     /// The nodes under test.
     pub nodes: Vec<NodeRecord>,
-    /// The nodes that need not have hung if they stopped answering clients, by index.
-    pub silences: BTreeMap<usize, Silence>,
     /// The operations, in invocation order.
     pub operations: Vec<Operation>,
     /// Indices into `operations`, in completion order. Each [`ReadDiff`] is relative to this order.

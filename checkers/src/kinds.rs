@@ -9,6 +9,8 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::violation_kind::ViolationKind;
+
 /// The name of a kind that has no variant of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct OtherKind(Box<str>);
@@ -19,7 +21,7 @@ macro_rules! named_kinds {
         $(#[$doc:meta])*
         pub enum $kinds:ident {
             $($(#[$variant_doc:meta])* $variant:ident = $name:literal,)*
-            $(..$(#[$family_doc:meta])* $family:ident($family_type:ty),)?
+            $(..$(#[$family_doc:meta])* $family:ident($family_type:ty),)*
         }
     ) => {
         $(#[$doc])*
@@ -30,7 +32,7 @@ macro_rules! named_kinds {
                 $(#[$variant_doc])*
                 $variant,
             )*
-            $($(#[$family_doc])* $family($family_type),)?
+            $($(#[$family_doc])* $family($family_type),)*
             /// Any other name.
             Other(OtherKind),
         }
@@ -41,7 +43,7 @@ macro_rules! named_kinds {
             pub fn as_str(&self) -> &str {
                 match self {
                     $(Self::$variant => $name,)*
-                    $(Self::$family(kind) => kind.name(),)?
+                    $(Self::$family(kind) => kind.as_str(),)*
                     Self::Other(other) => &other.0,
                 }
             }
@@ -51,7 +53,7 @@ macro_rules! named_kinds {
             fn from(name: &str) -> Self {
                 $(if let Some(kind) = <$family_type>::from_name(name) {
                     return Self::$family(kind);
-                })?
+                })*
                 match name {
                     $($name => Self::$variant,)*
                     _ => Self::Other(OtherKind(name.into())),
@@ -129,7 +131,7 @@ named_kinds! {
 named_kinds! {
     /// The kind of an [`Anomaly`](crate::Anomaly).
     ///
-    /// Protocol violations and the findings of a user's checker are [`AnomalyKind::Other`].
+    /// The findings of a user's checker are [`AnomalyKind::Other`].
     pub enum AnomalyKind {
         // Any workload.
         /// a read returned a value that was never written.
@@ -144,7 +146,7 @@ named_kinds! {
         NeverSucceeded = "never-succeeded",
         /// a node stopped answering.
         Unresponsive = "unresponsive",
-        /// too few operations succeeded, or a node answers only its peers.
+        /// too few operations succeeded, or none did through a majority.
         Unavailable = "unavailable",
         /// the final state of a node is unknown.
         NoFinalRead = "no-final-read",
@@ -286,6 +288,15 @@ named_kinds! {
         ..
         /// A cycle of dependencies between transactions, such as `G1c` or `G2-item-realtime`.
         Cycle(CycleKind),
+        ..
+        /// A protocol violation of a node, such as `crashed`.
+        Violation(ViolationKind),
+    }
+}
+
+impl From<ViolationKind> for AnomalyKind {
+    fn from(kind: ViolationKind) -> AnomalyKind {
+        AnomalyKind::Violation(kind)
     }
 }
 
@@ -399,7 +410,7 @@ impl CycleOrder {
 
 impl CycleKind {
     /// Returns Elle's name for the kind.
-    fn name(self) -> &'static str {
+    fn as_str(self) -> &'static str {
         use CycleOrder::{Data, Process, Realtime};
         use Phenomenon::{G0, G1c, G2, GNonadjacent, GSingle};
 
@@ -425,7 +436,7 @@ impl CycleKind {
     fn from_name(name: &str) -> Option<CycleKind> {
         itertools::iproduct!(CycleOrder::ALL, Phenomenon::ALL)
             .map(|(order, phenomenon)| CycleKind { order, phenomenon })
-            .find(|kind| kind.name() == name)
+            .find(|kind| kind.as_str() == name)
     }
 }
 
@@ -442,6 +453,7 @@ mod tests {
         for (kind, json) in [
             (AnomalyKind::Lost, r#""lost""#),
             (cycle, r#""G-single-item-realtime""#),
+            (ViolationKind::ForgedSource.into(), r#""forged-src""#),
             (other, r#""split-brain""#),
         ] {
             assert_eq!(serde_json::to_string(&kind).unwrap(), json);

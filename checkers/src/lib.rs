@@ -30,6 +30,8 @@
 //! | [`assertion`] | user-defined conditions on metrics |
 //! | [`node_assertions`] | invariants that nodes check themselves and report on stderr |
 //!
+//! Checkers report what happened. [`excuses`] decides what the nodes are to blame for.
+//!
 //! # Examples
 //! ```
 //! use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Validity, Value, echo};
@@ -73,6 +75,7 @@ pub mod counterexample;
 pub mod coverage;
 mod crash;
 pub mod echo;
+pub mod excuses;
 mod history;
 mod index;
 mod kinds;
@@ -91,15 +94,17 @@ pub mod transactions;
 pub mod unique_ids;
 mod value_table;
 mod verdict;
+mod violation_kind;
 pub mod visibility;
 
 pub use canonical::{canonical, canonicalize};
 pub use crash::Crash;
+pub use excuses::Class;
 pub use history::{
-    Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Silence,
-    Value,
+    Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
 };
 pub use kinds::{AnomalyKind, CauseKind, CycleKind, CycleOrder, OtherKind, Phenomenon};
 pub use metrics::{Metric, Metrics};
 pub use value_table::{ValueId, ValueTable};
 pub use verdict::{Anomaly, MAX_EXAMPLES, MissingValue, Validity, Verdict, Warning};
+pub use violation_kind::ViolationKind;

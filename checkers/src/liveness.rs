@@ -6,9 +6,6 @@
 //! harness may have [affected](crate::Cause::affected) are ignored. With fewer unanswered requests,
 //! the verdict is unknown.
 //!
-//! A node whose [`Silence`] has another explanation is `unavailable` (unknown). For example, a
-//! correct consensus protocol may fail to elect a leader.
-//!
 //! ```text
 //!   n0  |--read--|ok   |--add ····· timeout|--read ····· timeout|--read ····· timeout| end of run
 //!                      └ unresponsive from here: 3 requests over 3 timeouts
@@ -16,7 +13,8 @@
 
 use swelkie_protocol::text::{excerpt, short};
 
-use crate::history::{History, Nanos, Operation, Outcome, Phase, Silence};
+use crate::excuses::{Class, Scope};
+use crate::history::{History, Nanos, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::{Anomaly, MAX_EXAMPLES, Validity, Verdict};
 
@@ -79,7 +77,6 @@ pub fn unresponsive_nodes(history: &History) -> Vec<usize> {
         .checked_nodes()
         .filter(|&node| !nodes[node].has_final_read)
         .filter(|&node| is_unresponsive(history, &nodes[node].unanswered))
-        .filter(|node| !history.silences.contains_key(node))
         .collect()
 }
 
@@ -121,7 +118,7 @@ pub(crate) fn check_with_final_reads(history: &History, verdict: &mut Verdict) {
 
     if history.checked_nodes().next().is_none() {
         let text = "no node was left to read after recovery, so the final state cannot be checked";
-        let anomaly = Anomaly::new(AnomalyKind::NoFinalRead, text).provisional();
+        let anomaly = Anomaly::new(AnomalyKind::NoFinalRead, text).with_class(Class::Silence);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
 }
@@ -140,18 +137,18 @@ fn check_nodes(
             continue;
         }
 
-        let has_stopped = is_unresponsive(history, &last.unanswered);
-        let (validity, anomaly) = if has_stopped && let Some(&silence) = history.silences.get(&node)
-        {
-            (Validity::Unknown, unavailable(history, node, last, silence))
-        } else if has_stopped {
+        let (validity, mut anomaly) = if is_unresponsive(history, &last.unanswered) {
             (Validity::Invalid, unresponsive(history, node, last))
         } else if let Some(doubt) = describe_doubt(node, last) {
             (Validity::Unknown, doubt)
         } else {
             continue;
         };
-        verdict.add_anomaly(validity, anomaly.with_node(history, node).provisional());
+        anomaly.scope = Scope::of_node(node, history.nodes[node].last_served..=Nanos::MAX);
+        verdict.add_anomaly(
+            validity,
+            anomaly.with_node(history, node).with_class(Class::Silence),
+        );
     }
 }
 
@@ -256,37 +253,6 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
 
     let evidence = last.unanswered.iter().copied().take(MAX_EXAMPLES);
     Anomaly::new(AnomalyKind::Unresponsive, text)
-        .with_time(since)
-        .with_operations(evidence)
-}
-
-fn unavailable(history: &History, node: usize, last: &LastRequests, silence: Silence) -> Anomaly {
-    let explanation = match silence {
-        Silence::RespondsToPeers => "still responded to its peers".to_owned(),
-        Silence::Adapter => {
-            "its adapter may have hung instead; give the client library a timeout".to_owned()
-        }
-        Silence::PeerDown(peer) => format!(
-            "it may need {}, which stayed down",
-            history.nodes[peer].name
-        ),
-        Silence::LineDiscarded(writer) => format!(
-            "a line that {} wrote was discarded; raise --line-limit",
-            history.nodes[writer].name
-        ),
-    };
-
-    let since = history.operations[last.unanswered[0]].invoked;
-    let text = format!(
-        "{} is unavailable: it left {} requests unanswered{} to the end of recovery, but \
-         {explanation}",
-        history.nodes[node].name,
-        last.unanswered.len(),
-        history.when("from", since)
-    );
-
-    let evidence = last.unanswered.iter().copied().take(MAX_EXAMPLES);
-    Anomaly::new(AnomalyKind::Unavailable, text)
         .with_time(since)
         .with_operations(evidence)
 }

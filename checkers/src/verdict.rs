@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::counterexample::Counterexample;
 use crate::crash::Crash;
+use crate::excuses::{CircumstanceKind, Class, Scope};
 use crate::history::{History, Nanos};
 use crate::kinds::AnomalyKind;
 use crate::metrics::Metrics;
@@ -58,13 +59,18 @@ pub struct Anomaly {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
     /// `true` if the anomaly makes a verdict unknown, but not invalid. Set by
-    /// [`Verdict::add_anomaly`].
+    /// [`Verdict::add_anomaly`], or by an excuse.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inconclusive: bool,
-    /// `true` if the anomaly might have resolved in a longer run. See
-    /// [`Verdict::split_provisional`].
+    /// The circumstance that [excuses](crate::excuses) the anomaly, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub excuse: Option<CircumstanceKind>,
+    /// The class, which decides what can excuse the anomaly.
     #[serde(skip)]
-    pub provisional: bool,
+    pub class: Class,
+    /// The nodes and the period that an excuse must concern.
+    #[serde(skip)]
+    pub scope: Scope,
 }
 
 impl Anomaly {
@@ -84,7 +90,9 @@ impl Anomaly {
             counterexample: None,
             omitted: None,
             inconclusive: false,
-            provisional: false,
+            excuse: None,
+            class: Class::Safety,
+            scope: Scope::default(),
         }
     }
 
@@ -94,11 +102,10 @@ impl Anomaly {
         self.omitted.unwrap_or(1)
     }
 
-    /// Marks the anomaly as one that might resolve given more time, such as a missing value that
-    /// may still be in flight. A provisional anomaly counts only if the run was not ended early.
+    /// Sets the class of an anomaly that is not a violation of safety.
     #[must_use]
-    pub fn provisional(mut self) -> Anomaly {
-        self.provisional = true;
+    pub fn with_class(mut self, class: Class) -> Anomaly {
+        self.class = class;
         self
     }
 
@@ -231,6 +238,9 @@ pub struct Verdict {
     pub validity: Validity,
     /// The anomalies, most significant first. Non-empty unless the verdict is valid.
     pub anomalies: Vec<Anomaly>,
+    /// The excused anomalies that have no bearing on the verdict. See [`crate::excuses::apply`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub excused: Vec<Anomaly>,
     /// Caveats that do not affect validity.
     pub warnings: Vec<Warning>,
     /// The first 1,000 values that are absent from final reads.
@@ -241,9 +251,6 @@ pub struct Verdict {
     /// An additional observation about the history, as a phrase for the report's headline.
     #[serde(skip)]
     pub remark: Option<String>,
-    /// The validity if provisional anomalies are ignored.
-    #[serde(skip)]
-    definite_validity: Validity,
 }
 
 impl Verdict {
@@ -253,11 +260,11 @@ impl Verdict {
         Verdict {
             validity: Validity::Valid,
             anomalies: Vec::new(),
+            excused: Vec::new(),
             warnings: Vec::new(),
             missing: Vec::new(),
             metrics: Metrics::default(),
             remark: None,
-            definite_validity: Validity::Valid,
         }
     }
 
@@ -273,9 +280,6 @@ impl Verdict {
     pub fn add_anomaly(&mut self, validity: Validity, mut anomaly: Anomaly) {
         anomaly.inconclusive = validity == Validity::Unknown;
         self.validity = self.validity.min(validity);
-        if !anomaly.provisional {
-            self.definite_validity = self.definite_validity.min(validity);
-        }
         self.anomalies.push(anomaly);
     }
 
@@ -315,9 +319,10 @@ impl Verdict {
 
         let text =
             format!("and {omitted} more of this kind; the metric {metric} counts all of them");
+        let class = self.anomalies.last().map(|last| last.class);
         let placeholder = Anomaly {
             omitted: Some(omitted as u64),
-            provisional: self.anomalies.last().is_some_and(|last| last.provisional),
+            class: class.unwrap_or_default(),
             ..Anomaly::new(kind, text)
         };
         self.add_anomaly(Validity::Invalid, placeholder);
@@ -331,33 +336,18 @@ impl Verdict {
             self.anomalies.push(Anomaly {
                 omitted: Some(count as u64),
                 inconclusive: last.inconclusive,
-                provisional: last.provisional,
+                class: last.class,
                 ..Anomaly::new(last.kind.clone(), format!("and {count} more of this kind"))
             });
         }
-    }
-
-    /// Removes the provisional anomalies and returns them with the remaining verdict.
-    ///
-    /// Use this for a run that ended early, before the nodes had their full time to recover.
-    #[must_use]
-    pub fn split_provisional(mut self) -> (Verdict, Vec<Anomaly>) {
-        let (provisional, definite) = self
-            .anomalies
-            .into_iter()
-            .partition(|anomaly| anomaly.provisional);
-        self.anomalies = definite;
-        self.missing.clear();
-        self.validity = self.definite_validity;
-        (self, provisional)
     }
 
     /// Combines two verdicts, keeping the worse validity and all anomalies, warnings and metrics.
     #[must_use]
     pub fn merge(mut self, other: Verdict) -> Verdict {
         self.validity = self.validity.min(other.validity);
-        self.definite_validity = self.definite_validity.min(other.definite_validity);
         self.anomalies.extend(other.anomalies);
+        self.excused.extend(other.excused);
         self.warnings.extend(other.warnings);
         self.missing.extend(other.missing);
         self.metrics.0.extend(other.metrics.0);
@@ -385,21 +375,13 @@ mod tests {
     }
 
     #[test]
-    fn split_provisional_restores_definite_validity() {
-        let mut lost = Verdict::valid();
-        lost.add_anomaly(Validity::Invalid, Anomaly::new("lost", "").provisional());
-        lost.add_omitted(AnomalyKind::Lost, 3, "broadcast.anomalies.lost");
-        let mut unreadable = Verdict::valid();
-        unreadable.add_anomaly(Validity::Unknown, Anomaly::new("unreadable", ""));
-        let mut unexpected = Verdict::valid();
-        unexpected.add_anomaly(Validity::Invalid, Anomaly::new("unexpected", ""));
-        let split = |verdict: &Verdict| {
-            let (verdict, provisional) = verdict.clone().split_provisional();
-            (verdict.validity, verdict.anomalies.len(), provisional.len())
-        };
-        assert_eq!(split(&lost), (Validity::Valid, 0, 2));
-        let lost = lost.merge(unreadable);
-        assert_eq!(split(&lost), (Validity::Unknown, 1, 2));
-        assert_eq!(split(&lost.merge(unexpected)), (Validity::Invalid, 2, 2));
+    fn placeholder_has_the_class_of_the_anomalies_that_it_represents() {
+        let mut verdict = Verdict::valid();
+        let lost = Anomaly::new("lost", "").with_class(Class::Convergence);
+        verdict.add_anomaly(Validity::Invalid, lost);
+        verdict.add_omitted(AnomalyKind::Lost, 3, "broadcast.anomalies.lost");
+        verdict.add_omitted_without_metric(3);
+        let classes: Vec<Class> = verdict.anomalies.iter().map(|each| each.class).collect();
+        assert_eq!(classes, [Class::Convergence; 3]);
     }
 }

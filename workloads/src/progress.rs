@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Anomaly, History, Operation, Outcome, Phase, Validity, Verdict};
+use swelkie_checkers::{Anomaly, Class, History, Operation, Outcome, Phase, Validity, Verdict};
 
 use crate::workload::Workload;
 
@@ -143,24 +143,24 @@ pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<A
         return Vec::new();
     }
 
-    // Provisional anomalies are about values that have not spread yet.
-    let (verdict, _) = workload.check(history).split_provisional();
+    // The other classes are about values that have not spread yet.
+    let mut revealed = workload.check(history).anomalies;
+    revealed.retain(is_safety_violation);
 
     history.operations.truncate(first_probe);
     history.completions.retain(|&index| index < first_probe);
+    revealed
+}
 
-    if verdict.validity == Validity::Invalid {
-        verdict.anomalies
-    } else {
-        Vec::new()
-    }
+fn is_safety_violation(anomaly: &Anomaly) -> bool {
+    anomaly.class == Class::Safety && !anomaly.inconclusive
 }
 
 /// Adds the violations from [`split_off_probes`] to the `verdict` on the rest of the history, unless
-/// that is invalid already. They would then mostly repeat its anomalies.
+/// that violates safety already. They would then mostly repeat its anomalies.
 #[must_use]
 pub fn with_revealed(verdict: Verdict, revealed: &[Anomaly]) -> Verdict {
-    if verdict.validity == Validity::Invalid {
+    if verdict.anomalies.iter().any(is_safety_violation) {
         return verdict;
     }
 

@@ -205,8 +205,8 @@ impl Workload for Queue {
     }
 
     fn recovered(&self, history: &History) -> bool {
-        let (_, provisional) = self.check(history).split_provisional();
-        provisional.is_empty()
+        let anomalies = self.check(history).anomalies;
+        !anomalies.iter().any(|anomaly| anomaly.class.is_liveness())
     }
 
     fn schema(&self) -> Schema {

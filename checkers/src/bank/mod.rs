@@ -22,6 +22,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{excerpt, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
+use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::index::Index;
 use crate::kinds::AnomalyKind;
@@ -345,7 +346,7 @@ fn check_exercised(history: &History, reads: &[Read], verdict: &mut Verdict) {
     }
     if reads.iter().map(|read| &read.balances).all_equal() {
         let text = "all reads returned the same balances, so no transfer was seen to take effect";
-        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).provisional();
+        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).with_class(Class::Shortfall);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     } else if concurrent == 0 {
         verdict.warn(

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::parse::{Key, LogEntry, LogParser, ParseError, Record};
+use crate::excuses::Class;
 use crate::history::History;
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
@@ -198,7 +199,9 @@ impl EvidenceWriter<'_> {
         }
 
         // A later poll might still return the value.
-        anomaly.provisional = matches!(finding, Finding::Unseen(_) | Finding::NotPolled(_));
+        if matches!(finding, Finding::Unseen(_) | Finding::NotPolled(_)) {
+            anomaly.class = Class::Convergence;
+        }
         anomaly
     }
 

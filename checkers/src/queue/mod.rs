@@ -24,6 +24,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
+use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
@@ -113,7 +114,7 @@ pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
     }
     liveness::check(history, &mut verdict);
     if let Some(anomaly) = incomplete {
-        verdict.add_anomaly(Validity::Unknown, anomaly.provisional());
+        verdict.add_anomaly(Validity::Unknown, anomaly.with_class(Class::Convergence));
     }
 
     if verdict.validity == Validity::Valid
@@ -121,7 +122,7 @@ pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
         && missing.len() == acknowledged_count
     {
         let text = "no acknowledged item was dequeued, but indeterminate dequeues may have removed them all";
-        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).provisional();
+        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).with_class(Class::Shortfall);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
     verdict
@@ -279,7 +280,7 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
         );
         verdict.add_anomaly(
             Validity::Unknown,
-            Anomaly::new(AnomalyKind::IncompleteDrain, text).provisional(),
+            Anomaly::new(AnomalyKind::IncompleteDrain, text).with_class(Class::Convergence),
         );
     }
 
@@ -310,7 +311,7 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
             "was acknowledged by {}, but no dequeue returned it by the end of the drain{context}",
             history.describe_origin(enqueue),
         );
-        item.anomaly(history, AnomalyKind::Lost, enqueue, &predicate).provisional()
+        item.anomaly(history, AnomalyKind::Lost, enqueue, &predicate).with_class(Class::Convergence)
     });
 }
 

@@ -9,6 +9,7 @@ use super::findings::{SetFindings, Sighting};
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::Rules;
 use super::scan::Vanished;
+use crate::excuses::Class;
 use crate::history::{History, Operation};
 use crate::index::Index;
 use crate::kinds::{AnomalyKind, CauseKind};
@@ -248,7 +249,7 @@ impl EvidenceWriter<'_> {
             .with_value(self.history.values.text(value))
             .with_time(self.operation(known_by).end_time())
             .with_operations(operations.map(Index::get))
-            .provisional();
+            .with_class(Class::Convergence);
         match missing_nodes.first() {
             Some(&node) => anomaly.with_node(self.history, node),
             None => anomaly,

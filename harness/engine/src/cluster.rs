@@ -18,8 +18,6 @@ pub(crate) struct Cluster {
     pub nemesis: Nemesis,
     /// The time of the latest suspension of the harness.
     pub last_suspension: Option<Time>,
-    /// The time and the writer of the latest line that exceeded the line limit.
-    pub last_long_line: Option<(Time, usize)>,
 }
 
 impl Cluster {
@@ -84,12 +82,6 @@ impl Cluster {
                 .nemesis
                 .affected_links_since(node, since, &self.network)
             || self.last_suspension.is_some_and(|time| time >= since)
-    }
-
-    /// Returns a node that has written a line beyond the line limit since `since`.
-    pub(crate) fn long_line_since(&self, since: Time) -> Option<usize> {
-        let (time, writer) = self.last_long_line?;
-        (time >= since).then_some(writer)
     }
 
     /// Returns `true` if a message between the two endpoints is in flight, in either direction.

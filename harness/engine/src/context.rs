@@ -6,6 +6,7 @@
 use swelkie_network::{Endpoint, Role};
 use swelkie_protocol::{Body, Time};
 
+use crate::circumstances::Circumstances;
 use crate::io::{Exit, Output};
 use crate::journal::Journal;
 use crate::messaging::{Directory, DropReason, Packet, Payload, Traffic};
@@ -59,19 +60,25 @@ pub(crate) struct Context {
     pub journal: Journal,
     pub traffic: Traffic,
     pub violations: ViolationLog,
+    pub circumstances: Circumstances,
     /// The client that sends `init`, `topology` and `final`. Its messages bypass the network.
     pub control: Endpoint,
     effects: Vec<Effect>,
 }
 
 impl Context {
-    pub(crate) fn new(directory: Directory, journal: Journal) -> Context {
+    pub(crate) fn new(
+        directory: Directory,
+        journal: Journal,
+        circumstances: Circumstances,
+    ) -> Context {
         Context {
             control: directory.control(),
             traffic: Traffic::new(directory.layout()),
             directory,
             journal,
             violations: ViolationLog::default(),
+            circumstances,
             effects: Vec::new(),
         }
     }

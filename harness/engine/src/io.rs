@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
-use swelkie_checkers::Crash;
+use swelkie_checkers::{Class, Crash};
 use swelkie_protocol::{
     Body, CallPhase, CrashPoint, DiskCall, DiskError, FailedCall, NodeId, socket,
 };
@@ -175,14 +175,21 @@ impl ExitReport {
         }
     }
 
-    /// Returns `true` for a fatal signal or a panic, with which no program ends on purpose.
+    /// Returns the class that the exit has as an anomaly.
     #[must_use]
-    pub fn is_abnormal(&self) -> bool {
+    pub fn class(&self) -> Class {
         /// `SIGHUP`, `SIGINT` and `SIGTERM`, which ask a program to stop.
         const POLITE_SIGNALS: [i32; 3] = [1, 2, 15];
+        /// `SIGBUS`, `SIGFPE` and `SIGSEGV` on Linux. No program raises them in order to stop, not
+        /// even after an error.
+        const FAULT_SIGNALS: [i32; 3] = [7, 8, 11];
 
-        let signal = self.status.signal();
-        self.has_panicked || signal.is_some_and(|signal| !POLITE_SIGNALS.contains(&signal))
+        match self.status.signal() {
+            Some(signal) if FAULT_SIGNALS.contains(&signal) => Class::Safety,
+            Some(signal) if !POLITE_SIGNALS.contains(&signal) => Class::Panic,
+            _ if self.has_panicked => Class::Panic,
+            _ => Class::Exit,
+        }
     }
 }
 

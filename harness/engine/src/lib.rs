@@ -76,11 +76,13 @@
 //! | [`services`] | implements `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso` |
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
+//! | `circumstances` | records what may excuse an anomaly |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
 //! | `config`, `io`, `process`, `stage`, `outcome` | define the types that a driver passes in and receives |
 
 #![forbid(unsafe_code)]
 
+mod circumstances;
 mod clients;
 mod cluster;
 mod config;
@@ -101,14 +103,14 @@ mod stage;
 pub mod storm;
 mod violations;
 
-pub use clients::{Excuse, LateConvergence, ProgressRecord};
+pub use clients::{LateConvergence, ProgressRecord};
 pub use config::{
     Config, EngineOptions, Interface, JournalConfig, NetworkConfig, NodeConfig, Rate, Recovery,
 };
 pub use engine::{Engine, EventCount};
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
-pub use lifecycle::{ExitCircumstance, Membership, NodeExit, listed_actions};
+pub use lifecycle::{Membership, NodeExit, listed_actions};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::{Answer, FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{Downtime, FinishedRun, Progress, Suspension};

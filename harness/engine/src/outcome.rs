@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use swelkie_checkers::History;
+use swelkie_checkers::excuses::Circumstance;
 use swelkie_checkers::node_assertions::NodeAssertions;
 use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
@@ -69,14 +70,10 @@ pub struct FinishedRun {
     pub message_types: MessageTypes,
     /// The nodes' use of simulated sockets.
     pub sockets: SocketUsage,
-    /// The nodes that restarted, but did not come up or kept exiting while a peer was down for good.
-    /// They may have needed that peer, so they were stopped without blame.
-    pub stranded: Vec<usize>,
     /// The exits of nodes that no fault asked for, in order.
     pub exits: Vec<NodeExit>,
-    /// The nodes that the simulator has made slower than they would be natively, other than in a
-    /// first startup that has succeeded.
-    pub throttled: Vec<NodeId>,
+    /// The circumstances that may excuse anomalies.
+    pub circumstances: Vec<Circumstance>,
     /// Number of times that a node came up again after it had been down.
     pub restarts: u64,
     /// The periods during which nodes were down.

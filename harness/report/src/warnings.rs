@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::node_assertions::Kind;
 use swelkie_engine::ViolationKind;
 use swelkie_protocol::text::{counted, grouped, list};
@@ -150,7 +151,7 @@ fn violation_groups(report: &Report, seed: u64) -> BTreeMap<GroupKey, Group> {
         let is_anomaly = report
             .anomalies
             .iter()
-            .any(|anomaly| anomaly.kind.as_str() == kind);
+            .any(|anomaly| anomaly.kind == AnomalyKind::Violation(violation.kind));
         if !is_anomaly && violation.kind.blames_node() {
             groups
                 .entry(GroupKey::Violation(violation.kind))

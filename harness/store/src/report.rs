@@ -74,6 +74,9 @@ pub struct Report {
     pub planned_faults: usize,
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
+    /// The excused anomalies that have no bearing on the verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excused: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, or `None` if the journal
@@ -318,6 +321,7 @@ impl Report {
             spec,
             planned_faults: 0,
             anomalies: Vec::new(),
+            excused: Vec::new(),
             causes: Vec::new(),
             propagation: None,
             assertions: Vec::new(),

@@ -59,8 +59,8 @@ pub enum WarningKind {
     /// A simulated node tried to reach an address that the simulation does not contain, or a port
     /// that was never open.
     UnreachableAddress,
-    /// A restarted node may have been waiting for a peer that was down for good.
-    StrandedNode,
+    /// A server exited while it joined, and was restarted.
+    FailedJoin,
     /// A simulated node never became idle.
     Throttled,
     /// The nodes could not be profiled.

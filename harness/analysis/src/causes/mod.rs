@@ -50,11 +50,17 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     let history = records.history;
 
     let mut causes = explain_missing_values(verdict, records);
-    causes.extend(node_assertions::find(anomalies));
-    causes.extend(violations::find(anomalies, history));
     causes.extend(duplicate_ids::find(verdict, records));
     causes.extend(records.requests.blocked_causes(anomalies, history));
     causes.extend(find_wrong_state(anomalies, records));
+
+    // These explanations blame the nodes, and would be shown instead of an excuse.
+    causes.retain(|cause| {
+        let mut listed = cause.anomalies.iter();
+        listed.all(|&index| anomalies[index].excuse.is_none())
+    });
+    causes.extend(node_assertions::find(anomalies));
+    causes.extend(violations::find(anomalies, history));
 
     // Each explanation is written without its final period. That of an offset ends with a quotation.
     for cause in &mut causes {

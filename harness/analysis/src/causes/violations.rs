@@ -43,7 +43,7 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
 
 /// Attributes the anomalies that merely follow from the crash of every node to the first crash.
 fn add_consequences_to_first_crash(causes: &mut [Cause], anomalies: &[Anomaly], history: &History) {
-    let crashed = AnomalyKind::from(ViolationKind::Crashed.as_str());
+    let crashed = AnomalyKind::from(ViolationKind::Crashed);
     let Some(crash) = causes
         .iter_mut()
         .find(|cause| cause.cases.contains_key(&crashed))

@@ -10,8 +10,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use swelkie_checkers::coverage::Role;
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Nanos, Operation, Phase};
-use swelkie_engine::{Excuse, FinishedRun};
+use swelkie_engine::FinishedRun;
 use swelkie_protocol::text::list;
 use swelkie_protocol::units::{short_duration, timestamp};
 use swelkie_protocol::{NodeId, Time};
@@ -57,11 +58,9 @@ pub(super) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
 /// Warns about the longest outage that exceeds the recovery timeout although clients kept trying.
 pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     // Other workloads do not suggest quorums, and a lossy network may never connect one.
-    let excuse = run.progress.as_ref().and_then(|record| record.excuse);
-    if !run.workload.properties().is_linearizable
-        || excuse == Some(Excuse::MessageLoss)
-        || !run.membership.is_fixed()
-    {
+    let mut circumstances = run.circumstances.iter();
+    let is_lossy = circumstances.any(|each| each.kind == CircumstanceKind::MessageLoss);
+    if !run.workload.properties().is_linearizable || is_lossy || !run.membership.is_fixed() {
         return None;
     }
 

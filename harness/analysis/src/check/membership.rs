@@ -1,9 +1,9 @@
 //! Reports the changes of membership that bear on a verdict.
 
 use swelkie_checkers::{Anomaly, Outcome};
-use swelkie_engine::{Answer, EndReason, ExitCircumstance, FinishedRun};
+use swelkie_engine::{Answer, EndReason, FinishedRun};
 use swelkie_faults::FaultKind;
-use swelkie_protocol::text::{counted, list};
+use swelkie_protocol::text::list;
 use swelkie_store::report::{Warning, WarningKind};
 
 use crate::propagation::is_missing_value;
@@ -34,24 +34,9 @@ pub(super) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<S
 
 /// Returns the warnings about nodes that joined or left.
 pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
-    [uncertain_nodes(run), failed_joins(run), unread_joiners(run)]
+    [uncertain_nodes(run), unread_joiners(run)]
         .into_iter()
         .flatten()
-}
-
-/// Warns about the servers that exited while they joined, which is not a crash.
-fn failed_joins(run: &FinishedRun) -> Option<Warning> {
-    let mut exits = run.exits.iter().filter(|exit| {
-        exit.circumstance == Some(ExitCircumstance::Joining) && !exit.report.is_abnormal()
-    });
-    let first = exits.next()?;
-    let text = format!(
-        "{} {} while it joined, and was restarted; see its log ({} in this run)",
-        run.nodes[first.node],
-        first.report.status,
-        counted(1 + exits.count() as u64, "such exit", "such exits")
-    );
-    Some(Warning::new(WarningKind::Schedule, text).about("failed-join"))
 }
 
 /// Warns about the new members whose state should have been read, but that served nothing.

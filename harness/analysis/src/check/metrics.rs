@@ -1,8 +1,9 @@
 //! The metrics that the runs of every workload have.
 
 use rustc_hash::FxHashSet;
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Metric, Metrics, Phase};
-use swelkie_engine::{ExitCircumstance, FinishedRun};
+use swelkie_engine::FinishedRun;
 
 use super::{majorities, progress};
 
@@ -23,7 +24,7 @@ pub(super) fn set(run: &FinishedRun, metrics: &mut Metrics) {
     let supervised = run
         .exits
         .iter()
-        .filter(|exit| exit.circumstance == Some(ExitCircumstance::Supervised));
+        .filter(|exit| exit.excuse == Some(CircumstanceKind::Supervised));
     metrics.count("nodes.exits", supervised.count());
     metrics.count("recovery.rounds", run.rounds as usize);
 }

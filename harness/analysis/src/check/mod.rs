@@ -1,9 +1,11 @@
 //! Checks a finished run.
 //!
 //! [`check_run`] combines the workload's verdict with protocol violations, availability and
-//! assertions, and computes the run's metrics. It performs no I/O. Nothing that is rendered later
-//! changes its verdict.
+//! assertions, lets the table of [`excuses`] revise the result, and computes the run's metrics. It
+//! performs no I/O. Nothing that is rendered later changes its verdict.
 
+mod circumstances;
+mod exits;
 mod external;
 pub(crate) mod headline;
 mod majorities;
@@ -18,7 +20,6 @@ mod storm;
 mod storm_stats;
 mod takedowns;
 mod termination;
-mod throttling;
 mod unfired;
 mod violations;
 mod warnings;
@@ -30,8 +31,9 @@ use std::fmt::Write as _;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::coverage::Source;
+use swelkie_checkers::excuses::{self, Circumstance};
 use swelkie_checkers::node_assertions::EVALUATED;
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity, Verdict};
 use swelkie_engine::{EndReason, FinishedRun, LoggedPanic};
 use swelkie_store::ExitStatus;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput};
@@ -40,7 +42,7 @@ use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::FinalReads;
 
 use crate::causes::requests::RequestAnalysis;
-use crate::causes::{Records, find_causes, group_by_kind};
+use crate::causes::{Records, find_causes};
 use crate::propagation::Propagation;
 
 pub use headline::headline;
@@ -117,7 +119,8 @@ pub fn check_run(
     checker: Option<&CheckerOutput>,
     analyze: impl FnOnce(&Verdict) -> JournalAnalysis,
 ) -> CheckResult {
-    let (mut verdict, mut workload_verdict) = preliminary_verdict(run, requirements);
+    let circumstances = circumstances::of_run(run);
+    let (mut verdict, workload_verdict) = preliminary_verdict(run, requirements, &circumstances);
 
     let mut analysis = analyze(&verdict);
     if let Some(propagation) = &analysis.propagation {
@@ -127,33 +130,26 @@ pub fn check_run(
         add_evidence(run, &mut analysis, anomaly);
     }
 
-    if can_evaluate_assertions(run) {
+    if run.milestones.zero.is_some() {
         check_assertions(run, &requirements.assertions, &analysis, &mut verdict);
     }
+
+    // Up to here, anomalies say what happened. Nothing after this weakens the verdict.
+    excuses::apply(&mut verdict, &circumstances);
+    progress::remove_repetitions(run, &mut verdict);
+    termination::list_premature(&mut verdict);
+
     if checker.is_none() {
         require_some_check(run, &mut verdict);
     }
-    let mut causes = conclude(run, checker, &analysis, &mut verdict);
-    let excuse = throttling::excuse(run, &verdict).or_else(|| sockets::excuse(run, &verdict));
-    if let Some(text) = excuse {
-        let metrics = verdict.metrics;
-        verdict = Verdict::valid();
-        verdict.metrics = metrics;
-        verdict.add_anomaly(
-            Validity::Unknown,
-            Anomaly::new(AnomalyKind::SimulatorLimit, text),
-        );
-        causes = group_by_kind(&verdict.anomalies);
-        if let Some(workload_verdict) = &mut workload_verdict {
-            workload_verdict.validity = Validity::Unknown;
-        }
-    }
+    let causes = conclude(run, checker, &analysis, &mut verdict);
     describe_if_valid(run, checker, &mut verdict);
 
     let mut warnings = warnings::of_run(run, requirements, &verdict);
     warnings.extend(sockets::warnings(run, &verdict));
     warnings.extend(membership::warnings(run));
-    warnings.extend(throttling::warning(run, &verdict));
+    warnings.extend(exits::warning(run));
+    warnings.extend(circumstances::throttling_warning(run, &verdict));
     warnings.extend(analysis_warnings(&analysis));
 
     let propagation = analysis
@@ -179,32 +175,38 @@ pub fn check_run(
 fn preliminary_verdict(
     run: &FinishedRun,
     requirements: &Requirements,
+    circumstances: &[Circumstance],
 ) -> (Verdict, Option<WorkloadVerdict>) {
     // A failed node assertion comes first, because it is closer to the bug than its consequences.
-    let mut verdict = run
-        .assertions
-        .check()
+    let mut verdict = check_node_assertions(run)
         .merge(violations::check(run, requirements))
+        .merge(exits::check(run))
         .merge(termination::check(run));
 
     let mut workload_verdict = None;
-    let mut ignored = Vec::new();
     // Without a time zero, the workload never started.
     if run.milestones.zero.is_some() {
-        let checked = workload::check(run, requirements);
+        let checked = workload::check(run, requirements, circumstances);
         verdict = verdict.merge(checked.verdict);
         workload_verdict = Some(checked.summary);
-        ignored = checked.ignored;
     }
 
-    sockets::check_stranded(run, &mut verdict);
-
-    if matches!(run.end_reason, EndReason::Interrupted { .. }) {
-        let anomaly = termination::interruption(run, &ignored, requirements.assertions.len());
-        verdict.add_anomaly(Validity::Unknown, anomaly);
-    }
     metrics::set(run, &mut verdict.metrics);
     (verdict, workload_verdict)
+}
+
+/// Checks the assertions of the nodes. One that first fails while its node shuts down is about the
+/// final state, and the node cannot know whether it has had the time to converge.
+fn check_node_assertions(run: &FinishedRun) -> Verdict {
+    let end = run.milestones.end;
+    let mut verdict = run.assertions.check();
+    for anomaly in &mut verdict.anomalies {
+        if anomaly.kind == AnomalyKind::NodeAssertion && anomaly.time >= Some(end.nanos()) {
+            anomaly.class = Class::Convergence;
+            anomaly.scope.period = circumstances::until(run, end);
+        }
+    }
+    verdict
 }
 
 /// Adds what the journal, the faults and the nodes' logs show about an anomaly to its text.
@@ -265,20 +267,6 @@ fn add_stall_evidence(
     }
 }
 
-/// Returns `false` if the run was cut short for a reason that is not the nodes' doing, so that its
-/// metrics say nothing about them.
-fn can_evaluate_assertions(run: &FinishedRun) -> bool {
-    let was_cut_short = matches!(
-        run.end_reason,
-        EndReason::Interrupted { .. }
-            | EndReason::ReaperExited { .. }
-            | EndReason::SimulatorLimit { .. }
-            | EndReason::EventLimit
-            | EndReason::ClientFailed { .. }
-    );
-    run.milestones.zero.is_some() && !was_cut_short
-}
-
 /// Adds an anomaly for each assertion on a metric that is not shown to hold.
 fn check_assertions(
     run: &FinishedRun,
@@ -296,6 +284,7 @@ fn check_assertions(
         {
             let _ = write!(anomaly.text, ". {breakdown}");
         }
+        anomaly.scope.period = circumstances::until(run, run.milestones.end);
         verdict.add_anomaly(validity, anomaly);
     }
 }

@@ -1,14 +1,16 @@
 //! Checks that the cluster worked again after its faults, and in the majority phase.
 //!
-//! A failed progress phase makes a run invalid only if nothing else can explain the failure. A
-//! finite run cannot prove that a cluster is stuck forever, so the cluster's own past is consulted
-//! too: one that has been out for long without a fault may just be out again.
+//! A finite run cannot prove that a cluster is stuck forever, so the cluster's own past is among the
+//! circumstances of a stall: one that has been out for long without a fault may just be out again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, MAX_EXAMPLES, Nanos, Operation, Validity};
-use swelkie_engine::{Excuse, FaultRecord, FinishedRun, ProgressRecord};
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
+use swelkie_checkers::{
+    Anomaly, AnomalyKind, CauseKind, Class, MAX_EXAMPLES, Nanos, Operation, Outcome, Verdict,
+};
+use swelkie_engine::{FaultRecord, FinishedRun, ProgressRecord};
 use swelkie_faults::Origin;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, list, short};
@@ -21,15 +23,15 @@ use crate::faults::escape;
 /// The maximum number of faults, nodes or errors that the evidence lists.
 const MAX_LISTED: usize = 5;
 
-/// Returns the `no-progress` anomaly and its validity, if the progress phase of `run` failed.
-pub(super) fn check(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
+/// Returns the `no-progress` anomaly, if the progress phase of `run` failed.
+pub(super) fn check(run: &FinishedRun) -> Option<Anomaly> {
     let stall = Stall::new(run, run.progress.as_ref()?)?;
     let healed = run.milestones.healed.unwrap_or(stall.record.start);
-    Some(stall.judge(AnomalyKind::NoProgress, "no fault was injected", healed))
+    Some(stall.anomaly(AnomalyKind::NoProgress, "no fault was injected", healed))
 }
 
-/// Returns the `unavailable` anomaly and its validity, if the majority phase of `run` failed.
-pub(super) fn check_majority(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
+/// Returns the `unavailable` anomaly, if the majority phase of `run` failed.
+pub(super) fn check_majority(run: &FinishedRun) -> Option<Anomaly> {
     let stall = Stall::new(run, run.majority.as_ref()?)?;
     let majority = stall.list_nodes(&stall.record.nodes.iter().copied().collect());
     let mut faults = run.faults.iter();
@@ -39,12 +41,45 @@ pub(super) fn check_majority(run: &FinishedRun) -> Option<(Validity, Anomaly)> {
         "the only new fault ({}) spared the majority {majority}",
         escape(&fault.summary)
     );
-    let (validity, anomaly) = stall.judge(AnomalyKind::Unavailable, &condition, fault.start?);
-    Some((validity, anomaly.provisional()))
+    let mut anomaly = stall.anomaly(AnomalyKind::Unavailable, &condition, fault.start?);
+    anomaly.scope.nodes = Some(stall.record.nodes.clone());
+    Some(anomaly)
+}
+
+/// Returns the circumstances that the history shows for the phases that failed.
+pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
+    let records = run.majority.iter().chain(&run.progress);
+    records
+        .filter_map(|record| Stall::new(run, record))
+        .flat_map(|stall| stall.circumstances())
+        .collect()
+}
+
+/// Removes the stalls that only repeat another violation of `verdict`, which stays invalid.
+pub(super) fn remove_repetitions(run: &FinishedRun, verdict: &mut Verdict) {
+    let Some(record) = &run.progress else {
+        return;
+    };
+    let has_violation = |kind| {
+        let mut anomalies = verdict.anomalies.iter();
+        anomalies.any(|anomaly| anomaly.kind == kind && !anomaly.inconclusive)
+    };
+    // A majority need not work if even all nodes together do not, and a stall without any replies
+    // says only that a node has hung.
+    let repeats_stall = has_violation(AnomalyKind::NoProgress);
+    let repeats_silence = has_violation(AnomalyKind::Unresponsive) && was_silent(record);
+
+    verdict
+        .anomalies
+        .retain(|anomaly| match (anomaly.class, &anomaly.kind) {
+            (Class::Stall, AnomalyKind::NoProgress) => !repeats_silence,
+            (Class::Stall, _) => !repeats_stall,
+            _ => true,
+        });
 }
 
 /// Returns `true` if no node replied to any request of the progress phase.
-pub(super) fn was_silent(record: &ProgressRecord) -> bool {
+fn was_silent(record: &ProgressRecord) -> bool {
     record.operations.iter().all(|operation| {
         let cause = operation.cause.as_ref();
         cause.is_some_and(|cause| cause.kind == CauseKind::Timeout)
@@ -86,13 +121,6 @@ fn requests(run: &FinishedRun) -> impl Iterator<Item = (usize, &Operation)> {
         .filter(|(_, operation)| run.workload.role(operation) != Role::Local)
 }
 
-/// A reason why a failed progress phase does not prove a bug.
-struct Doubt {
-    reason: String,
-    /// How to get a conclusive result.
-    help: &'static str,
-}
-
 /// A failed progress phase.
 struct Stall<'a> {
     run: &'a FinishedRun,
@@ -120,9 +148,9 @@ impl<'a> Stall<'a> {
         })
     }
 
-    /// Returns the anomaly and its validity. `condition` says why the cluster should have worked
+    /// Returns the anomaly. `condition` says why the cluster should have worked
     /// from the time `since`.
-    fn judge(&self, kind: AnomalyKind, condition: &str, since: Time) -> (Validity, Anomaly) {
+    fn anomaly(&self, kind: AnomalyKind, condition: &str, since: Time) -> Anomaly {
         let end = self.record.end;
         let failure = self.describe_failure();
         let mut lines = vec![format!(
@@ -132,26 +160,19 @@ impl<'a> Stall<'a> {
         lines.push(self.describe_errors());
 
         let wait = short_duration(end - since);
-        let validity = if let Some(Doubt { reason, help }) = self.doubt() {
-            lines.push(format!("this does not prove a bug, because {reason}"));
-            lines.push(format!("help: {help}"));
-            Validity::Unknown
-        } else {
-            let mut nodes = self.record.nodes.iter();
-            if nodes.any(|&node| self.run.directory.adapter(node).is_some()) {
-                lines
-                    .push("an adapter that never reconnects would fail in the same way".to_owned());
-            }
-            lines.push(format!(
-                "help: the run waited for {wait}; raise --recovery to wait longer"
-            ));
-            Validity::Invalid
-        };
+        lines.push(format!(
+            "help: the run waited for {wait}; raise --recovery to wait longer"
+        ));
 
-        let mut anomaly = Anomaly::new(kind, lines.join("\n"));
+        let last_success = self.last_success().map(|(_, operation)| operation.invoked);
+        let mut anomaly = Anomaly::new(kind, lines.join("\n")).with_class(Class::Stall);
         anomaly.time = Some(self.record.start.nanos());
         anomaly.operations = self.evidence();
-        (validity, anomaly)
+        anomaly.scope = Scope {
+            nodes: None,
+            period: last_success.unwrap_or(since.nanos())..=end.nanos(),
+        };
+        anomaly
     }
 
     /// Returns `true` if `operation` needs what `probe` needs: the same key, or else the same kind
@@ -307,74 +328,48 @@ impl<'a> Stall<'a> {
         list(&names, MAX_LISTED)
     }
 
-    /// Returns the reason why the failure does not prove a bug, if there is one.
-    fn doubt(&self) -> Option<Doubt> {
-        if let Some(excuse) = self.record.excuse {
-            return Some(self.describe_excuse(excuse));
+    /// Returns the circumstances that the history up to the end of the phase shows.
+    fn circumstances(&self) -> Vec<Circumstance> {
+        let end = self.record.end.nanos();
+        let at_end =
+            |kind, text: &str, help| Circumstance::new(kind, end..=end, text).with_help(help);
+        let mut circumstances = Vec::new();
+
+        let mut nodes = self.record.nodes.iter();
+        let has_adapters = nodes.all(|&node| self.run.directory.adapter(node).is_some());
+        if has_adapters && was_silent(self.record) {
+            circumstances.push(at_end(
+                CircumstanceKind::AllAdaptersSilent,
+                "the adapters may have hung instead of the servers",
+                "give the adapter's client library a timeout below --rpc-timeout",
+            ));
+        }
+
+        let has_worked = requests(self.run).any(|(_, operation)| {
+            let mut stalled = self.record.stalled.iter();
+            operation.outcome == Outcome::Ok && stalled.any(|probe| probe.f == operation.f)
+        });
+        if has_adapters && !has_worked {
+            circumstances.push(at_end(
+                CircumstanceKind::UnprovenAdapter,
+                "the adapters have never completed such an operation",
+                "see the errors above, and the logs of the adapters",
+            ));
         }
 
         let requests: Vec<&Operation> = self.requests.iter().map(|&(_, request)| request).collect();
-        let outage = outages::long_earlier_outage(self.run, self.record, &requests)?;
-        Some(Doubt {
-            reason: format!(
+        if let Some(outage) = outages::long_earlier_outage(self.run, self.record, &requests) {
+            let text = format!(
                 "the cluster had recovered from an earlier outage, from {} to {}, and no fault \
                  was active for {} of it",
                 timestamp(outage.start),
                 timestamp(outage.end),
                 short_duration(outage.fault_free),
-            ),
-            help: "raise --recovery to wait longer, or lower --latency",
-        })
-    }
-
-    /// Describes a condition under which even a correct cluster may fail to make progress.
-    fn describe_excuse(&self, excuse: Excuse) -> Doubt {
-        let nodes = &self.run.nodes;
-        match excuse {
-            Excuse::NodeDown(node) => Doubt {
-                reason: format!("{} stayed down", nodes[node]),
-                help: "let every node restart to find out whether the cluster recovers",
-            },
-            Excuse::Wiped(node) => Doubt {
-                reason: format!("the data of {} was wiped", nodes[node]),
-                help: "repeat the run without wiping",
-            },
-            Excuse::StoresNothing(node) => Doubt {
-                reason: format!(
-                    "{} was killed, and stores nothing in its data directory or in a service",
-                    nodes[node]
-                ),
-                help: "store the node's state in its data directory, which is its working \
-                       directory unless you pass --cwd, or test it without kills",
-            },
-            Excuse::UncertainMember(node) => Doubt {
-                reason: format!("it is unknown whether {} is a member", self.run.nodes[node]),
-                help: "reply with a success to a change of membership that is already in effect",
-            },
-            Excuse::UnprovenAdapter => Doubt {
-                reason: "the adapters have never completed such an operation".to_owned(),
-                help: "see the errors above, and the logs of the adapters",
-            },
-            Excuse::SilentAdapters => Doubt {
-                reason: "the adapters may have hung instead of the servers".to_owned(),
-                help: "give the adapter's client library a timeout below --rpc-timeout",
-            },
-            Excuse::LineDiscarded(node) => Doubt {
-                reason: format!("a line that {} wrote was discarded", nodes[node]),
-                help: "raise --line-limit",
-            },
-            Excuse::MessageLoss => Doubt {
-                reason: "the network loses messages even without faults".to_owned(),
-                help: "move the loss from the schedule's `[network]` into a fault, which heals",
-            },
-            Excuse::Live => Doubt {
-                reason: format!(
-                    "a live run waits only for {}",
-                    short_duration(self.record.base_timeout)
-                ),
-                help: "pass --sim to wait much longer in virtual time, or raise --recovery",
-            },
+            );
+            let help = "lower --latency, if the nodes' timeouts are short";
+            circumstances.push(at_end(CircumstanceKind::EarlierOutage, &text, help));
         }
+        circumstances
     }
 }
 

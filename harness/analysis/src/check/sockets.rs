@@ -1,11 +1,12 @@
-//! Reports nodes that needed something beyond their network, or a peer that was gone.
+//! Reports nodes that needed something beyond their network.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
+use swelkie_checkers::{Anomaly, Validity, Verdict};
 use swelkie_engine::{
-    ClosedPort, Destination, DropReason, EndReason, FailedAttempt, FaultRecord, FinishedRun,
+    ClosedPort, Destination, DropReason, FailedAttempt, FaultRecord, FinishedRun,
 };
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{list, short};
@@ -38,8 +39,8 @@ pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
     let mut warnings = Vec::new();
 
     let mut anomalies = verdict.anomalies.iter();
-    let is_limit = anomalies.any(|anomaly| anomaly.kind == AnomalyKind::SimulatorLimit);
-    let is_reported = is_limit && may_be_limited(run);
+    let is_reported =
+        anomalies.any(|anomaly| anomaly.excuse == Some(CircumstanceKind::UnreachableAddress));
     if !is_reported && let Some(attempts) = describe_attempts(run) {
         let text = format!("{attempts}: {}", advice(run));
         warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
@@ -51,46 +52,7 @@ pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
     {
         warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
     }
-
-    // Otherwise, `check_stranded` has reported these nodes.
-    if verdict.validity == Validity::Invalid
-        && let Some(text) = describe_stranded(run)
-    {
-        warnings.push(Warning::new(WarningKind::StrandedNode, text));
-    }
     warnings
-}
-
-/// Makes a run unknown if a node never came up again, but may have been waiting for a peer.
-pub(super) fn check_stranded(run: &FinishedRun, verdict: &mut Verdict) {
-    // An inconclusive anomaly would only dilute a violation.
-    if verdict.validity == Validity::Invalid {
-        return;
-    }
-    let Some(mut text) = describe_stranded(run) else {
-        return;
-    };
-    text.push_str(
-        "\nthis does not prove a bug, because a node with sockets may wait for its cluster\n\
-         help: let every node restart to find out whether the cluster recovers",
-    );
-    verdict.add_anomaly(
-        Validity::Unknown,
-        Anomaly::new(AnomalyKind::NoProgress, text),
-    );
-}
-
-fn describe_stranded(run: &FinishedRun) -> Option<String> {
-    if run.stranded.is_empty() {
-        return None;
-    }
-    let nodes = run.stranded.iter();
-    let names: Vec<&str> = nodes.map(|&node| run.nodes[node].as_str()).collect();
-    Some(format!(
-        "{} restarted, but did not come up or kept exiting, and had to be stopped; by then, a peer had \
-         exited or been stopped too",
-        list(&names, MAX_LISTED)
-    ))
 }
 
 /// Returns a sentence about the faults since the first operation of a missing value, if the nodes
@@ -145,23 +107,29 @@ pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns the reason why a run without faults is unknown, if the run may have
-/// failed only because a node could not reach an address outside the simulation.
-pub(super) fn excuse(run: &FinishedRun, verdict: &Verdict) -> Option<String> {
-    let failure = verdict.anomalies.iter().find(|each| is_failure(each))?;
-    if !may_be_limited(run) {
-        return None;
+/// Returns a circumstance for each process that could not reach an address, unless a fault had any
+/// effect. A node that works without faults has shown that it does not need the address.
+pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
+    // The network's baseline loss has no record.
+    let had_faults = run.faults.iter().any(|fault| fault.affected > 0)
+        || run.traffic.dropped.contains_key(&DropReason::Loss);
+    if had_faults {
+        return Vec::new();
     }
 
-    let mut text = describe_attempts(run)?;
-    let _ = write!(
-        text,
-        ". That may be why the run failed without any fault\n{}: {}\nhelp: {}",
-        failure.kind,
-        failure.text,
-        advice(run)
-    );
-    Some(text)
+    let attempts: Vec<&FailedAttempt> = run.sockets.failed_attempts().collect();
+    let by_process = attempts.chunk_by(|one, other| one.process == other.process);
+    by_process
+        .map(|attempts| {
+            let text = describe_process(attempts);
+            let process = attempts[0].process;
+            Circumstance {
+                node: (process < run.nodes.len()).then_some(process),
+                help: Some(advice(run)),
+                ..Circumstance::new(CircumstanceKind::UnreachableAddress, WHOLE_RUN, text)
+            }
+        })
+        .collect()
 }
 
 /// Returns advice on the addresses that nodes could not reach.
@@ -178,57 +146,32 @@ fn advice(run: &FinishedRun) -> &'static str {
     }
 }
 
-/// Returns `false` for the anomalies that concern the test rather than the nodes.
-fn is_failure(anomaly: &Anomaly) -> bool {
-    !matches!(
-        anomaly.kind,
-        AnomalyKind::FaultNeverFired | AnomalyKind::NothingChecked
-    )
-}
-
-/// Returns `true` if neither a fault nor an outside event can explain a failure of the run.
-fn may_be_limited(run: &FinishedRun) -> bool {
-    let was_cut_short = matches!(
-        run.end_reason,
-        EndReason::Interrupted { .. }
-            | EndReason::ReaperExited { .. }
-            | EndReason::SimulatorLimit { .. }
-            | EndReason::EventLimit
-            | EndReason::SpawnFailed { .. }
-    );
-    // The network's baseline loss has no record.
-    let had_faults = run.faults.iter().any(|fault| fault.affected > 0)
-        || run.traffic.dropped.contains_key(&DropReason::Loss);
-    !was_cut_short && !had_faults
-}
-
 /// Returns a clause that names the addresses that could not be reached, if there are any.
 fn describe_attempts(run: &FinishedRun) -> Option<String> {
     let attempts: Vec<&FailedAttempt> = run.sockets.failed_attempts().collect();
-    let first = attempts.first()?;
+    let mut by_process = attempts.chunk_by(|one, other| one.process == other.process);
 
     // Nodes usually run the same program, so one of them stands for all.
-    let destinations: Vec<String> = attempts
-        .iter()
-        .filter(|attempt| attempt.process == first.process)
-        .map(|attempt| describe_destination(&attempt.destination))
-        .collect();
-    let mut text = format!(
-        "{} tried to reach {}",
-        first.name,
-        list(&destinations, MAX_LISTED)
-    );
-
-    let others: BTreeSet<&str> = attempts
-        .iter()
-        .filter(|attempt| attempt.process != first.process)
-        .map(|attempt| attempt.name.as_str())
-        .collect();
+    let mut text = describe_process(by_process.next()?);
+    let others: BTreeSet<&str> = by_process.map(|each| each[0].name.as_str()).collect();
     if !others.is_empty() {
         let others = list(&Vec::from_iter(others), MAX_LISTED);
         let _ = write!(text, "; {others} made such attempts too");
     }
     Some(text)
+}
+
+/// Describes the `attempts` of one process, which must not be empty.
+fn describe_process(attempts: &[&FailedAttempt]) -> String {
+    let destinations: Vec<String> = attempts
+        .iter()
+        .map(|attempt| describe_destination(&attempt.destination))
+        .collect();
+    format!(
+        "{} tried to reach {}",
+        attempts[0].name,
+        list(&destinations, MAX_LISTED)
+    )
 }
 
 /// Returns a sentence about the ports that nodes never opened to their peers, if there are any.

@@ -49,8 +49,8 @@ pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
         .map(|operation| operation.invoked)
         .min()?;
     let end = operations.map(Operation::end_time).max()?;
-    // A provisional anomaly is about the final state, which depends on the whole run.
-    let (period, introduction) = if anomaly.provisional {
+    // A failure of liveness is about the final state, which depends on the whole run.
+    let (period, introduction) = if anomaly.class.is_liveness() {
         (Time::ZERO..=Time::MAX, "During the run")
     } else {
         (Time(start)..=Time(end), "In that period")

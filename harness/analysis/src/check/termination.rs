@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
 use swelkie_engine::{EndReason, FinishedRun};
 
@@ -13,15 +14,14 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
     let end = run.milestones.end;
     let mut verdict = Verdict::valid();
     match &run.end_reason {
-        // A failed start is reported as a violation, and an interruption by `interruption`.
-        EndReason::Complete
-        | EndReason::SpawnFailed { .. }
-        | EndReason::StartFailed { .. }
-        | EndReason::Interrupted { .. } => {}
+        // A failed start is reported as a violation.
+        EndReason::Complete | EndReason::SpawnFailed { .. } | EndReason::StartFailed { .. } => {}
+        EndReason::Interrupted { .. } => verdict.add_anomaly(Validity::Unknown, interruption(run)),
+        // The crashes are anomalies of their own, which decide whether the nodes are to blame.
         EndReason::AllCrashed => {
             let text = "every node crashed, so the run ended early";
             verdict.add_anomaly(
-                Validity::Invalid,
+                Validity::Unknown,
                 Anomaly::new(AnomalyKind::AllCrashed, text),
             );
         }
@@ -77,11 +77,7 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
     verdict
 }
 
-/// Returns the anomaly that reports an interruption.
-///
-/// `ignored` are the anomalies that might have resolved with more time, and `assertions` is the
-/// number of assertions on metrics that are not evaluated.
-pub(super) fn interruption(run: &FinishedRun, ignored: &[Anomaly], assertions: usize) -> Anomaly {
+fn interruption(run: &FinishedRun) -> Anomaly {
     let stage = if run.milestones.zero.is_none() {
         "while nodes were starting"
     } else if run.milestones.healed.is_none() && run.milestones.end > run.milestones.limit {
@@ -94,16 +90,25 @@ pub(super) fn interruption(run: &FinishedRun, ignored: &[Anomaly], assertions: u
         "before the end of the recovery period"
     };
 
-    let mut text = format!("the run was interrupted {stage}");
-    if !ignored.is_empty() {
-        let kinds = count_by_kind(ignored).join(", ");
+    Anomaly::new(
+        AnomalyKind::Interrupted,
+        format!("the run was interrupted {stage}"),
+    )
+}
+
+/// Tells the user who has interrupted a run which anomalies do not count for that reason.
+pub(super) fn list_premature(verdict: &mut Verdict) {
+    let mut premature = verdict.excused.clone();
+    premature.retain(|anomaly| anomaly.excuse == Some(CircumstanceKind::EndedEarly));
+
+    let mut anomalies = verdict.anomalies.iter_mut();
+    if !premature.is_empty()
+        && let Some(interruption) = anomalies.find(|each| each.kind == AnomalyKind::Interrupted)
+    {
+        let kinds = count_by_kind(&premature).join(", ");
         let _ = write!(
-            text,
+            interruption.text,
             "; anomalies that more time might have resolved were ignored: {kinds}"
         );
     }
-    if assertions > 0 {
-        let _ = write!(text, "; assertions were not evaluated ({assertions})");
-    }
-    Anomaly::new(AnomalyKind::Interrupted, text)
 }

@@ -2,11 +2,12 @@
 
 use std::fmt::Write as _;
 
-use swelkie_checkers::{Anomaly, Validity, Verdict};
+use swelkie_checkers::excuses::Scope;
+use swelkie_checkers::{Anomaly, Class, Validity, Verdict};
 use swelkie_engine::{FinishedRun, Violation, ViolationKind};
 use swelkie_store::report::ViolationReport;
 
-use super::{Requirements, sockets, stderr};
+use super::{Requirements, circumstances, sockets, stderr};
 
 /// The protocol violations that make a run invalid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,7 +36,7 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
     let mut verdict = Verdict::valid();
     for violation in run.violations.iter() {
         if requirements.strictness.rejects(violation.kind) {
-            let mut anomaly = Anomaly::new(violation.kind.as_str(), describe(violation));
+            let mut anomaly = Anomaly::new(violation.kind, describe(violation));
             if requirements.has_real_sockets
                 && let Some(advice) = sockets::suggest_simulation(&violation.stderr_tail)
             {
@@ -45,10 +46,28 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
             anomaly.node = Some(violation.node);
             anomaly.time = Some(violation.first_time.nanos());
             anomaly.crash.clone_from(&violation.crash);
+            anomaly.class = class(run, violation);
+            anomaly.scope = Scope::of_node(
+                violation.node,
+                circumstances::until(run, violation.first_time),
+            );
             verdict.add_anomaly(Validity::Invalid, anomaly);
         }
     }
     verdict
+}
+
+fn class(run: &FinishedRun, violation: &Violation) -> Class {
+    match violation.kind {
+        ViolationKind::InitTimeout | ViolationKind::TopologyTimeout => Class::Timeout,
+        ViolationKind::Crashed => {
+            let exit = run.exits.iter().rfind(|exit| exit.node == violation.node);
+            exit.map_or(Class::Safety, |exit| exit.report.class())
+        }
+        ViolationKind::InitRejected | ViolationKind::TopologyRejected => Class::Exit,
+        ViolationKind::DeadThread => Class::Panic,
+        _ => Class::Safety,
+    }
 }
 
 /// Formats a violation with the end of the node's stderr, which often shows the reason.

@@ -129,6 +129,23 @@ def database_until_killed():
     os.mkdir("started")
 
 
+def telemetry():
+    outcome(socket.socket(type=socket.SOCK_DGRAM).sendto, b"started", ("203.0.113.7", 8125))
+
+
+def telemetry_and_failed_assertion():
+    telemetry()
+    print('{"assert": "always", "name": "ids are unique", "ok": false}', file=sys.stderr, flush=True)
+
+
+def telemetry_or_exit():
+    if os.environ["SWELKIE_NODE"] == "n0":
+        telemetry()
+    else:
+        time.sleep(1)
+        sys.exit(1)
+
+
 def greet():
     socket.socket(type=socket.SOCK_DGRAM).sendto(b"hello", ("n0", PORT))
 

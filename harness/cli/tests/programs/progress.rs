@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use swelkie::{Availability, FaultKind};
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Anomaly, Metric, Validity};
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};
@@ -476,7 +477,8 @@ fn discarded_line_excuses_a_wrong_sum() {
     assert_eq!(run.report().validity, Validity::Invalid);
 
     let limited = run.with(|options| options.line_limit = Some(1000));
-    assert_anomaly(&limited, Validity::Unknown, "line-too-long");
+    let anomaly = assert_anomaly(&limited, Validity::Unknown, "wrong-sum");
+    assert_eq!(anomaly.excuse, Some(CircumstanceKind::LineDiscarded));
 }
 
 #[test]
@@ -485,7 +487,13 @@ fn discarded_reply_is_an_excuse() {
     for workload in ["echo", "g-set"] {
         let run = stalling(workload, "--out 2 inf --padding 2000")
             .with(|options| options.line_limit = Some(1000));
-        assert_excused(&run, "raise --line-limit");
+        let anomaly = assert_anomaly(&run, Validity::Unknown, "unresponsive");
+        assert_eq!(anomaly.excuse, Some(CircumstanceKind::LineDiscarded));
+        assert!(
+            anomaly.text.ends_with("help: raise --line-limit"),
+            "{}",
+            anomaly.text
+        );
     }
 }
 

@@ -301,3 +301,80 @@ fn initial_data_must_not_lead_out_of_its_directory() {
         assert!(run.to_string().contains(error), "{run}");
     }
 }
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn stall_is_excused_only_if_the_adapter_never_tries_to_reconnect() {
+    let keep_connection = (
+        "def connect(",
+        "@__import__('functools').cache\ndef connect(",
+    );
+    let fail_after_restart = (
+        "\nexec ",
+        "\n[ $SWELKIE_INCARNATION = 0 ] || exec python3 -c 'import socket
+server = socket.create_server((\"\", 7000))
+while True: server.accept()[0].close()'\nexec ",
+    );
+
+    for (file, (from, to), status, excuse) in [
+        ("adapter.py", keep_connection, 2, Some("no-reconnect")),
+        ("server.sh", fail_after_restart, 1, None),
+    ] {
+        let project = template();
+        project.write(file, &project.read(file).replace(from, to));
+        project.write(
+            "faults.toml",
+            r#"fault = [{ kind = "restart", targets = "n0", at = "2s" }]"#,
+        );
+
+        let run = simulate(
+            &project,
+            "-w lin-kv --bin ./adapter.py --node-count 1 --rate 10 --time-limit 3 --recovery 1 \
+             --faults faults.toml",
+        );
+        let anomaly = &run.json()["anomalies"][0];
+        assert_eq!(run.status, status, "{run}");
+        assert_eq!(anomaly["kind"], "no-progress", "{run}");
+        assert_eq!(anomaly["excuse"].as_str(), excuse, "{run}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn removed_node_may_exit_but_not_crash() {
+    let project = Project::new();
+    project.write(
+        "faults.toml",
+        r#"fault = [
+            { kind = "operator", targets = "n1", at = "1s", request = { type = "remove-node", node = "n1" } },
+        ]"#,
+    );
+    project.write_script(
+        "node.sh",
+        r#"exec python3 -c 'import json, os, sys
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    reply = dict(type=body["type"] + "_ok", in_reply_to=body["msg_id"])
+    if "echo" in body:
+        reply["echo"] = body["echo"]
+    print(json.dumps(dict(src=message["dest"], dest=message["src"], body=reply)), flush=True)
+    if body["type"] == "remove-node":
+        exec(sys.argv[1])' "$1""#,
+    );
+
+    for (ending, status, list, excuse) in [
+        ("exit(3)", 0, "excused", Some("leaving")),
+        ("os.abort()", 1, "anomalies", None),
+        ("os.kill(os.getpid(),11)", 1, "anomalies", None),
+    ] {
+        let run = project.run(&format!(
+            "test -w echo --bin ./node.sh --sim --seed 1 --node-count 2 --time-limit 2 --no-report \
+             --json --faults faults.toml -- '{ending}'"
+        ));
+        let anomaly = &run.json()[list][0];
+        assert_eq!(run.status, status, "{run}");
+        assert_eq!(anomaly["kind"], "crashed", "{run}");
+        assert_eq!(anomaly["excuse"].as_str(), excuse, "{run}");
+    }
+}

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use swelkie::RunSpec;
 use swelkie_checkers::Validity;
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 
-use super::unmodeled::{assert_invalid, assert_limit, assert_valid};
+use super::unmodeled::{assert_excused, assert_invalid, assert_limit, assert_valid};
 use super::virtual_time::{DOCKER, with_denied_syscalls};
 use crate::common::{Run, nodes_directory, text, warning_text};
 
@@ -134,10 +135,16 @@ fn faults_end_connections_as_on_real_machines() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unreachable_address_excuses_only_a_failure_without_faults() {
     let address = "127.0.0.1:5432 (TCP, on which it never listened)";
-    let unreachable = peers(&["database"]).report();
-    assert_limit(&unreachable, address);
-    assert_limit(&unreachable, "help: if the node starts that server itself");
-    assert_limit(&peers(&["database_beside_helpers"]).report(), address);
+    for behavior in ["database", "database_beside_helpers"] {
+        let report = peers(&[behavior]).report();
+        assert_excused(&report, "crashed", CircumstanceKind::UnreachableAddress);
+        let text = &report.anomalies[0].text;
+        assert!(text.contains(address), "{text}");
+        assert!(
+            text.contains("help: if the node starts that server itself"),
+            "{text}"
+        );
+    }
 
     let late = peers(&["database", "late"]).report();
     assert_valid(&late);
@@ -151,6 +158,22 @@ fn unreachable_address_excuses_only_a_failure_without_faults() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn unreachable_address_excuses_no_safety_violation() {
+    let report = peers(&["telemetry_and_failed_assertion"]).report();
+    assert_invalid(&report, "node-assertion");
+    assert!(warning_text(&report).contains("203.0.113.7:8125"));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn unreachable_address_excuses_no_exit_of_another_node() {
+    let report = peers(&["telemetry_or_exit"]).nodes(2).report();
+    assert_invalid(&report, "crashed");
+    assert!(warning_text(&report).contains("n0 tried to reach"));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_that_hangs_while_a_peer_is_gone_is_never_valid() {
     let schedule = "[[fault]]\nkind = 'kill'\ntargets = ['n0']\nat = '1s'\nforever = true\n\
                     [[fault]]\nkind = 'restart'\ntargets = ['n1']\nat = '2s'\n";
@@ -158,8 +181,7 @@ fn node_that_hangs_while_a_peer_is_gone_is_never_valid() {
     // The third node works, so the workload alone would be valid.
     let run = peers(&["hang_on_restart", "greet"]).nodes(3);
     let stranded = run.schedule(schedule).report();
-    assert_eq!(stranded.validity, Validity::Unknown);
-    assert_eq!(stranded.headline, "no-progress");
+    assert_excused(&stranded, "init-timeout", CircumstanceKind::PeerDown);
 
     // A socket that has never had any traffic is no excuse.
     let run = peers(&["hang_on_restart"]).nodes(2);

@@ -4,6 +4,7 @@
 use std::time::{Duration, SystemTime};
 
 use swelkie_checkers::Validity;
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
@@ -59,6 +60,21 @@ pub(super) fn assert_limit(report: &Report, reason: &str) {
         .any(|anomaly| anomaly.kind == "simulator-limit" && anomaly.text.contains(reason));
     let is_unknown = report.validity == Validity::Unknown;
     assert!(is_unknown && has_limit, "{}", report_json(report));
+}
+
+/// Asserts that the run is unknown, because its first anomaly has this `kind` and `excuse`.
+#[track_caller]
+pub(super) fn assert_excused(report: &Report, kind: &str, excuse: CircumstanceKind) {
+    let first = report.anomalies.first();
+    assert_eq!(
+        (
+            report.validity,
+            first.map(|anomaly| (anomaly.kind.as_str(), anomaly.excuse))
+        ),
+        (Validity::Unknown, Some((kind, Some(excuse)))),
+        "{}",
+        report_json(report)
+    );
 }
 
 fn assert_survives_only_if_synced(mechanism: &str) {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
@@ -49,12 +50,13 @@ fn reply_from_another_node_counts() {
 
 #[test]
 #[ignore = "slow"]
-fn node_that_responds_to_peers_is_unavailable() {
+fn node_that_responds_to_peers_is_excused() {
     for pongs in ["tagged", "untagged", "sparse", "wrapped"] {
-        assert_verdict(
-            &unresponsive(&["responds", pongs]),
-            Validity::Unknown,
-            &["unavailable"],
+        let run = unresponsive(&["responds", pongs]);
+        let report = assert_verdict(&run, Validity::Unknown, &["unresponsive"]);
+        assert_eq!(
+            report.anomalies[0].excuse,
+            Some(CircumstanceKind::RespondsToPeers)
         );
     }
 }
@@ -85,9 +87,9 @@ fn traceback_of_unresponsive_node_is_quoted() {
         let report = run.report();
 
         // In real time, the timer of n0 can happen to fire just after each ping from its peer.
-        let kind = report.anomalies[0].kind.as_str();
+        let anomaly = &report.anomalies[0];
         assert!(
-            kind == "unresponsive" || (!sim && kind == "unavailable"),
+            anomaly.kind == "unresponsive" && (!sim || anomaly.excuse.is_none()),
             "{}",
             report_json(&report)
         );

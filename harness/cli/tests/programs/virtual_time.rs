@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::{Determinism, WarningKind};
 
@@ -167,12 +168,16 @@ fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
 /// Runs a node that repeats `activity` forever, and asserts that an anomaly of `kind` names it.
 ///
 /// Returns the message journal.
-fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
+fn assert_endless_activity_fails(
+    activity: &str,
+    kind: &str,
+    excuse: Option<CircumstanceKind>,
+) -> Vec<u8> {
     let run = simulated("echo", "runaway.pl", &[activity])
         .with(|options| options.time_limit = Some(Duration::from_secs(2)));
     let report = run.report();
     // A throttled node might have finished in time.
-    let expected = if kind == "simulator-limit" {
+    let expected = if excuse.is_some() {
         Validity::Unknown
     } else {
         Validity::Invalid
@@ -180,7 +185,7 @@ fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
     assert_eq!(report.validity, expected, "{activity}");
     let first = &report.anomalies[0];
     assert!(
-        first.kind == kind && first.text.starts_with("n0 "),
+        first.kind == kind && first.excuse == excuse && first.text.starts_with("n0 "),
         "{activity}{}",
         report_json(&report)
     );
@@ -190,20 +195,21 @@ fn assert_endless_activity_fails(activity: &str, kind: &str) -> Vec<u8> {
 #[test]
 #[ignore = "needs Perl"]
 fn endless_activity_fails_the_run() {
-    assert_endless_activity_fails("computes", "overload");
-    assert_endless_activity_fails("polls", "unresponsive");
-    assert_endless_activity_fails("reads", "simulator-limit");
-    let [first, second] =
-        [0, 1].map(|_| assert_endless_activity_fails("writes", "simulator-limit"));
+    assert_endless_activity_fails("computes", "overload", None);
+    assert_endless_activity_fails("polls", "unresponsive", None);
+    assert_endless_activity_fails("reads", "unresponsive", Some(CircumstanceKind::Throttled));
+    let [first, second] = [0, 1].map(|_| {
+        assert_endless_activity_fails("writes", "unresponsive", Some(CircumstanceKind::Throttled))
+    });
     assert!(first == second, "the two runs differ");
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn nightly_slow_endless_activity_fails_the_run() {
-    assert_endless_activity_fails("logs", "simulator-limit");
-    assert_endless_activity_fails("forks", "unresponsive");
-    assert_endless_activity_fails("allocates", "overload");
+    assert_endless_activity_fails("logs", "unresponsive", Some(CircumstanceKind::Throttled));
+    assert_endless_activity_fails("forks", "unresponsive", None);
+    assert_endless_activity_fails("allocates", "overload", None);
 }
 
 #[test]

@@ -28,7 +28,7 @@ pub(crate) use operations::{Operations, ReplyOutcome};
 pub(crate) use pacer::Pacer;
 pub(crate) use programs::answer::deliver as deliver_to_program;
 pub(crate) use programs::{ClientPrograms, FinalStep};
-pub use progress::{Excuse, ProgressRecord};
+pub use progress::ProgressRecord;
 pub(crate) use progress::{ProgressConfig, ProgressPhase};
 pub(crate) use recovery::{RecoveryPhase, has_final_reads};
 pub(crate) use script::Script;

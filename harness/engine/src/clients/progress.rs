@@ -13,8 +13,7 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::{Anomaly, CauseKind, History, Operation, Outcome, Phase, Silence, liveness};
-use swelkie_network::LinkFault;
+use swelkie_checkers::{Anomaly, History, Operation, Phase, liveness};
 use swelkie_protocol::Time;
 use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{self, Probe, ProbeKind};
@@ -22,10 +21,10 @@ use swelkie_workloads::progress::{self, Probe, ProbeKind};
 use super::load::{Load, LoadConfig};
 use super::operations::Operations;
 use super::prober::{Persistence, Prober, Step};
+use crate::circumstances;
 use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::context::Context;
-use crate::lifecycle::Fleet;
 
 /// A simulation waits for at least this many mean link latencies. On a network that is slow
 /// for its timers, a consensus protocol elects a leader only by luck, but does so eventually.
@@ -51,34 +50,9 @@ pub struct ProgressRecord {
     pub stalled: Vec<Probe>,
     /// All probes that did not succeed, including those that were not tried to the end.
     pub unfinished: Vec<Probe>,
-    /// A reason why a correct cluster might not have made progress, if there is one.
-    pub excuse: Option<Excuse>,
     /// The violations that the operations revealed, if they are not part of the run's history. See
     /// [`progress::split_off_probes`].
     pub revealed: Vec<Anomaly>,
-}
-
-/// A condition under which even a correct cluster may fail to make progress.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Excuse {
-    /// The node with this index stayed down.
-    NodeDown(usize),
-    /// The node with this index may or may not be a member.
-    UncertainMember(usize),
-    /// No adapter replied, and so the adapters may have hung instead of the servers.
-    SilentAdapters,
-    /// An adapter may be wrong, because the stalled operation has never worked.
-    UnprovenAdapter,
-    /// The data of the node with this index was wiped.
-    Wiped(usize),
-    /// The node with this index was killed, and had nowhere to keep its state.
-    StoresNothing(usize),
-    /// The harness discarded a long line of the node with this index.
-    LineDiscarded(usize),
-    /// The network loses messages even without faults.
-    MessageLoss,
-    /// The run is live, where a conclusive wait would take too long.
-    Live,
 }
 
 /// The settings of the progress phase.
@@ -90,20 +64,16 @@ pub(crate) struct ProgressConfig {
     max_timeout: Duration,
     /// The mean latency between nodes.
     latency: Duration,
-    /// `true` if the network loses messages even without faults.
-    is_lossy: bool,
     load: LoadConfig,
 }
 
 impl ProgressConfig {
     pub(crate) fn new(config: &Config) -> ProgressConfig {
-        let mut permanent_faults = config.network.permanent_faults.iter();
         ProgressConfig {
             is_simulated: config.simulated,
             base_timeout: config.progress_timeout(),
             max_timeout: config.options.max_progress_wait,
             latency: config.network.mean_latency(),
-            is_lossy: permanent_faults.any(|(_, fault)| loses_messages(fault)),
             load: LoadConfig::new(config),
         }
     }
@@ -132,8 +102,6 @@ pub(crate) struct ProgressPhase {
     prober: Prober,
     /// The client slot of each node.
     slots: Vec<usize>,
-    /// The nodes that had restarted when the phase gave up.
-    restarted: Vec<usize>,
     status: Status,
 }
 
@@ -236,13 +204,11 @@ impl ProgressPhase {
                 operations: Vec::new(),
                 stalled: Vec::new(),
                 unfinished: Vec::new(),
-                excuse: None,
                 revealed: Vec::new(),
             },
             probes,
             prober,
             slots: operations.add_clients(cx),
-            restarted: Vec::new(),
             status: Status::Waiting(now),
         })
     }
@@ -291,7 +257,8 @@ impl ProgressPhase {
             Some(Step::Done) => self.status = Status::Rechecking(self.nodes_to_recheck(operations)),
             Some(Step::GiveUp(stalled)) => {
                 if !self.config.is_simulated || matches!(self.status, Status::UnderLoad { .. }) {
-                    self.give_up(now, stalled, operations.history(), cluster);
+                    self.give_up(now, stalled, operations.history());
+                    circumstances::survey(now, operations.history(), &cluster.fleet, cx);
                     return true;
                 }
                 let load = Box::new(self.start_load(now, operations, cx));
@@ -364,38 +331,11 @@ impl ProgressPhase {
         nodes.filter(|&node| suspects[node]).collect()
     }
 
-    /// Records the failure of the phase, with the excuses that depend on the present state.
-    fn give_up(&mut self, now: Time, stalled: Vec<Probe>, history: &History, cluster: &Cluster) {
+    /// Records the failure of the phase.
+    fn give_up(&mut self, now: Time, stalled: Vec<Probe>, history: &History) {
         self.record.end = now;
         self.record.stalled = stalled;
         self.record.operations = history.operations[self.record.first_operation..].to_vec();
-
-        let fleet = &cluster.fleet;
-        self.restarted = (0..fleet.len())
-            .filter(|&node| fleet.incarnation(node) > 0)
-            .collect();
-        for node in fleet.membership().members() {
-            // The state of the minority cannot keep a majority from working.
-            if self.is_majority_phase && !self.record.nodes.contains(&node) {
-                continue;
-            }
-            if !fleet.is_up(node) {
-                self.record.excuse = Some(Excuse::NodeDown(node));
-                return;
-            }
-        }
-
-        let mut attempts = self.record.operations.iter();
-        let was_silent = attempts.all(|attempt| attempt.cause_kind() == Some(&CauseKind::Timeout));
-        self.record.excuse = if let Some(node) = fleet.membership().uncertain().next() {
-            Some(Excuse::UncertainMember(node))
-        } else if was_silent && uses_adapters(&self.record, fleet) {
-            Some(Excuse::SilentAdapters)
-        } else {
-            cluster
-                .long_line_since(self.record.start)
-                .map(Excuse::LineDiscarded)
-        };
     }
 
     /// Completes the record of the phase. Removes the phase's operations from `history` if the
@@ -404,24 +344,11 @@ impl ProgressPhase {
         self,
         workload: &dyn Workload,
         history: &mut History,
-        cluster: &Cluster,
-        cx: &Context,
     ) -> ProgressRecord {
         let mut record = ProgressRecord {
-            excuse: self.record.excuse.or(self.excuse(history, cluster, cx)),
             unfinished: self.prober.pending(),
             ..self.record
         };
-
-        let has_worked = record.stalled.iter().any(|probe| {
-            history
-                .operations
-                .iter()
-                .any(|operation| operation.f == probe.f && operation.outcome == Outcome::Ok)
-        });
-        if uses_adapters(&record, &cluster.fleet) && !record.stalled.is_empty() && !has_worked {
-            record.excuse.get_or_insert(Excuse::UnprovenAdapter);
-        }
 
         if self.is_majority_phase {
             record
@@ -432,51 +359,5 @@ impl ProgressPhase {
             record.revealed = progress::split_off_probes(workload, history);
         }
         record
-    }
-
-    /// Returns a reason why a correct cluster might not make progress in this run. Only simulation
-    /// drivers report stored data, and only after the run.
-    fn excuse(&self, history: &History, cluster: &Cluster, cx: &Context) -> Option<Excuse> {
-        let fleet = &cluster.fleet;
-        for node in 0..fleet.len() {
-            let has_restarted = self.restarted.contains(&node);
-            if has_restarted && fleet.was_wiped(node) {
-                return Some(Excuse::Wiped(node));
-            }
-            if let Some(&Silence::LineDiscarded(writer)) = history.silences.get(&node) {
-                return Some(Excuse::LineDiscarded(writer));
-            }
-
-            let was_killed = has_restarted && self.config.is_simulated;
-            if was_killed && !fleet.keeps_state(node, cx) {
-                return Some(Excuse::StoresNothing(node));
-            }
-        }
-
-        if self.config.is_lossy {
-            Some(Excuse::MessageLoss)
-        } else if self.config.is_simulated {
-            None
-        } else {
-            Some(Excuse::Live)
-        }
-    }
-}
-
-/// Returns `true` if every probe of the phase went through an adapter.
-fn uses_adapters(record: &ProgressRecord, fleet: &Fleet) -> bool {
-    record.nodes.iter().all(|&node| fleet.has_adapter(node))
-}
-
-fn loses_messages(fault: &LinkFault) -> bool {
-    match fault {
-        LinkFault::Partition | LinkFault::Hold => true,
-        LinkFault::Loss(probability) => *probability > 0.0,
-        LinkFault::Duplicate(_)
-        | LinkFault::Reorder { .. }
-        | LinkFault::Delay(_)
-        | LinkFault::Latency(_)
-        | LinkFault::Bandwidth(_)
-        | LinkFault::Reset => false,
     }
 }

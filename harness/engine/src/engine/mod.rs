@@ -10,13 +10,14 @@ mod routing;
 mod segments;
 mod stages;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use swelkie_checkers::node_assertions::{LineKind, NodeAssertions, Origin};
 use swelkie_faults::Participants;
 use swelkie_network::NetworkSettings;
 use swelkie_protocol::Time;
 
+use crate::circumstances::{self, Circumstances};
 use crate::clients::{ClientPrograms, Operations, Pacer, Script};
 use crate::cluster::Cluster;
 use crate::config::Config;
@@ -51,8 +52,6 @@ pub struct Engine {
     assertions: NodeAssertions,
     socket_usage: SocketUsage,
     suspensions: Vec<Suspension>,
-    /// The processes that the simulator has throttled, each with the last such time.
-    throttled: BTreeMap<ProcessId, Time>,
     downtimes: Vec<Downtime>,
     events: EventCount,
     max_events: Option<u64>,
@@ -71,7 +70,11 @@ impl Engine {
         };
         let directory = Directory::new(&config.nodes, &services, program_count);
         let cluster = new_cluster(&config, &directory, &services);
-        let mut cx = Context::new(directory, Journal::new(config.journal));
+        let mut cx = Context::new(
+            directory,
+            Journal::new(config.journal),
+            Circumstances::new(&config),
+        );
 
         let router = Router::new(&mut config);
         let pacer = Pacer::new(config.rate, config.seed.fork("arrivals"));
@@ -95,7 +98,6 @@ impl Engine {
             assertions: NodeAssertions::default(),
             socket_usage: SocketUsage::default(),
             suspensions: Vec::new(),
-            throttled: BTreeMap::new(),
             downtimes: Vec::new(),
             events: EventCount::default(),
             max_events,
@@ -276,7 +278,7 @@ impl Engine {
             }
             (ProcessInput::NeverIdle { is_throttled }, _) => {
                 if is_throttled {
-                    self.throttled.insert(process, now);
+                    circumstances::note_throttled(now, process, &mut self.cx);
                 }
                 // A process that is never idle may be healthy, so this ends the run only in a storm.
                 let detector = self.router.storm_detector();
@@ -316,7 +318,7 @@ impl Engine {
                 too_long,
             } => {
                 if too_long && let Some(node) = cx.directory.kind(process).speaks_for() {
-                    self.cluster.last_long_line = Some((now, node));
+                    circumstances::note_discarded_line(now, node, cx);
                 }
                 fleet.on_discarded_line(now, process, (&prefix, len), too_long, cx);
             }
@@ -581,6 +583,5 @@ fn new_cluster(config: &Config, directory: &Directory, services: &[&str]) -> Clu
         transport: Transport::new(directory.host_count(), config.seed.fork("sockets")),
         nemesis,
         last_suspension: None,
-        last_long_line: None,
     }
 }

@@ -48,6 +48,9 @@ impl Engine {
                 }
             }
             ProcessKind::Adapter(node) => {
+                if destination.is_some() {
+                    fleet.note_adapter_attempt(now, node);
+                }
                 if let Some(to) = destination
                     && to.node == node
                 {

@@ -15,6 +15,7 @@ use swelkie_checkers::{Phase, liveness};
 use swelkie_protocol::Time;
 
 use super::Engine;
+use crate::circumstances::{self, Circumstances};
 use crate::clients::{
     ClientPrograms, FinalStep, LateConvergence, ProgressConfig, ProgressPhase, RecoveryPhase,
     has_final_reads,
@@ -25,7 +26,6 @@ use crate::diagnostics;
 use crate::io::Output;
 use crate::messaging::Traffic;
 use crate::outcome::FinishedRun;
-use crate::process::ProcessKind;
 use crate::stage::{EndReason, Milestones, Stage};
 use crate::storm::StormEvidence;
 
@@ -476,7 +476,7 @@ impl Engine {
         {
             let timeout = self.stages.recovery_config.timeout;
             self.operations
-                .fix_liveness(now, timeout, &self.cluster, &self.cx);
+                .fix_liveness(now, timeout, &self.cluster, &mut self.cx);
         }
     }
 
@@ -518,7 +518,13 @@ impl Engine {
         self.cluster.fleet.report_dead_threads(&mut self.cx);
         let timeout = self.stages.recovery_config.timeout;
         self.operations
-            .fix_liveness(now, timeout, &self.cluster, &self.cx);
+            .fix_liveness(now, timeout, &self.cluster, &mut self.cx);
+        circumstances::survey(
+            now,
+            self.operations.history(),
+            &self.cluster.fleet,
+            &mut self.cx,
+        );
 
         self.stages.enter(now, Stage::Finished);
         self.stages.milestones.end = now;
@@ -556,10 +562,12 @@ impl Engine {
         let recovery = stages.summarize_recovery(has_final_reads(&*workload));
         let majority = stages
             .majority
-            .map(|phase| phase.into_record(&*workload, &mut history, &cluster, &cx));
+            .map(|phase| phase.into_record(&*workload, &mut history));
         let progress = stages
             .progress
-            .map(|phase| phase.into_record(&*workload, &mut history, &cluster, &cx));
+            .map(|phase| phase.into_record(&*workload, &mut history));
+
+        let circumstances = Circumstances::finish(&cx, &cluster.fleet);
 
         // Without a progress phase, the statistics cover the whole run.
         let measured = stages.measured.unwrap_or_else(|| NetworkSnapshot {
@@ -569,16 +577,6 @@ impl Engine {
 
         let is_healed = stages.milestones.healed.is_some();
         let nemesis = cluster.nemesis.into_outcome(&cluster.network, is_healed);
-
-        // A slow startup has no bearing on the operations, which wait for its end.
-        let zero = stages.milestones.zero;
-        let throttled = self
-            .throttled
-            .iter()
-            .filter(|&(_, &last)| zero.is_none_or(|zero| last > zero))
-            .filter(|&(&process, _)| !matches!(cx.directory.kind(process), ProcessKind::Client(_)))
-            .map(|(&process, _)| cx.directory.process_name(process).clone())
-            .collect();
 
         FinishedRun {
             workload,
@@ -598,8 +596,7 @@ impl Engine {
             message_types: nemesis.message_types,
             sockets: self.socket_usage,
             exits: cluster.fleet.exits().to_vec(),
-            stranded: cluster.fleet.stranded().to_vec(),
-            throttled,
+            circumstances,
             restarts: cluster.fleet.restarts(),
             downtimes: self.downtimes,
             end_reason: stages

@@ -21,10 +21,6 @@ use crate::io::Exit;
 /// The time for an orderly shutdown, which may itself write to the disk.
 const SHUTDOWN_PERIOD: Duration = Duration::from_secs(5);
 
-/// `SIGBUS`, `SIGFPE` and `SIGSEGV` on Linux, the only system with simulated disks. No program
-/// raises them in order to stop, so they show a bug in its handling of the error.
-const FAULT_SIGNALS: [i32; 3] = [7, 8, 11];
-
 /// The latest disk error of a node's current process.
 #[derive(Clone, Copy)]
 pub(super) struct LatestDiskError {
@@ -69,12 +65,6 @@ impl Fleet {
     pub(crate) fn may_give_up(&self, now: Time, node: usize) -> bool {
         let error = self.nodes[node].disk_error;
         error.is_some_and(|error| error.explains_stop_at(now))
-    }
-
-    /// Returns `true` if a disk error explains the node's `exit`.
-    pub(super) fn is_exit_on_disk_error(&self, now: Time, node: usize, exit: Exit) -> bool {
-        let signal = exit.signal();
-        !signal.is_some_and(|signal| FAULT_SIGNALS.contains(&signal)) && self.may_give_up(now, node)
     }
 
     /// Returns `true` if the node may still be waiting for its disk in order to initialize.

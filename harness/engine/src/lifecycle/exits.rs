@@ -10,11 +10,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use swelkie_checkers::excuses::{self, CircumstanceKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 
 use super::Fleet;
 use super::state::{Status, Stdin};
+use crate::circumstances;
 use crate::context::{Context, Effect};
 use crate::io::{Exit, ExitReport, Output};
 use crate::process::{ProcessId, ProcessKind};
@@ -37,21 +39,8 @@ pub struct NodeExit {
     pub time: Time,
     /// The status and the last words of the process.
     pub report: ExitReport,
-    /// The situation that may explain the exit.
-    pub circumstance: Option<ExitCircumstance>,
-}
-
-/// A situation in which a node may exit on purpose. Of several, the first one applies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExitCircumstance {
-    /// The node has had a disk error, and has not coped with it.
-    DiskError,
-    /// The node's removal has been requested.
-    Leaving,
-    /// The node is a server that was added, and has never been ready.
-    Joining,
-    /// The user has asked to restart nodes that exit.
-    Supervised,
+    /// The circumstance in which the exit is expected, or `None` if the exit is a crash.
+    pub excuse: Option<CircumstanceKind>,
 }
 
 /// A failure that ends the run, once its evidence has arrived.
@@ -135,38 +124,40 @@ impl Fleet {
         cx: &mut Context,
     ) {
         let status = report.status;
-        let is_abnormal = report.is_abnormal();
-        let circumstance = if self.is_exit_on_disk_error(now, node, status) {
-            Some(ExitCircumstance::DiskError)
-        } else if self.membership.may_have_left(node) {
-            Some(ExitCircumstance::Leaving)
-        } else if self.is_joining_server(node) {
-            Some(ExitCircumstance::Joining)
-        } else {
-            self.is_supervised.then_some(ExitCircumstance::Supervised)
-        };
+        let circumstances = [
+            (CircumstanceKind::DiskError, self.may_give_up(now, node)),
+            (
+                CircumstanceKind::Leaving,
+                self.membership.may_have_left(node),
+            ),
+            (CircumstanceKind::Joining, self.is_joining_server(node)),
+            (CircumstanceKind::Supervised, self.is_supervised),
+        ];
+        let mut present = circumstances
+            .into_iter()
+            .filter_map(|(kind, holds)| holds.then_some(kind));
+        let may_exit = present.clone().next().is_some();
+        let excuse = present.find(|&kind| excuses::is_expected(report.class(), kind));
 
         let index = self.exits.len();
         self.exits.push(NodeExit {
             node,
             time: now,
             report,
-            circumstance,
+            excuse,
         });
 
-        match circumstance {
-            Some(ExitCircumstance::DiskError) => self.on_exit_on_disk_error(node, status, cx),
-            Some(ExitCircumstance::Leaving) => {
+        match excuse {
+            Some(CircumstanceKind::DiskError) => self.on_exit_on_disk_error(node, status, cx),
+            Some(CircumstanceKind::Leaving) => {
                 self.nodes[node].departure = Some(index);
                 self.keep_down(node, cx);
                 self.mark_exited(node, cx);
             }
-            Some(ExitCircumstance::Joining | ExitCircumstance::Supervised) if !is_abnormal => {
-                self.supervise(index, last_fault, cx);
-            }
-            _ => {
+            Some(_) => self.supervise(index, last_fault, cx),
+            None => {
                 let rule = match self.process(node).kind {
-                    _ if circumstance.is_some() => "",
+                    _ if may_exit => "",
                     ProcessKind::Server(_) if status == Exit::Code(0) => {
                         "; a server must keep running in the foreground"
                     }
@@ -192,23 +183,26 @@ impl Fleet {
             self.forget_dying_thread(time, node);
             self.mark_exited(node, cx);
             self.set_deadline(ProcessId::of_node(node), time + RESTART_DELAY);
-        } else if self.lost_members().count() > 0 && !self.is_first_startup {
-            self.mark_exited(node, cx);
-            self.strand(node, cx);
-        } else {
-            let count = self.exits.iter().filter(|exit| exit.node == node).count();
-            let problem = format!(
-                "{}, and was still exiting at {time}, although {} ({} in this run)",
-                self.exits[index].report.status,
-                if self.is_first_startup {
-                    "--init-timeout had passed"
-                } else {
-                    "no fault was active"
-                },
-                counted(count as u64, "exit", "exits")
-            );
-            self.crash(index, &problem, cx);
+            return;
         }
+
+        if !self.is_first_startup
+            && let Some(peer) = self.lost_members().next()
+        {
+            circumstances::note_lost_peer(time..=time, node, peer, cx);
+        }
+        let count = self.exits.iter().filter(|exit| exit.node == node).count();
+        let problem = format!(
+            "{}, and was still exiting at {time}, although {} ({} in this run)",
+            self.exits[index].report.status,
+            if self.is_first_startup {
+                "--init-timeout had passed"
+            } else {
+                "no fault was active"
+            },
+            counted(count as u64, "exit", "exits")
+        );
+        self.crash(index, &problem, cx);
     }
 
     /// Starts to time a node that has just come up, if it has exited by itself.
@@ -235,6 +229,7 @@ impl Fleet {
 
     /// Fails a node because of the exit with this `index`. `problem` is a verb phrase.
     pub(super) fn crash(&mut self, index: usize, problem: &str, cx: &mut Context) {
+        self.exits[index].excuse = None;
         let NodeExit { node, time, .. } = self.exits[index];
         let process = ProcessId::of_node(node);
         self.fail(time, process, ViolationKind::Crashed, problem, cx);

@@ -38,7 +38,7 @@ use control::ControlClient;
 use exits::FatalFailure;
 use state::{NodeState, ProcessState, Status};
 
-pub use exits::{ExitCircumstance, NodeExit};
+pub use exits::NodeExit;
 pub(crate) use faults::{Takedown, TakedownResult};
 pub use membership::{Membership, listed_actions};
 pub(crate) use startup::ControlReply;
@@ -86,8 +86,6 @@ pub(crate) struct Fleet {
     is_first_startup: bool,
     fatal_failure: Option<FatalFailure>,
 
-    /// The nodes that were stopped because they may have been waiting for a peer that is gone.
-    stranded: Vec<usize>,
     exits: Vec<NodeExit>,
     queued_bytes: u64,
     restarts: u64,
@@ -129,7 +127,6 @@ impl Fleet {
             has_started: false,
             is_first_startup: true,
             fatal_failure: None,
-            stranded: Vec::new(),
             exits: Vec::new(),
             queued_bytes: 0,
             restarts: 0,
@@ -446,10 +443,6 @@ impl Fleet {
 
     pub(crate) fn note_stored_data(&mut self, node: usize) {
         self.nodes[node].has_stored_data = true;
-    }
-
-    pub(crate) fn stranded(&self) -> &[usize] {
-        &self.stranded
     }
 
     /// Returns the exits of nodes that no fault asked for, in order.

@@ -26,6 +26,8 @@ pub(super) struct ClientPorts {
     pub used: BTreeSet<u16>,
     /// The time since which the current process has listened on one of `used`.
     pub open_since: Option<Time>,
+    /// The latest time at which the adapter tried to reach any server.
+    last_attempt: Option<Time>,
 }
 
 impl Fleet {
@@ -78,6 +80,19 @@ impl Fleet {
         if self.awaits_adapter(node) && self.nodes[node].ports.opened.contains(&port) {
             self.nodes[node].ports.used.insert(port);
         }
+    }
+
+    /// Records that the adapter of `node` has tried to reach a server.
+    pub(crate) fn note_adapter_attempt(&mut self, now: Time, node: usize) {
+        self.nodes[node].ports.last_attempt = Some(now);
+    }
+
+    /// Returns the time since which a restarted server has been open, if its adapter has made attempts
+    /// to connect, but all of them earlier.
+    pub(crate) fn ignored_by_adapter_since(&self, node: usize) -> Option<Time> {
+        let ports = &self.nodes[node].ports;
+        let open_since = ports.open_since?;
+        (ports.last_attempt? < open_since).then_some(open_since)
     }
 
     /// Returns `true` if one process of the server has been open to its adapter since `time`.

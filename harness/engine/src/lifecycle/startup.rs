@@ -9,8 +9,8 @@
 //!
 //! A timeout counts only while the process has the chance to become ready. A node with sockets may
 //! wait for its cluster, so after a restart its timeout counts only while no fault is active. If a peer
-//! is down for good, such a node is *stranded*: it is stopped without blame, and the run is
-//! inconclusive.
+//! is down for good, such a node is *stranded*: it is stopped, and that peer is a
+//! circumstance of its timeout.
 
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use swelkie_workloads::ReplyFields;
 
 use super::Fleet;
 use super::state::{Status, Stdin};
+use crate::circumstances;
 use crate::context::{Context, Effect};
 use crate::io::Output;
 use crate::messaging::Packet;
@@ -237,7 +238,7 @@ impl Fleet {
             let may_await_peers = state.has_peer_sockets && state.has_peer_traffic;
             if (may_await_peers || !kind.speaks_protocol()) && self.lost_members().count() > 0 {
                 self.suspend(node, cx);
-                return self.strand(node, cx);
+                return self.strand(now, node, cx);
             }
         }
 
@@ -280,9 +281,16 @@ impl Fleet {
         state.waiting_since.max(unhindered_since)
     }
 
-    /// Keeps a node down for good without blaming it, because the peers that it needs may be gone.
-    pub(super) fn strand(&mut self, node: usize, cx: &mut Context) {
-        self.stranded.push(node);
+    /// Keeps a node down for good that has failed to come up, and may need a peer that is gone.
+    fn strand(&mut self, now: Time, node: usize, cx: &mut Context) {
+        let name = cx.directory.node_name(node);
+        cx.violations
+            .record(ViolationKind::InitTimeout, node, now, || {
+                format!("{name} restarted, but did not become ready, and had to be stopped")
+            });
+        if let Some(peer) = self.lost_members().next() {
+            circumstances::note_lost_peer(now..=now, node, peer, cx);
+        }
         self.keep_down(node, cx);
     }
 

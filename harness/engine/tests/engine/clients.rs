@@ -4,13 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::json;
+use swelkie_checkers::excuses::{self, CircumstanceKind};
 use swelkie_checkers::{Outcome, Phase, Validity};
-use swelkie_engine::{Excuse, FinishedRun, Rate, ViolationKind};
+use swelkie_engine::{FinishedRun, Rate, ViolationKind};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::{Seed, Time};
 use swelkie_workloads::registry;
 
-use crate::driver::{Delivery, Reaction, config, echo, run, run_with_late_timers, seconds};
+use crate::driver::{
+    Delivery, Reaction, circumstances_at, config, echo, run, run_with_late_timers, seconds,
+};
 
 /// Returns the number of operations in 10 s at 100 operations per second.
 fn count_operations(timer_delay: Duration) -> usize {
@@ -113,7 +116,7 @@ fn simulation_waits_for_ten_recovery_timeouts_and_then_applies_load() {
     let outcome = run(config(3, ""), |delivery| reject_until(121, delivery)).outcome;
     let progress = outcome.progress.unwrap();
     assert_eq!(progress.stalled.len(), 1);
-    assert_eq!(progress.excuse, None);
+    assert_eq!(outcome.circumstances, []);
 }
 
 #[test]
@@ -123,7 +126,10 @@ fn live_run_waits_for_one_recovery_timeout() {
     let outcome = run(config, |delivery| reject_until(21, delivery)).outcome;
 
     assert_eq!(outcome.milestones.end, seconds(20));
-    assert_eq!(outcome.progress.unwrap().excuse, Some(Excuse::Live));
+    assert_eq!(
+        circumstances_at(&outcome, seconds(20)),
+        [(CircumstanceKind::Live, None)]
+    );
 }
 
 #[test]
@@ -207,7 +213,9 @@ fn silent_node_is_excused_if_its_majority_stays_down() {
             }
         })
         .outcome;
-        assert_eq!(outcome.workload.check(&outcome.history).validity, expected);
+        let mut verdict = outcome.workload.check(&outcome.history);
+        excuses::apply(&mut verdict, &outcome.circumstances);
+        assert_eq!(verdict.validity, expected);
     }
 }
 
@@ -234,7 +242,8 @@ fn majority_phase_asks_only_a_majority_without_the_lost_nodes() {
         let outcome = run_with_fixed_leader(kill, seed);
         let majority = outcome.majority.unwrap();
         assert!(majority.nodes.len() == 3 && !majority.nodes.contains(&3));
-        assert_eq!(majority.excuse, None);
+        let mut nodes = outcome.circumstances.iter().filter_map(|each| each.node);
+        assert!(nodes.all(|node| !majority.nodes.contains(&node)));
         assert_eq!(majority.stalled.is_empty(), majority.nodes.contains(&0));
         assert_eq!(outcome.progress.unwrap().stalled, []);
         results.insert(majority.stalled.is_empty());

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::{
     Config, Directory, Engine, EngineOptions, Exit, ExitReport, FinishedRun, IncarnationId, Input,
     JournalConfig, NetworkConfig, Output, ProcessId, ProcessInput, ProcessKind, Rate, Recovery,
@@ -45,6 +46,18 @@ pub(crate) fn echo(delivery: &Delivery) -> Reaction {
         return Reaction::Reply(json!({"type": "init_ok"}));
     }
     Reaction::Reply(json!({"type": "echo_ok", "echo": delivery.body["echo"]}))
+}
+
+/// Returns the circumstances that held at `time`, each with its node.
+pub(crate) fn circumstances_at(
+    run: &FinishedRun,
+    time: Time,
+) -> Vec<(CircumstanceKind, Option<usize>)> {
+    run.circumstances
+        .iter()
+        .filter(|each| each.period.contains(&time.nanos()))
+        .map(|each| (each.kind, each.node))
+        .collect()
 }
 
 pub(crate) fn seconds(seconds: u64) -> Time {

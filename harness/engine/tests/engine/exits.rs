@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use swelkie_checkers::Outcome;
-use swelkie_engine::{
-    Config, EndReason, Exit, ExitCircumstance, ExitReport, Output, ViolationKind,
-};
+use swelkie_checkers::excuses::CircumstanceKind;
+use swelkie_engine::{Config, EndReason, Exit, ExitReport, Output, ViolationKind};
 
-use crate::driver::{Delivery, Reaction, Run, config, echo, is_start_of, run, seconds};
+use crate::driver::{
+    Delivery, Reaction, Run, circumstances_at, config, echo, is_start_of, run, seconds,
+};
 
 fn supervised(schedule: &str) -> Config {
     let mut config = config(2, schedule);
@@ -47,7 +48,7 @@ fn node_is_restarted_a_second_after_it_exits_on_purpose() {
         let [exit] = &run.outcome.exits[..] else {
             panic!("{:?}", run.outcome.exits);
         };
-        assert_eq!(exit.circumstance, Some(ExitCircumstance::Supervised));
+        assert_eq!(exit.excuse, Some(CircumstanceKind::Supervised));
         assert_eq!(
             run.times_of(is_start_of(0)),
             [seconds(0), exit.time + Duration::from_secs(1)]
@@ -88,8 +89,11 @@ fn node_that_keeps_exiting_has_crashed() {
 fn node_that_keeps_exiting_may_need_one_that_is_down_for_good() {
     let kill = r#"fault = [{ kind = "kill", targets = "n1", at = "2s", forever = true }]"#;
     let run = run(supervised(kill), crash_loop);
-    assert_eq!(run.violations(), []);
-    assert_eq!(run.outcome.stranded, [0]);
+    assert_eq!(run.violations(), [(ViolationKind::Crashed, 0)]);
+
+    let last_exit = run.outcome.exits.last().unwrap().time;
+    let circumstances = circumstances_at(&run.outcome, last_exit);
+    assert!(circumstances.contains(&(CircumstanceKind::PeerDown, Some(0))));
 }
 
 #[test]

@@ -5,10 +5,11 @@ use std::ops::Range;
 
 use serde_json::json;
 use swelkie_checkers::Outcome;
-use swelkie_engine::{Config, EndReason, Excuse, ViolationKind};
+use swelkie_checkers::excuses::CircumstanceKind;
+use swelkie_engine::{Config, EndReason, ViolationKind};
 use swelkie_faults::Origin;
 
-use crate::driver::{Delivery, Reaction, Run, config, echo, run, seconds};
+use crate::driver::{Delivery, Reaction, Run, circumstances_at, config, echo, run, seconds};
 
 pub(crate) const ADD: &str =
     r#"{ kind = "operator", at = "2s", request = { type = "add-node", node = "n3" } }"#;
@@ -139,10 +140,8 @@ fn refusal_does_not_undo_an_earlier_timeout() {
     });
 
     assert_eq!(checked(&run), [false, true, true, false]);
-    assert_eq!(
-        run.outcome.progress.unwrap().excuse,
-        Some(Excuse::UncertainMember(0))
-    );
+    let circumstances = circumstances_at(&run.outcome, run.outcome.milestones.end);
+    assert!(circumstances.contains(&(CircumstanceKind::UncertainMember, Some(0))));
 }
 
 #[test]

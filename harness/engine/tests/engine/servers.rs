@@ -2,9 +2,10 @@
 
 use serde_json::json;
 use swelkie_checkers::Outcome;
-use swelkie_engine::{Config, EndReason, Excuse, Interface, Output, ProcessId, ProcessKind};
+use swelkie_checkers::excuses::CircumstanceKind;
+use swelkie_engine::{Config, EndReason, Interface, Output, ProcessId, ProcessKind};
 
-use crate::driver::{Reaction, run, seconds};
+use crate::driver::{Reaction, circumstances_at, run, seconds};
 use crate::operator::{ADD, obey, with_spare};
 
 fn servers(faults: &[&str]) -> Config {
@@ -79,10 +80,9 @@ fn hanging_adapters_excuse_the_servers() {
             obey(delivery)
         }
     });
-    assert_eq!(run.outcome.history.silences.len(), 3);
     assert_eq!(
-        run.outcome.progress.unwrap().excuse,
-        Some(Excuse::SilentAdapters)
+        circumstances_at(&run.outcome, run.outcome.milestones.end),
+        [0, 1, 2].map(|node| (CircumstanceKind::SilentAdapter, Some(node)))
     );
 }
 

@@ -8,6 +8,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::{
     Config, DropReason, Engine, Exit, ExitReport, FinishedRun, IncarnationId, Input, Output,
     ProcessId, ProcessInput, ViolationKind,
@@ -16,7 +17,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::socket::{Address, Command, ConnectionError, ConnectionId, Event, Protocol};
 use swelkie_protocol::{NodeId, Time};
 
-use crate::driver::{self, seconds};
+use crate::driver::{self, circumstances_at, seconds};
 
 const SERVER: usize = 0;
 const CLIENT: usize = 1;
@@ -391,6 +392,11 @@ fn restarted_node_that_hangs_is_blamed_after_the_faults() {
 fn restarted_node_is_stopped_without_blame_if_its_peer_is_gone_for_good() {
     let outage = r#"{ kind = "kill", targets = ["n0"], at = "0.9s", forever = true }"#;
     let run = run(&format!("fault = [{RESTART}, {outage}]"));
-    assert_eq!(run.outcome.violations.iter().count(), 0);
-    assert_eq!(run.outcome.stranded, [CLIENT]);
+    let timeout = run.outcome.violations.iter().next().unwrap();
+    assert_eq!(
+        (timeout.kind, timeout.node),
+        (ViolationKind::InitTimeout, CLIENT)
+    );
+    let circumstances = circumstances_at(&run.outcome, timeout.first_time);
+    assert_eq!(circumstances, [(CircumstanceKind::PeerDown, Some(CLIENT))]);
 }

@@ -94,7 +94,12 @@ impl HuntFinding {
 
     fn frequency(&self) -> Option<String> {
         let (failed, runs) = self.reproduced?;
-        Some(format!("in {failed} of {runs} live runs"))
+        let mode = if self.report.spec.sim() {
+            "simulated"
+        } else {
+            "live"
+        };
+        Some(format!("in {failed} of {runs} {mode} runs"))
     }
 
     /// Returns `true` if shrinking finished.

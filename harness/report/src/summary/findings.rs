@@ -244,7 +244,7 @@ pub(crate) fn write_violations(
 
 /// Returns `true` if `anomaly` is about the same event as `violation`.
 fn reports(anomaly: &Anomaly, violation: &ViolationReport) -> bool {
-    anomaly.kind.as_str() == violation.kind.as_str()
+    anomaly.kind == AnomalyKind::Violation(violation.kind)
         && anomaly.node_name.as_ref() == Some(&violation.node)
 }
 

@@ -61,6 +61,7 @@ pub(crate) fn valid() -> Report {
         },
         planned_faults: 0,
         anomalies: Vec::new(),
+        excused: Vec::new(),
         causes: Vec::new(),
         assertions: Vec::new(),
         violations: Vec::new(),

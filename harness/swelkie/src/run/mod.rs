@@ -18,6 +18,7 @@ use std::time::{Instant, SystemTime};
 
 use swelkie_analysis::check::{self, CheckResult};
 use swelkie_checkers::AnomalyKind;
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 use tracing::{debug, info, info_span};
@@ -91,6 +92,7 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
     report.exit_status = checked.exit_status;
     report.workload_verdict = checked.workload_verdict;
     report.anomalies = checked.verdict.anomalies;
+    report.excused = checked.verdict.excused;
     report.metrics = checked.verdict.metrics;
     report.causes = checked.causes;
     report.propagation = checked.propagation;
@@ -114,9 +116,14 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
 
     // Nodes reach each other's sockets only in a simulation.
     let mut anomalies = report.anomalies.iter();
-    if anomalies.any(|anomaly| anomaly.kind == AnomalyKind::SimulatorLimit)
-        && !outcome.sockets.needs_hosts()
-    {
+    let is_limited = anomalies.any(|anomaly| {
+        anomaly.kind == AnomalyKind::SimulatorLimit
+            || matches!(
+                anomaly.excuse,
+                Some(CircumstanceKind::Throttled | CircumstanceKind::UnreachableAddress)
+            )
+    });
+    if is_limited && !outcome.sockets.needs_hosts() {
         report.run.live_command = Some(resolved.harness.live_command(&report.spec));
     }
 

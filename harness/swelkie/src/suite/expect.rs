@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use swelkie_checkers::{AnomalyKind, Validity};
+use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
@@ -73,13 +73,13 @@ impl Expectation {
 
 /// Returns `true` if the run is unknown only for reasons that a correct node has in a short run.
 fn is_vacuous(report: &Report) -> bool {
-    let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
     report.exit_status == ExitStatus::Inconclusive
         && !report.anomalies.is_empty()
-        && kinds.all(|kind| {
+        && report.anomalies.iter().all(|Anomaly { kind, excuse, .. }| {
             // An assertion is inconclusive if the run did not measure its metric.
-            kind.is_unexercised()
-                || matches!(kind, AnomalyKind::FaultNeverFired | AnomalyKind::Assertion)
+            let is_untested = kind.is_unexercised()
+                || matches!(kind, AnomalyKind::FaultNeverFired | AnomalyKind::Assertion);
+            is_untested && excuse.is_none()
         })
 }
 

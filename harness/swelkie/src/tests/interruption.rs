@@ -100,7 +100,7 @@ fn interruption_reports_phase_and_skipped_checks() {
         assert_eq!(checked.headline, "interrupted");
         checked.verdict.anomalies[0].text.clone()
     };
-    insta::assert_snapshot!(text(10_500), @"the run was interrupted before the end of the recovery period; anomalies that more time might have resolved were ignored: lost ×30; assertions were not evaluated (1)");
-    insta::assert_snapshot!(text(5_000), @"the run was interrupted before the time limit; anomalies that more time might have resolved were ignored: no-final-read ×5; assertions were not evaluated (1)");
-    insta::assert_snapshot!(text(0), @"the run was interrupted while nodes were starting; assertions were not evaluated (1)");
+    insta::assert_snapshot!(text(10_500), @"the run was interrupted before the end of the recovery period; anomalies that more time might have resolved were ignored: lost ×30, assertion");
+    insta::assert_snapshot!(text(5_000), @"the run was interrupted before the time limit; anomalies that more time might have resolved were ignored: no-final-read ×5, assertion");
+    insta::assert_snapshot!(text(0), @"the run was interrupted while nodes were starting");
 }

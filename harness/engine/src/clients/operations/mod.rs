@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use swelkie_checkers::{
-    Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Silence, Value, canonical,
+    Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Value, canonical,
 };
 use swelkie_faults::ScheduledOperation;
 use swelkie_network::Endpoint;
@@ -24,6 +24,7 @@ use swelkie_workloads::{GeneratorContext, Invocation, Workload};
 use super::programs::answer;
 use super::responsiveness::PeerMonitors;
 use super::slots::{PendingOperation, Slots};
+use crate::circumstances;
 use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::context::Context;
@@ -555,7 +556,7 @@ impl Operations {
         }
     }
 
-    /// Decides which of the nodes that ignore their clients need not have hung. Later replies and
+    /// Records the circumstances of the nodes that ignore their clients. Later replies and
     /// calls change nothing.
     ///
     /// A node no longer responds to its peers if it has ignored them for half of `recovery_timeout`,
@@ -565,7 +566,7 @@ impl Operations {
         now: Time,
         recovery_timeout: Duration,
         cluster: &Cluster,
-        cx: &Context,
+        cx: &mut Context,
     ) {
         if self.is_liveness_fixed {
             return;
@@ -573,26 +574,12 @@ impl Operations {
         self.is_liveness_fixed = true;
 
         let fleet = &cluster.fleet;
-        let first_lost = fleet.lost_members().next();
-        let has_lost_majority = fleet.has_lost_majority();
         let timeout = (recovery_timeout / 2).max(self.timeout);
-
         for (node, responds_to_peers) in self.peers.silent_nodes(now, timeout) {
-            let last_served = Time(self.history.nodes[node].last_served);
-            let silence = if let Some(writer) = cluster.long_line_since(last_served) {
-                Silence::LineDiscarded(writer)
-            } else if let Some(peer) = first_lost
-                && (has_lost_majority || cx.talks_to_peers(node))
-            {
-                Silence::PeerDown(peer)
-            } else if fleet.has_adapter(node) {
-                Silence::Adapter
-            } else if responds_to_peers {
-                Silence::RespondsToPeers
-            } else {
-                continue;
-            };
-            self.history.silences.insert(node, silence);
+            let since = Time(self.history.nodes[node].last_served);
+            if fleet.is_checked(node) {
+                circumstances::survey_silent_node(since..=now, node, responds_to_peers, fleet, cx);
+            }
         }
     }
 }

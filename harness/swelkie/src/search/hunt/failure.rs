@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::counterexample::Counterexample;
-use swelkie_checkers::{Anomaly, AnomalyKind, Crash};
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Crash};
 use swelkie_engine::ViolationKind;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Cause, Reason, Report};
@@ -17,8 +17,7 @@ use super::hazard::Hazard;
 
 /// The kinds of anomaly that say that the cluster did too little, rather than something wrong. They
 /// often follow from another failure of the same run. The most specific kind is first.
-const LIVENESS_KINDS: [AnomalyKind; 6] = [
-    AnomalyKind::AllCrashed,
+const LIVENESS_KINDS: [AnomalyKind; 5] = [
     AnomalyKind::Unresponsive,
     AnomalyKind::NoProgress,
     AnomalyKind::Unavailable,
@@ -55,6 +54,8 @@ pub(super) struct Failure {
     pub outlasted_recovery: Option<Duration>,
     reason: Option<Reason>,
     family: Family,
+    /// The name of the node assertion that failed.
+    assertion: Option<String>,
     /// The crash, or the panic that preceded a stall.
     crash: Option<Crash>,
 }
@@ -72,7 +73,7 @@ impl Failure {
     }
 
     pub(super) fn is_dead_thread(&self) -> bool {
-        self.family == Family::Kind(ViolationKind::DeadThread.as_str().into())
+        self.family == Family::Kind(ViolationKind::DeadThread.into())
     }
 
     /// Returns `true` if a process or one of its threads has died.
@@ -83,7 +84,7 @@ impl Failure {
     }
 
     pub(super) fn is_process_crash(&self) -> bool {
-        self.family == Family::Kind(ViolationKind::Crashed.as_str().into())
+        self.family == Family::Kind(ViolationKind::Crashed.into())
     }
 
     /// Returns `true` if the failure identifies a place in the node's code.
@@ -128,17 +129,13 @@ impl Failure {
             outlasted_recovery: None,
             reason: None,
             family: Family::Kind(kind.into()),
+            assertion: None,
             crash: None,
         }
     }
 
     fn all(report: &Report) -> impl Iterator<Item = Failure> {
-        // A node that asserts convergence as it exits cannot know that its run was cut short.
-        let is_cut_short = report.run.events.exceeded_limit.is_some();
-        let causes = report.invalidating_causes().filter(move |cause| {
-            !(is_cut_short
-                && anomalies_of(cause, report).any(|anomaly| is_final_assertion(anomaly, report)))
-        });
+        let causes = report.invalidating_causes();
         causes.enumerate().map(|(rank, cause)| Failure {
             key: cause.key.clone(),
             rank,
@@ -148,6 +145,7 @@ impl Failure {
             outlasted_recovery: None,
             reason: cause.reason,
             family: Family::of(cause, report),
+            assertion: anomalies_of(cause, report).find_map(|anomaly| anomaly.assertion.clone()),
             crash: crash_of(cause, report),
         })
     }
@@ -191,6 +189,13 @@ impl Failure {
     /// Returns `true` if another run has this failure too.
     pub(super) fn occurs_in(&self, report: &Report) -> bool {
         Failure::all(report).any(|other| self.resembles(&other))
+    }
+
+    /// Returns `true` if another run has this failure too, but with an excuse.
+    pub(super) fn is_excused_in(&self, report: &Report) -> bool {
+        report.excused.iter().any(|anomaly| {
+            self.family == Family::Kind(anomaly.kind.clone()) && self.assertion == anomaly.assertion
+        })
     }
 
     /// Returns `true` if another run would have shown this failure, and does not. A run that is
@@ -263,14 +268,11 @@ fn may_be_late(cause: &Cause, report: &Report) -> bool {
     let may_be_from_checker = spec.checker.is_some() && is_last;
 
     (may_be_from_checker && spec.recovery().fixed)
-        || anomalies_of(cause, report)
-            .all(|anomaly| anomaly.provisional || is_final_assertion(anomaly, report))
-}
-
-/// Returns `true` for an assertion that first failed while its node was shutting down.
-fn is_final_assertion(anomaly: &Anomaly, report: &Report) -> bool {
-    anomaly.kind == AnomalyKind::NodeAssertion
-        && anomaly.time >= Some(report.milestones.end.nanos())
+        || anomalies_of(cause, report).all(|anomaly| {
+            // The recovery time is also the time that a majority gets to notice a fault.
+            matches!(anomaly.class, Class::Convergence | Class::Silence)
+                || anomaly.kind == AnomalyKind::Unavailable
+        })
 }
 
 fn crash_of(cause: &Cause, report: &Report) -> Option<Crash> {

@@ -7,15 +7,14 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use swelkie_report::shell::quote;
-use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 
 use super::HuntReport;
 use super::failure::Failure;
 use super::hazard::Hazard;
-use super::hunter::as_judged;
 use super::leads::{Lead, RunId};
 use super::ordering::OrderExperiment;
+use super::outcome::as_judged;
 use crate::error::RunError;
 use crate::harness::Harness;
 use crate::paths::slug;
@@ -26,8 +25,8 @@ use crate::search::swarm::{Stage, Swarm};
 use crate::search::trial::{Rules, run_parallel};
 use crate::suite::lock;
 
-/// The number of times that a live finding is repeated, to measure how often it reproduces.
-const LIVE_REPETITIONS: usize = 5;
+/// The number of times that an unreliable finding is repeated, to measure how often it reproduces.
+const REPETITIONS: usize = 5;
 /// The wall time that the test for reordering gets, even if shrinking has used up the budget.
 const MIN_ORDER_EXPERIMENT_TIME: Duration = Duration::from_secs(5);
 
@@ -59,7 +58,8 @@ pub struct Finding {
     pub needs_reordering: bool,
     /// The keys of related causes, which are similar or occurred in the same runs.
     pub symptoms: BTreeSet<String>,
-    /// How often a live run failed again. `None` for a simulation, or after an interrupt.
+    /// How often the run failed again. `None` for a simulation that repeats itself, or after an
+    /// interrupt.
     pub reproduction: Option<Reproduction>,
 }
 
@@ -102,7 +102,7 @@ impl Finding {
     }
 }
 
-/// The results of repeating a live run.
+/// The results of repeating a run that is live, or otherwise not deterministic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reproduction {
     /// The number of repetitions that failed with the same cause.
@@ -186,18 +186,25 @@ impl Investigator<'_> {
         Ok(())
     }
 
-    /// Repeats and stores the minimized run.
+    /// Repeats and stores the minimized run. Unless that is certain to fail, also measures how often
+    /// it does.
     fn store(&self, shrunk: &Shrunk) -> Result<(Report, Option<Reproduction>), RunError> {
-        if !shrunk.spec.sim() {
-            return self.repeat_live(shrunk);
+        if shrunk.spec.sim() {
+            let report = self.plan(shrunk)?.run(&mut ())?;
+            if shows_cause(&report, &shrunk.cause) {
+                return Ok((report, None));
+            }
         }
+        self.repeat(shrunk)
+    }
+
+    fn plan(&self, shrunk: &Shrunk) -> Result<Plan, RunError> {
         // A run that failed before the search cut it short might never end.
         let rules = Rules {
             max_events: shrunk.minimized.report.run.events.exceeded_limit,
             ..Rules::default()
         };
-        let report = rules.plan(&shrunk.spec, self.harness)?.run(&mut ())?;
-        Ok((report, None))
+        rules.plan(&shrunk.spec, self.harness)
     }
 
     /// Returns the report of the last failing trial, of which only the regression test remains.
@@ -273,10 +280,10 @@ impl Investigator<'_> {
         lead.keys().all(|key| named.contains(key))
     }
 
-    /// Repeats and stores a minimized live run. Returns the report to show, and how many
+    /// Repeats and stores a minimized run that may pass. Returns the report to show, and how many
     /// repetitions failed with the same cause. An interrupt makes that number unknown.
-    fn repeat_live(&self, shrunk: &Shrunk) -> Result<(Report, Option<Reproduction>), RunError> {
-        let reports = self.run_repetitions(&shrunk.spec)?;
+    fn repeat(&self, shrunk: &Shrunk) -> Result<(Report, Option<Reproduction>), RunError> {
+        let reports = self.run_repetitions(shrunk)?;
         let failed: Vec<&Report> = reports
             .iter()
             .filter(|report| shows_cause(report, &shrunk.cause))
@@ -288,7 +295,7 @@ impl Investigator<'_> {
         } else {
             Some(Reproduction {
                 failed: failed.len(),
-                runs: LIVE_REPETITIONS,
+                runs: REPETITIONS,
             })
         };
         if let Some(&report) = failed.first() {
@@ -308,22 +315,22 @@ impl Investigator<'_> {
         Ok((report, reproduction))
     }
 
-    /// Executes `spec` [`LIVE_REPETITIONS`] times in parallel, and returns the reports.
-    fn run_repetitions(&self, spec: &RunSpec) -> Result<Vec<Report>, RunError> {
+    /// Executes the minimized run [`REPETITIONS`] times in parallel, and returns the reports.
+    fn run_repetitions(&self, shrunk: &Shrunk) -> Result<Vec<Report>, RunError> {
         let results = Mutex::new(Vec::new());
         run_parallel(self.jobs, &|index| {
-            if index >= LIVE_REPETITIONS {
+            if index >= REPETITIONS {
                 return false;
             }
-            let result = self.run_until_stopped(spec);
+            let result = self.run_until_stopped(shrunk);
             lock(&results).push(result);
             true
         });
         lock(&results).drain(..).collect()
     }
 
-    fn run_until_stopped(&self, spec: &RunSpec) -> Result<Report, RunError> {
-        let plan = Plan::with_harness(spec, self.harness)?;
+    fn run_until_stopped(&self, shrunk: &Shrunk) -> Result<Report, RunError> {
+        let plan = self.plan(shrunk)?;
         plan.run(&mut StopWatcher(|| self.observer.stop()))
     }
 }

@@ -9,18 +9,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use swelkie_analysis::check::Strictness;
-use swelkie_checkers::Validity;
-use swelkie_protocol::text::grouped;
-use swelkie_protocol::units::short_duration;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
-use swelkie_store::report::{Report, Warning, WarningKind};
+use swelkie_store::report::{Report, WarningKind};
 use tracing::info;
 
-use super::budget::{MIN_RECOVERY_FACTOR, SearchBudget, event_limit, is_storm, long_recovery};
+use super::budget::{SearchBudget, event_limit};
 use super::failure::Failure;
 use super::hazard::Hazard;
 use super::leads::{self, Lead, RunId};
+use super::outcome::{self, Rerun, as_judged};
 use crate::error::RunError;
 use crate::harness::Harness;
 use crate::plan::Plan;
@@ -198,159 +196,37 @@ impl<'a> Hunter<'a> {
         event_limit(spec, self.swarm.profile.cost, self.budget.requested)
     }
 
-    fn run_trial(
+    /// Executes a run, with the reruns that it takes to [settle](outcome::settle) it. Returns the
+    /// report that counts, and its failures.
+    fn settle(
         &self,
-        spec: RunSpec,
+        spec: &RunSpec,
         max_events: Option<u64>,
         watcher: &mut dyn Watcher,
-    ) -> Result<Report, RunError> {
-        let rules = Rules {
-            strictness: Strictness::DeadThreads,
-            max_events,
-            ..Rules::default()
-        };
-        let mut report = run_trial_with(spec, rules, self.harness, watcher)?;
-
-        if let Some(limit) = report.run.events.exceeded_limit
-            && Failure::reportable(&report).is_empty()
-        {
-            report.validity = Validity::Unknown;
-            report.exit_status = ExitStatus::Inconclusive;
-            report.headline = format!("too many events with seed {}", report.spec.seed().0);
-            let remark = if is_storm(&report, self.swarm.profile.cost) {
-                "the nodes were far busier than without faults"
-            } else {
-                "a much larger --budget allows more"
+    ) -> Result<(Report, Vec<Failure>), RunError> {
+        let (mut report, outcome) = outcome::settle(self.swarm, spec, max_events, |trial| {
+            let rules = Rules {
+                strictness: Strictness::DeadThreads,
+                max_events: trial.max_events,
+                ..Rules::default()
             };
-            let text = format!(
-                "a run was cut short at {}, after {} events; {remark}",
-                report.milestones.end,
-                grouped(limit)
-            );
-            report.warnings = vec![Warning::new(WarningKind::EventLimit, text)];
-        }
-        Ok(report)
-    }
-
-    /// Executes a run, with the latency and the time to recover that it takes to judge it. Returns
-    /// the report that counts, and its failures.
-    fn judge(
-        &self,
-        mut spec: RunSpec,
-        max_events: Option<u64>,
-        watcher: &mut dyn Watcher,
-    ) -> Result<(Report, Vec<Failure>), RunError> {
-        let (report, failures) = self.run_patiently(spec.clone(), max_events, watcher)?;
-        if !failures.is_empty() || !is_storm(&report, self.swarm.profile.cost) {
-            return Ok((report, failures));
-        }
-
-        // Messages that cause each other make fewer rounds on a slower network.
-        let mut storm = report.clone();
-        if self.swarm.given.latency.is_none() {
-            spec.latency = Some(self.swarm.max_latency());
-            let (slower, failures) = self.run_patiently(spec.clone(), max_events, watcher)?;
-            if !failures.is_empty() {
-                return Ok((slower, failures));
+            if !matches!(trial.rerun, Some(Rerun::LongerRecovery(_))) {
+                return run_trial_with(trial.spec, rules, self.harness, watcher);
             }
-            storm = slower;
-        }
 
-        let evidence = self.end_storm_early(spec, &storm, watcher)?;
-        Ok(evidence.unwrap_or((report, failures)))
-    }
-
-    /// Repeats a run without clients that was cut short by a `storm` late in its recovery. Returns
-    /// a run that ends before the cut, and the failures that both have, if there are any.
-    ///
-    /// A cluster that has not converged may cause a growing storm, so that no long run of it ends.
-    /// Such a cluster is not waiting for a slow timer.
-    fn end_storm_early(
-        &self,
-        mut spec: RunSpec,
-        storm: &Report,
-        watcher: &mut dyn Watcher,
-    ) -> Result<Option<(Report, Vec<Failure>)>, RunError> {
-        let end = storm.milestones.end;
-        let waited = end.since(storm.milestones.settled.unwrap_or(end));
-        let recovery = Duration::from_secs_f64(self.swarm.min_recovery().ceil());
-        let is_diverging = !spec.has_operations()
-            && self.swarm.given.recovery.is_none()
-            && waited > recovery
-            && is_storm(storm, self.swarm.profile.cost);
-        if !is_diverging {
-            return Ok(None);
-        }
-
-        spec.recovery = Some(recovery);
-        let shorter = self.run_trial(spec, storm.run.events.exceeded_limit, watcher)?;
-        let mut lasting = Failure::reportable(&shorter);
-        lasting.retain(|failure| storm.causes.iter().any(|cause| cause.key == failure.key));
-        for failure in &mut lasting {
-            failure.outlasted_recovery = Some(Duration::from_secs(waited.as_secs()));
-        }
-        Ok((!lasting.is_empty()).then_some((shorter, lasting)))
-    }
-
-    /// Executes a run, and repeats it with a longer recovery if the nodes may only be late. Returns
-    /// the report that counts, and its failures.
-    fn run_patiently(
-        &self,
-        mut spec: RunSpec,
-        max_events: Option<u64>,
-        watcher: &mut dyn Watcher,
-    ) -> Result<(Report, Vec<Failure>), RunError> {
-        let report = self.run_trial(spec.clone(), max_events, watcher)?;
-        let mut failures = Failure::reportable(&report);
-
-        // A live run would not repeat itself.
-        let Some(max_events) = max_events else {
-            return Ok((report, failures));
-        };
-        if self.swarm.given.recovery.is_some()
-            || !failures.iter().any(|failure| failure.may_be_late)
-        {
-            return Ok((report, failures));
-        }
-
-        // The budget must not cancel the only evidence of a bug.
-        let mut watcher = StopWatcher(|| {
-            let has_failure = lock(&self.state).has_failure;
-            if has_failure {
-                watcher.stop()
-            } else {
-                self.observer.stop()
-            }
-        });
-        let recovery = long_recovery(&report, max_events);
-        spec.recovery = Some(recovery);
-        let longer_limit = max_events.saturating_mul(MIN_RECOVERY_FACTOR + 1);
-        let mut longer = self.run_trial(spec, Some(longer_limit), &mut watcher)?;
-
-        // Prefer the shorter run, which is faster to shrink.
-        let lasting = Failure::reportable(&longer);
-        failures.retain(|failure| {
-            !failure.may_be_late || lasting.iter().any(|other| other.key == failure.key)
-        });
-        for failure in failures.iter_mut().filter(|failure| failure.may_be_late) {
-            failure.outlasted_recovery = Some(recovery);
-        }
-        if !failures.is_empty() {
-            return Ok((report, failures));
-        }
-
-        if longer.exit_status == ExitStatus::Success {
-            let text = format!(
-                "slow recovery: a run failed with {} to recover, but passed with {}; to require a \
-                 time, set --recovery",
-                short_duration(report.spec.recovery().timeout),
-                short_duration(recovery)
-            );
-            longer
-                .warnings
-                .push(Warning::new(WarningKind::SlowRecovery, text));
-        }
-        Ok((longer, lasting))
+            // The budget must not cancel the only evidence of a bug.
+            let mut watcher = StopWatcher(|| {
+                let has_failure = lock(&self.state).has_failure;
+                if has_failure {
+                    watcher.stop()
+                } else {
+                    self.observer.stop()
+                }
+            });
+            run_trial_with(trial.spec, rules, self.harness, &mut watcher)
+        })?;
+        let failures = outcome.annotate(&mut report, self.swarm.profile.cost);
+        Ok((report, failures))
     }
 
     /// Executes a run. Returns its report and its failures.
@@ -361,7 +237,7 @@ impl<'a> Hunter<'a> {
     ) -> Result<(Report, Vec<Failure>), RunError> {
         let stage = self.stages[run.stage];
         let Draw { spec, pattern, .. } = self.swarm.draw(stage, run.seed);
-        let (mut report, failures) = self.judge(spec.clone(), self.event_limit(&spec), watcher)?;
+        let (mut report, failures) = self.settle(&spec, self.event_limit(&spec), watcher)?;
         report
             .warnings
             .retain(|warning| self.concerns_user(warning.kind, stage));
@@ -399,7 +275,7 @@ impl<'a> Hunter<'a> {
 
             let spec = harmless.trial_spec();
             let max_events = self.event_limit(&spec);
-            let (control, _) = self.judge(spec, max_events, watcher)?;
+            let (control, _) = self.settle(&spec, max_events, watcher)?;
             match control.exit_status {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
                     attribute_to_hazard(&mut failures, hazard, &control);
@@ -486,15 +362,6 @@ impl<'a> Hunter<'a> {
     }
 }
 
-/// Returns a `drawn` run with the changes under which the search has produced its `report`.
-pub(super) fn as_judged(drawn: RunSpec, report: &Report) -> RunSpec {
-    RunSpec {
-        recovery: report.spec.recovery,
-        latency: report.spec.latency,
-        ..drawn
-    }
-}
-
 /// Marks the `failures` that do not occur in `control`, the same run without `hazard`.
 fn attribute_to_hazard(failures: &mut [Failure], hazard: Hazard, control: &Report) {
     for failure in failures {
@@ -575,7 +442,7 @@ mod tests {
     "#;
 
     /// Judges a `drawn` run in a hunt without options.
-    fn judge(drawn: RunSpec, max_events: u64) -> (Report, Vec<Failure>) {
+    fn judge(drawn: &RunSpec, max_events: u64) -> (Report, Vec<Failure>) {
         let swarm = Swarm {
             given: &RunSpec::default(),
             profile: &Profile::default(),
@@ -586,7 +453,7 @@ mod tests {
             requested: Duration::ZERO,
         };
         let hunter = Hunter::new(swarm, &[], &harness, budget, false, &());
-        hunter.judge(drawn, Some(max_events), &mut ()).unwrap()
+        hunter.settle(drawn, Some(max_events), &mut ()).unwrap()
     }
 
     #[test]
@@ -598,7 +465,7 @@ mod tests {
             .seed(7)
             .build();
 
-        let (report, _) = judge(drawn, 100);
+        let (report, _) = judge(&drawn, 100);
         assert_eq!(report.exit_status, ExitStatus::Inconclusive);
         assert_eq!(report.headline, "too many events with seed 7");
         assert_eq!(report.run.events.total, 101);
@@ -625,7 +492,7 @@ mod tests {
                 .recovery(Duration::from_secs(recovery))
                 .build();
 
-            let (report, _) = judge(drawn, 8000);
+            let (report, _) = judge(&drawn, 8000);
             assert_eq!(report.exit_status, expected, "{}", report.headline);
         }
     }

@@ -16,6 +16,7 @@ mod hunter;
 mod leads;
 mod merge;
 mod ordering;
+mod outcome;
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,0 +1,288 @@
+//! Decides what the nodes are to blame for.
+//!
+//! Checkers report anomalies, and the engine reports the [`Circumstance`]s of a run. Neither weighs
+//! one against the other. That is done by [`apply`], according to one table, which the guide
+//! repeats under "Excuses".
+//!
+//! To add an excuse, add a [`CircumstanceKind`] and its row, and report the circumstance.
+
+mod table;
+#[cfg(test)]
+mod tests;
+
+use std::fmt::Write as _;
+use std::ops::RangeInclusive;
+
+use serde::{Deserialize, Serialize};
+
+use crate::history::Nanos;
+use crate::verdict::{Anomaly, Validity, Verdict};
+use table::TABLE;
+
+/// The period of something that holds throughout a run.
+pub const WHOLE_RUN: RangeInclusive<Nanos> = 0..=Nanos::MAX;
+
+/// A group of anomalies that have the same excuses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Class {
+    /// What no circumstance explains, such as a duplicate id, a protocol violation or a segfault.
+    #[default]
+    Safety,
+    /// The final state is wrong, but more time might have repaired it.
+    Convergence,
+    /// A node stopped answering its clients.
+    Silence,
+    /// An operation never succeeded in a phase that requires progress.
+    Stall,
+    /// Too few operations succeeded, or a metric missed its bound.
+    Shortfall,
+    /// A node did not come up in time.
+    Timeout,
+    /// A node gave up: it exited with a status, or rejected its initialization.
+    Exit,
+    /// A node or one of its threads died of an uncaught error, or aborted.
+    Panic,
+}
+
+impl Class {
+    /// Returns `true` if the nodes did too little, rather than something wrong.
+    #[must_use]
+    pub fn is_liveness(self) -> bool {
+        table::LIVENESS.contains(&self)
+    }
+}
+
+/// The nodes and the period in which an anomaly arose. The default is the whole run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Scope {
+    /// The indices of the nodes, or `None` for all.
+    pub nodes: Option<Vec<usize>>,
+    /// The period.
+    pub period: RangeInclusive<Nanos>,
+}
+
+impl Scope {
+    /// Creates the scope of an anomaly of a single node.
+    #[must_use]
+    pub fn of_node(node: usize, period: RangeInclusive<Nanos>) -> Scope {
+        Scope {
+            nodes: Some(vec![node]),
+            period,
+        }
+    }
+
+    fn includes(&self, node: usize) -> bool {
+        self.nodes.as_ref().is_none_or(|all| all.contains(&node))
+    }
+}
+
+impl Default for Scope {
+    fn default() -> Scope {
+        Scope {
+            nodes: None,
+            period: WHOLE_RUN,
+        }
+    }
+}
+
+/// A condition under which even a correct node may show some anomalies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CircumstanceKind {
+    /// A fault has recently made a write or a sync of the node fail.
+    DiskError,
+    /// The removal of the node has been requested.
+    Leaving,
+    /// The node is a server that was added, and has never been ready.
+    Joining,
+    /// A supervisor restarts the node whenever it exits.
+    Supervised,
+    /// The run was cut short.
+    EndedEarly,
+    /// The node is a member, but is down.
+    NodeDown,
+    /// The node may need a peer that is down for good.
+    PeerDown,
+    /// The node may or may not be a member.
+    UncertainMember,
+    /// The harness discarded a long line of the node.
+    LineDiscarded,
+    /// The simulator slowed the node down.
+    Throttled,
+    /// The node tried to reach an address that the simulation lacks, and no fault had any effect.
+    UnreachableAddress,
+    /// The node's adapter is failing, and has attempted no connection since its server restarted.
+    NoReconnect,
+    /// The node's adapter does not reply, and may have hung instead of its server.
+    SilentAdapter,
+    /// No adapter replied in a whole phase.
+    AllAdaptersSilent,
+    /// The node ignores its clients, but still responds to other nodes.
+    RespondsToPeers,
+    /// The node has restarted with its data deleted.
+    Wiped,
+    /// The node has restarted, and keeps its state only in memory.
+    StoresNothing,
+    /// The network loses messages even without faults.
+    MessageLoss,
+    /// The run is live, where a conclusive wait would take too long.
+    Live,
+    /// The adapters may be wrong, because a stalled operation has never worked.
+    UnprovenAdapter,
+    /// The cluster has recovered from a long outage before, and may just be out again.
+    EarlierOutage,
+}
+
+/// Something that happened in a run, and may excuse an anomaly.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Circumstance {
+    /// The kind.
+    pub kind: CircumstanceKind,
+    /// The index of the node, or `None` if the circumstance is not about a single node.
+    pub node: Option<usize>,
+    /// The period in which the circumstance is known to have held.
+    pub period: RangeInclusive<Nanos>,
+    /// A clause that describes the circumstance, such as `n2 stayed down`.
+    pub text: String,
+    /// Advice on how to get a conclusive result.
+    pub help: Option<&'static str>,
+}
+
+impl Circumstance {
+    /// Creates a circumstance that is not about a single node.
+    #[must_use]
+    pub fn new(
+        kind: CircumstanceKind,
+        period: RangeInclusive<Nanos>,
+        text: impl Into<String>,
+    ) -> Circumstance {
+        Circumstance {
+            kind,
+            node: None,
+            period,
+            text: text.into(),
+            help: None,
+        }
+    }
+
+    /// Sets the node.
+    #[must_use]
+    pub fn with_node(mut self, node: usize) -> Circumstance {
+        self.node = Some(node);
+        self
+    }
+
+    /// Sets the advice.
+    #[must_use]
+    pub fn with_help(mut self, help: &'static str) -> Circumstance {
+        self.help = Some(help);
+        self
+    }
+}
+
+/// What an excuse means for a verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// The verdict is unaffected. The anomaly is what a correct node does.
+    Expected,
+    /// The run is at best unknown. The anomaly says nothing, because it had no time to resolve.
+    Premature,
+    /// The run is at best unknown. The anomaly may or may not be a bug.
+    Doubt,
+}
+
+/// Returns `true` if an anomaly of this `class` is what a correct node does in this `circumstance`.
+///
+/// The engine needs to know that during the run, because it does not restart a node that has crashed.
+#[must_use]
+pub fn is_expected(class: Class, circumstance: CircumstanceKind) -> bool {
+    TABLE.iter().any(|row| {
+        row.effect == Effect::Expected
+            && row.circumstance == circumstance
+            && row.classes.contains(&class)
+    })
+}
+
+/// Returns the first of the excuses for `anomaly` in the order of the table, if there are any.
+#[must_use]
+pub fn find<'a>(
+    anomaly: &Anomaly,
+    circumstances: &'a [Circumstance],
+) -> Option<(Effect, &'a Circumstance)> {
+    TABLE
+        .iter()
+        .filter(|row| row.classes.contains(&anomaly.class))
+        // An inconclusive anomaly blames no node. It may only have come too early.
+        .filter(|row| !anomaly.inconclusive || row.effect == Effect::Premature)
+        .find_map(|row| {
+            let mut candidates = circumstances.iter();
+            let circumstance = candidates.find(|each| row.applies(each, &anomaly.scope))?;
+            Some((row.effect, circumstance))
+        })
+}
+
+/// Attaches its excuse to each anomaly that has one, and revises the validity accordingly.
+///
+/// An excused anomaly stays in [`Verdict::anomalies`] if it is a reason why the verdict is unknown.
+/// Otherwise it would only dilute the others, and moves to [`Verdict::excused`].
+pub fn apply(verdict: &mut Verdict, circumstances: &[Circumstance]) {
+    let mut violations = Vec::new();
+    let mut doubted = Vec::new();
+    let mut inconclusive = Vec::new();
+    let mut validity = Validity::Valid;
+
+    for mut anomaly in std::mem::take(&mut verdict.anomalies) {
+        let Some((effect, circumstance)) = find(&anomaly, circumstances) else {
+            if anomaly.inconclusive {
+                validity = validity.min(Validity::Unknown);
+                inconclusive.push(anomaly);
+            } else {
+                validity = Validity::Invalid;
+                violations.push(anomaly);
+            }
+            continue;
+        };
+
+        // The missing values would be explained as if the nodes had lost them.
+        if anomaly.class == Class::Convergence {
+            verdict.missing.clear();
+        }
+
+        attach(&mut anomaly, circumstance);
+        if effect != Effect::Expected {
+            validity = validity.min(Validity::Unknown);
+        }
+        match effect {
+            Effect::Expected | Effect::Premature => verdict.excused.push(anomaly),
+            Effect::Doubt => doubted.push(anomaly),
+        }
+    }
+
+    // The first anomaly represents the run, so it must be one that determines the verdict.
+    if violations.is_empty() {
+        verdict.anomalies = doubted;
+    } else {
+        verdict.anomalies = violations;
+        verdict.excused.extend(doubted);
+    }
+    verdict.anomalies.extend(inconclusive);
+    verdict.validity = validity;
+}
+
+fn attach(anomaly: &mut Anomaly, circumstance: &Circumstance) {
+    anomaly.excuse = Some(circumstance.kind);
+    anomaly.inconclusive = true;
+
+    // A placeholder follows the anomalies that it stands for, which give the reason.
+    if anomaly.omitted.is_none() {
+        let reason = &circumstance.text;
+        let _ = write!(
+            anomaly.text,
+            "\nthis does not prove a bug, because {reason}"
+        );
+        if let Some(help) = circumstance.help {
+            let _ = write!(anomaly.text, "\nhelp: {help}");
+        }
+    }
+}

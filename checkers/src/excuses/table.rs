@@ -1,0 +1,103 @@
+//! The table of excuses. Whatever it does not list is the fault of the nodes.
+
+use super::CircumstanceKind::{
+    self, AllAdaptersSilent, DiskError, EarlierOutage, EndedEarly, Joining, Leaving, LineDiscarded,
+    Live, MessageLoss, NoReconnect, NodeDown, PeerDown, RespondsToPeers, SilentAdapter,
+    StoresNothing, Supervised, Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress,
+    Wiped,
+};
+use super::Class::{self, Convergence, Exit, Panic, Shortfall, Silence, Stall, Timeout};
+use super::Effect::{self, Doubt, Expected, Premature};
+use super::{Circumstance, Scope};
+use Nodes::{Any, Own};
+use Timing::{AtEnd, During};
+
+pub(super) const LIVENESS: &[Class] = &[Convergence, Silence, Stall, Shortfall, Timeout];
+
+/// If several rows apply, the first one counts.
+#[rustfmt::skip]
+pub(super) const TABLE: &[Row] = &[
+    row(DiskError,          &[Exit, Panic],                     Own, AtEnd,  Expected),
+    row(Leaving,            &[Exit],                            Own, AtEnd,  Expected),
+    row(Joining,            &[Exit],                            Own, AtEnd,  Expected),
+    row(Supervised,         &[Exit],                            Own, AtEnd,  Expected),
+    row(EndedEarly,         &[Convergence, Silence, Shortfall], Any, AtEnd,  Premature),
+    row(NodeDown,           &[Stall],                           Own, AtEnd,  Doubt),
+    row(UncertainMember,    &[Stall],                           Any, AtEnd,  Doubt),
+    row(LineDiscarded,      LIVENESS,                           Any, During, Doubt),
+    row(PeerDown,           &[Silence],                         Own, During, Doubt),
+    row(PeerDown,           &[Timeout, Exit],                   Own, AtEnd,  Doubt),
+    row(UnreachableAddress, LIVENESS,                           Any, During, Doubt),
+    row(UnreachableAddress, &[Exit, Panic],                     Own, During, Doubt),
+    row(NoReconnect,        &[Silence, Stall, Shortfall],       Own, AtEnd,  Doubt),
+    row(SilentAdapter,      &[Silence],                         Own, During, Doubt),
+    row(AllAdaptersSilent,  &[Stall],                           Any, AtEnd,  Doubt),
+    row(RespondsToPeers,    &[Silence],                         Own, During, Doubt),
+    row(Wiped,              &[Stall],                           Any, AtEnd,  Doubt),
+    row(StoresNothing,      &[Stall],                           Any, AtEnd,  Doubt),
+    row(MessageLoss,        &[Stall],                           Any, During, Doubt),
+    row(Live,               &[Stall],                           Any, During, Doubt),
+    row(UnprovenAdapter,    &[Stall],                           Any, AtEnd,  Doubt),
+    row(EarlierOutage,      &[Stall],                           Any, AtEnd,  Doubt),
+    row(Throttled,          LIVENESS,                           Any, During, Doubt),
+];
+
+/// The rule that a kind of circumstance excuses some classes of anomaly.
+pub(super) struct Row {
+    pub circumstance: CircumstanceKind,
+    pub classes: &'static [Class],
+    pub nodes: Nodes,
+    pub timing: Timing,
+    pub effect: Effect,
+}
+
+/// The nodes that a circumstance must be about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Nodes {
+    /// Any node or none, because nodes depend on each other.
+    Any,
+    /// One of the anomaly's own nodes.
+    Own,
+}
+
+/// The time at which a circumstance must have held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Timing {
+    /// Any time in the anomaly's period.
+    During,
+    /// The end of the anomaly's period.
+    AtEnd,
+}
+
+const fn row(
+    circumstance: CircumstanceKind,
+    classes: &'static [Class],
+    nodes: Nodes,
+    timing: Timing,
+    effect: Effect,
+) -> Row {
+    Row {
+        circumstance,
+        classes,
+        nodes,
+        timing,
+        effect,
+    }
+}
+
+impl Row {
+    /// Returns `true` if `circumstance` is of this row's kind, and concerns an anomaly's `scope`.
+    pub(super) fn applies(&self, circumstance: &Circumstance, scope: &Scope) -> bool {
+        let has_node = match self.nodes {
+            Any => true,
+            Own => circumstance.node.is_some_and(|node| scope.includes(node)),
+        };
+
+        let held = &circumstance.period;
+        let has_time = match self.timing {
+            During => held.start() <= scope.period.end() && scope.period.start() <= held.end(),
+            AtEnd => held.contains(scope.period.end()),
+        };
+        circumstance.kind == self.circumstance && has_node && has_time
+    }
+}

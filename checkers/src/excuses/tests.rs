@@ -1,0 +1,240 @@
+//! Tests the table as a whole, against its copy in the guide.
+
+use itertools::{Itertools as _, iproduct};
+
+use super::*;
+use crate::verdict::MissingValue;
+
+/// The anomalies of the tests are about this node, from 10 ns to 20 ns.
+const NODE: usize = 1;
+const PERIOD: RangeInclusive<Nanos> = 10..=20;
+
+const NODES: [Option<usize>; 3] = [None, Some(0), Some(NODE)];
+const PERIODS: [RangeInclusive<Nanos>; 6] = [0..=9, 0..=10, 15..=15, 20..=20, 21..=30, WHOLE_RUN];
+
+/// Returns all classes. The `match` keeps the list complete.
+fn classes() -> Vec<Class> {
+    let next = |class: &Class| match class {
+        Class::Safety => Some(Class::Convergence),
+        Class::Convergence => Some(Class::Silence),
+        Class::Silence => Some(Class::Stall),
+        Class::Stall => Some(Class::Shortfall),
+        Class::Shortfall => Some(Class::Timeout),
+        Class::Timeout => Some(Class::Exit),
+        Class::Exit => Some(Class::Panic),
+        Class::Panic => None,
+    };
+    std::iter::successors(Some(Class::Safety), next).collect()
+}
+
+fn name(value: impl Serialize) -> String {
+    serde_json::to_value(value)
+        .unwrap()
+        .as_str()
+        .unwrap()
+        .to_owned()
+}
+
+/// A row of the table in the guide.
+struct GuideRow {
+    kind: CircumstanceKind,
+    classes: Vec<String>,
+    nodes: String,
+    time: String,
+    verdict: String,
+}
+
+fn guide_rows() -> Vec<GuideRow> {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../harness/guide/results.md");
+    let guide = std::fs::read_to_string(path).unwrap();
+    let lines = guide
+        .lines()
+        .skip_while(|line| !line.starts_with("| Circumstance |"));
+
+    let mut rows = Vec::new();
+    for line in lines.skip(2).take_while(|line| line.starts_with('|')) {
+        let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
+        let [circumstance, classes, nodes, time, verdict] = cells[..] else {
+            panic!("expected five cells: {line}");
+        };
+        let kind = circumstance.split('`').nth(1).unwrap();
+        let classes = classes.replace(
+            "liveness",
+            "convergence, silence, stall, shortfall, timeout",
+        );
+        rows.push(GuideRow {
+            kind: serde_json::from_value(kind.into()).unwrap(),
+            classes: classes.split(", ").map(str::to_owned).collect(),
+            nodes: nodes.to_owned(),
+            time: time.to_owned(),
+            verdict: verdict.to_owned(),
+        });
+    }
+    rows
+}
+
+impl GuideRow {
+    /// Returns the verdict that the row gives an anomaly of `class`, if the row applies.
+    fn verdict(&self, class: &str, circumstance: &Circumstance) -> Option<Validity> {
+        let has_node = match self.nodes.as_str() {
+            "any" => true,
+            "own" => circumstance.node == Some(NODE),
+            other => panic!("unknown nodes `{other}`"),
+        };
+        let has_time = match self.time.as_str() {
+            "during" => PERIOD
+                .clone()
+                .any(|time| circumstance.period.contains(&time)),
+            "at the end" => circumstance.period.contains(PERIOD.end()),
+            other => panic!("unknown time `{other}`"),
+        };
+        let validity = match self.verdict.as_str() {
+            "UNKNOWN" => Validity::Unknown,
+            "Unaffected" => Validity::Valid,
+            other => panic!("unknown verdict `{other}`"),
+        };
+
+        let has_class = self.classes.iter().any(|each| each == class);
+        (self.kind == circumstance.kind && has_class && has_node && has_time).then_some(validity)
+    }
+}
+
+/// Returns a circumstance of each kind that either table lists, for each node and period.
+fn circumstances(rows: &[GuideRow]) -> Vec<Circumstance> {
+    let kinds = TABLE.iter().map(|row| row.circumstance);
+    let kinds = kinds
+        .chain(rows.iter().map(|row| row.kind))
+        .sorted()
+        .dedup();
+    iproduct!(kinds, NODES, PERIODS)
+        .map(|(kind, node, period)| Circumstance {
+            node,
+            ..Circumstance::new(kind, period, "of this").with_help("do that")
+        })
+        .collect()
+}
+
+fn verdict_with(anomalies: &[(Validity, Class)]) -> Verdict {
+    let mut verdict = Verdict::valid();
+    for &(validity, class) in anomalies {
+        let mut anomaly = Anomaly::new(name(class), "it failed").with_class(class);
+        anomaly.scope = Scope::of_node(NODE, PERIOD);
+        verdict.add_anomaly(validity, anomaly);
+    }
+    verdict
+}
+
+fn judge(anomalies: &[(Validity, Class)], circumstances: &[Circumstance]) -> Verdict {
+    let mut verdict = verdict_with(anomalies);
+    apply(&mut verdict, circumstances);
+
+    let kept = verdict.anomalies.len() + verdict.excused.len();
+    assert_eq!(kept, anomalies.len(), "{verdict:?}");
+    verdict
+}
+
+#[test]
+fn each_circumstance_does_to_each_class_what_the_guide_says() {
+    let rows = guide_rows();
+    for (class, circumstance) in iproduct!(classes(), circumstances(&rows)) {
+        let class_name = name(class);
+        let promised = rows
+            .iter()
+            .find_map(|row| row.verdict(&class_name, &circumstance));
+
+        let verdict = judge(
+            &[(Validity::Invalid, class)],
+            std::slice::from_ref(&circumstance),
+        );
+        let anomaly = verdict
+            .anomalies
+            .iter()
+            .chain(&verdict.excused)
+            .next()
+            .unwrap();
+        assert_eq!(
+            (verdict.validity, anomaly.excuse),
+            (
+                promised.unwrap_or(Validity::Invalid),
+                promised.map(|_| circumstance.kind)
+            ),
+            "{class:?}, {circumstance:?}"
+        );
+    }
+}
+
+#[test]
+fn circumstances_together_excuse_no_more_than_the_best_of_them() {
+    let mut all = circumstances(&guide_rows());
+    all.retain(|each| each.period == WHOLE_RUN);
+
+    for class in classes() {
+        let validity = |circumstances: &[Circumstance]| {
+            judge(&[(Validity::Invalid, class)], circumstances).validity
+        };
+        let alone: Vec<Validity> = all.chunks(1).map(validity).collect();
+        assert_eq!(Some(&validity(&all)), alone.iter().max(), "{class:?}");
+
+        for [first, second] in (0..all.len()).array_combinations() {
+            let pair = [all[first].clone(), all[second].clone()];
+            assert_eq!(
+                validity(&pair),
+                alone[first].max(alone[second]),
+                "{class:?}, {pair:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn nothing_excuses_or_dilutes_a_safety_violation() {
+    let all = circumstances(&guide_rows());
+    for class in classes() {
+        let verdict = judge(
+            &[
+                (Validity::Invalid, class),
+                (Validity::Invalid, Class::Safety),
+            ],
+            &all,
+        );
+        assert_eq!(verdict.validity, Validity::Invalid, "{class:?}");
+        assert!(
+            verdict.anomalies.iter().all(|each| !each.inconclusive),
+            "{verdict:?}"
+        );
+    }
+}
+
+#[test]
+fn unknown_run_never_becomes_valid() {
+    let all = circumstances(&guide_rows());
+    for (class, circumstances) in iproduct!(classes(), all.chunks(1).chain([&all[..]])) {
+        let verdict = judge(&[(Validity::Unknown, class)], circumstances);
+        assert_eq!(
+            verdict.validity,
+            Validity::Unknown,
+            "{class:?}, {circumstances:?}"
+        );
+    }
+}
+
+#[test]
+fn excused_anomaly_represents_the_run_and_gives_its_excuse() {
+    let mut verdict = verdict_with(&[
+        (Validity::Unknown, Class::Safety),
+        (Validity::Invalid, Class::Convergence),
+    ]);
+    verdict.missing.push(MissingValue {
+        kind: "lost".into(),
+        value: 0,
+        nodes: vec![NODE],
+    });
+    let throttled = Circumstance::new(CircumstanceKind::Throttled, WHOLE_RUN, "of this");
+    apply(&mut verdict, &[throttled.with_help("do that")]);
+
+    assert_eq!(
+        verdict.anomalies[0].text,
+        "it failed\nthis does not prove a bug, because of this\nhelp: do that"
+    );
+    assert_eq!(verdict.missing, []);
+}

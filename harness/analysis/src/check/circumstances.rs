@@ -1,0 +1,69 @@
+//! Collects the circumstances of a run, and dates its anomalies, so that the two can be compared.
+
+use std::ops::RangeInclusive;
+
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind};
+use swelkie_checkers::{AnomalyKind, Nanos, Verdict};
+use swelkie_engine::FinishedRun;
+use swelkie_protocol::Time;
+use swelkie_store::report::{Warning, WarningKind};
+
+use super::{exits, progress, sockets};
+
+/// Returns the circumstances that the engine has reported, and those that its records show.
+pub(super) fn of_run(run: &FinishedRun) -> Vec<Circumstance> {
+    let mut circumstances = run.circumstances.clone();
+    if run.end_reason.is_early() {
+        let end = run.milestones.end;
+        let text = format!("the run ended early, at {end}");
+        let period = end.nanos()..=Nanos::MAX;
+        circumstances.push(Circumstance::new(
+            CircumstanceKind::EndedEarly,
+            period,
+            text,
+        ));
+    }
+    circumstances.extend(exits::circumstances(run));
+    circumstances.extend(sockets::circumstances(run));
+    circumstances.extend(progress::circumstances(run));
+    circumstances
+}
+
+/// Returns the period from the end of the first startup, which has no bearing on the operations,
+/// until `end`. If the startup has failed, the period begins with the run.
+pub(super) fn until(run: &FinishedRun, end: Time) -> RangeInclusive<Nanos> {
+    // What ended the startup has happened at time zero, and does not count either.
+    let start = run.milestones.zero.map_or(0, |zero| zero.nanos() + 1);
+    start.min(end.nanos())..=end.nanos()
+}
+
+/// Returns a warning about throttling after the startup, unless an anomaly has reported it.
+pub(super) fn throttling_warning(run: &FinishedRun, verdict: &Verdict) -> Option<Warning> {
+    let is_reported = verdict.anomalies.iter().any(|anomaly| {
+        anomaly.excuse == Some(CircumstanceKind::Throttled)
+            || matches!(
+                anomaly.kind,
+                AnomalyKind::SimulatorLimit | AnomalyKind::MessageStorm
+            )
+    });
+    if is_reported {
+        return None;
+    }
+
+    let period = until(run, run.milestones.end);
+    let mut throttled: Vec<&Circumstance> = run
+        .circumstances
+        .iter()
+        .filter(|each| {
+            each.kind == CircumstanceKind::Throttled && period.contains(each.period.end())
+        })
+        .collect();
+    throttled.dedup_by_key(|each| each.node);
+
+    let (first, others) = throttled.split_first()?;
+    let text = match others.len() {
+        0 => first.text.clone(),
+        count => format!("{}; {count} more did so too", first.text),
+    };
+    Some(Warning::new(WarningKind::Throttled, text))
+}

@@ -1,0 +1,89 @@
+//! Reports the exits after which the engine has let a node go, or has restarted it.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
+use swelkie_checkers::{Anomaly, Validity, Verdict, ViolationKind};
+use swelkie_engine::{FinishedRun, NodeExit};
+use swelkie_protocol::text::counted;
+use swelkie_store::report::{Warning, WarningKind};
+
+use super::stderr;
+
+/// The exits of one node in one kind of circumstance.
+struct Series<'a> {
+    circumstance: CircumstanceKind,
+    first: &'a NodeExit,
+    count: u64,
+}
+
+fn series(run: &FinishedRun) -> impl Iterator<Item = Series<'_>> {
+    let mut all = BTreeMap::new();
+    for exit in &run.exits {
+        // A node can exit, restart and fail within one instant. Its excuse must not cover both.
+        let mut violations = run.violations.iter();
+        let has_failed =
+            violations.any(|each| each.node == exit.node && each.first_time == exit.time);
+        if !has_failed && let Some(circumstance) = exit.excuse {
+            let series = all.entry((exit.node, circumstance)).or_insert(Series {
+                circumstance,
+                first: exit,
+                count: 0,
+            });
+            series.count += 1;
+        }
+    }
+    all.into_values()
+}
+
+/// Returns an anomaly for each series of exits. The table of excuses decides whether it counts.
+pub(super) fn check(run: &FinishedRun) -> Verdict {
+    let mut verdict = Verdict::valid();
+    for Series { first, count, .. } in series(run) {
+        let mut text = format!("{} {}", run.nodes[first.node], first.report.status);
+        if count > 1 {
+            let _ = write!(text, " ({count} exits)");
+        }
+        stderr::append_tail(&mut text, &first.report.stderr_tail);
+
+        let time = first.time.nanos();
+        let mut anomaly =
+            Anomaly::new(ViolationKind::Crashed, text).with_class(first.report.class());
+        anomaly.node = Some(first.node);
+        anomaly.time = Some(time);
+        anomaly.scope = Scope::of_node(first.node, time..=time);
+        verdict.add_anomaly(Validity::Invalid, anomaly);
+    }
+    verdict
+}
+
+/// Returns the circumstances of the anomalies of [`check`].
+pub(super) fn circumstances(run: &FinishedRun) -> impl Iterator<Item = Circumstance> {
+    series(run).map(|series| {
+        let text = match series.circumstance {
+            CircumstanceKind::DiskError => "it has had a disk error",
+            CircumstanceKind::Leaving => "its removal was requested",
+            CircumstanceKind::Joining => "it was joining",
+            _ => "it runs with --restart",
+        };
+        let time = series.first.time.nanos();
+        Circumstance::new(series.circumstance, time..=time, text).with_node(series.first.node)
+    })
+}
+
+/// Warns about the servers that exited while they joined.
+pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
+    let mut exits = run
+        .exits
+        .iter()
+        .filter(|exit| exit.excuse == Some(CircumstanceKind::Joining));
+    let first = exits.next()?;
+    let text = format!(
+        "{} {} while it joined, and was restarted; see its log ({} in this run)",
+        run.nodes[first.node],
+        first.report.status,
+        counted(1 + exits.count() as u64, "such exit", "such exits")
+    );
+    Some(Warning::new(WarningKind::FailedJoin, text))
+}

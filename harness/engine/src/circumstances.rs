@@ -1,0 +1,284 @@
+//! The circumstances under which even correct nodes may fail.
+//!
+//! The engine only reports them. [`swelkie_checkers::excuses`] decides what they excuse.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
+use swelkie_checkers::{History, Nanos, Outcome};
+use swelkie_network::LinkFault;
+use swelkie_protocol::Time;
+use swelkie_protocol::units::short_duration;
+
+use crate::config::Config;
+use crate::context::Context;
+use crate::lifecycle::Fleet;
+use crate::process::{ProcessId, ProcessKind};
+
+/// Repetitions of a circumstance within this time become one period, which bounds their number.
+const MAX_GAP: Duration = Duration::from_secs(1);
+
+const RESTART_ALL: &str = "let every node restart to find out whether the cluster recovers";
+
+/// The circumstances of a run so far.
+pub(crate) struct Circumstances {
+    /// The periods of each kind and node, in order.
+    periods: BTreeMap<(CircumstanceKind, Option<usize>), Vec<Circumstance>>,
+    is_simulated: bool,
+}
+
+impl Circumstances {
+    /// Starts with the circumstances that follow from the configuration.
+    pub(crate) fn new(config: &Config) -> Circumstances {
+        let mut all = Circumstances {
+            periods: BTreeMap::new(),
+            is_simulated: config.simulated,
+        };
+
+        let mut permanent_faults = config.network.permanent_faults.iter();
+        if permanent_faults.any(|(_, fault)| loses_messages(fault)) {
+            let text = "the network loses messages even without faults";
+            let help = "move the loss from the schedule's `[network]` into a fault, which heals";
+            all.add(
+                Circumstance::new(CircumstanceKind::MessageLoss, WHOLE_RUN, text).with_help(help),
+            );
+        }
+        if !config.simulated {
+            let wait = short_duration(config.recovery.timeout);
+            let text = format!("a live run waits only for {wait}");
+            let help = "pass --sim to wait much longer in virtual time";
+            all.add(Circumstance::new(CircumstanceKind::Live, WHOLE_RUN, text).with_help(help));
+        }
+        all
+    }
+
+    fn add(&mut self, new: Circumstance) {
+        let periods = self.periods.entry((new.kind, new.node)).or_default();
+        match periods.last_mut() {
+            Some(last) if Time(*new.period.start()).since(Time(*last.period.end())) <= MAX_GAP => {
+                last.period = *last.period.start()..=*new.period.end();
+            }
+            _ => periods.push(new),
+        }
+    }
+
+    /// Returns all circumstances of a run that has ended.
+    pub(crate) fn finish(cx: &Context, fleet: &Fleet) -> Vec<Circumstance> {
+        // Only simulation drivers report stored data, and only after the run.
+        let stores_nothing = |node| cx.circumstances.is_simulated && !fleet.keeps_state(node, cx);
+        cx.circumstances
+            .periods
+            .values()
+            .flatten()
+            .filter(|each| {
+                each.kind != CircumstanceKind::StoresNothing
+                    || each.node.is_some_and(stores_nothing)
+            })
+            .cloned()
+            .collect()
+    }
+}
+
+fn nanos(period: RangeInclusive<Time>) -> RangeInclusive<Nanos> {
+    period.start().nanos()..=period.end().nanos()
+}
+
+/// Records a circumstance of `node` that has held during `period`.
+fn note(
+    cx: &mut Context,
+    kind: CircumstanceKind,
+    node: usize,
+    period: RangeInclusive<Time>,
+    text: String,
+    help: &'static str,
+) {
+    let circumstance = Circumstance::new(kind, nanos(period), text);
+    cx.circumstances
+        .add(circumstance.with_node(node).with_help(help));
+}
+
+/// Records that the simulator has slowed down a process.
+pub(crate) fn note_throttled(now: Time, process: ProcessId, cx: &mut Context) {
+    // The nodes do not wait for a client program.
+    let kind = cx.directory.kind(process);
+    if matches!(kind, ProcessKind::Client(_)) {
+        return;
+    }
+
+    let text = format!(
+        "{} kept making system calls without ever becoming idle, as in an endless loop, so the \
+         simulator made each call take up to 1 ms",
+        cx.directory.process_name(process)
+    );
+    cx.circumstances.add(Circumstance {
+        node: kind.node(),
+        ..Circumstance::new(CircumstanceKind::Throttled, nanos(now..=now), text)
+    });
+}
+
+/// Records that the harness has discarded a long line of `node`.
+pub(crate) fn note_discarded_line(now: Time, node: usize, cx: &mut Context) {
+    let text = format!(
+        "a line that {} wrote was discarded at {now}",
+        cx.directory.node_name(node)
+    );
+    note(
+        cx,
+        CircumstanceKind::LineDiscarded,
+        node,
+        now..=now,
+        text,
+        "raise --line-limit",
+    );
+}
+
+/// Records that `node` may have been waiting during `period` for a `peer` that is down for good.
+pub(crate) fn note_lost_peer(
+    period: RangeInclusive<Time>,
+    node: usize,
+    peer: usize,
+    cx: &mut Context,
+) {
+    let text = format!(
+        "{} may need {}, which stayed down",
+        cx.directory.node_name(node),
+        cx.directory.node_name(peer)
+    );
+    note(
+        cx,
+        CircumstanceKind::PeerDown,
+        node,
+        period,
+        text,
+        RESTART_ALL,
+    );
+}
+
+/// Records the circumstances of a `node` that has ignored its clients during `period`.
+pub(crate) fn survey_silent_node(
+    period: RangeInclusive<Time>,
+    node: usize,
+    responds_to_peers: bool,
+    fleet: &Fleet,
+    cx: &mut Context,
+) {
+    if let Some(peer) = fleet.lost_members().next()
+        && (fleet.has_lost_majority() || cx.talks_to_peers(node))
+    {
+        note_lost_peer(period.clone(), node, peer, cx);
+    }
+
+    let name = cx.directory.node_name(node).clone();
+    if fleet.has_adapter(node) {
+        let text = format!("the adapter of {name} may have hung instead of its server");
+        let help = "give the adapter's client library a timeout below --rpc-timeout";
+        note(
+            cx,
+            CircumstanceKind::SilentAdapter,
+            node,
+            period,
+            text,
+            help,
+        );
+    } else if responds_to_peers {
+        let text = format!("{name} still responded to its peers");
+        let responds = Circumstance::new(CircumstanceKind::RespondsToPeers, nanos(period), text);
+        cx.circumstances.add(responds.with_node(node));
+    }
+}
+
+/// Records the present state of the nodes. Call this whenever a failure of liveness is concluded.
+pub(crate) fn survey(now: Time, history: &History, fleet: &Fleet, cx: &mut Context) {
+    let membership = fleet.membership();
+    for node in membership.uncertain() {
+        let text = format!(
+            "it is unknown whether {} is a member",
+            cx.directory.node_name(node)
+        );
+        let help = "reply with a success to a change of membership that is already in effect";
+        note(
+            cx,
+            CircumstanceKind::UncertainMember,
+            node,
+            now..=now,
+            text,
+            help,
+        );
+    }
+    for node in membership.members().filter(|&node| !fleet.is_up(node)) {
+        let text = format!("{} stayed down", cx.directory.node_name(node));
+        note(
+            cx,
+            CircumstanceKind::NodeDown,
+            node,
+            now..=now,
+            text,
+            RESTART_ALL,
+        );
+    }
+
+    for node in (0..fleet.len()).filter(|&node| fleet.incarnation(node) > 0) {
+        let name = cx.directory.node_name(node).clone();
+        if fleet.was_wiped(node) {
+            let text = format!("the data of {name} was wiped");
+            let help = "repeat the run without wiping";
+            note(cx, CircumstanceKind::Wiped, node, now..=now, text, help);
+        }
+
+        // `Circumstances::finish` withdraws this for the nodes that turn out to store something.
+        let text = format!(
+            "{name} was killed, and stores nothing in its data directory, in a service or on \
+             another node"
+        );
+        let help = "store the node's state in its data directory, which is its working directory \
+                    unless you pass --cwd, or test it without kills";
+        note(
+            cx,
+            CircumstanceKind::StoresNothing,
+            node,
+            now..=now,
+            text,
+            help,
+        );
+
+        if let Some(since) = fleet.ignored_by_adapter_since(node)
+            && is_failing(history, node)
+        {
+            let text = format!(
+                "the adapter of {name} has attempted no connection since its server restarted, \
+                 and listened again at {since}"
+            );
+            let help = "make the adapter reconnect after an error";
+            note(
+                cx,
+                CircumstanceKind::NoReconnect,
+                node,
+                since..=now,
+                text,
+                help,
+            );
+        }
+    }
+}
+
+/// Returns `true` if the latest request to `node` that has completed did not succeed.
+fn is_failing(history: &History, node: usize) -> bool {
+    let mut operations = history.operations.iter();
+    let latest = operations.rfind(|each| each.node == node && each.completed.is_some());
+    latest.is_some_and(|operation| operation.outcome != Outcome::Ok)
+}
+
+fn loses_messages(fault: &LinkFault) -> bool {
+    match fault {
+        LinkFault::Partition | LinkFault::Hold => true,
+        LinkFault::Loss(probability) => *probability > 0.0,
+        LinkFault::Duplicate(_)
+        | LinkFault::Reorder { .. }
+        | LinkFault::Delay(_)
+        | LinkFault::Latency(_)
+        | LinkFault::Bandwidth(_)
+        | LinkFault::Reset => false,
+    }
+}

@@ -1,0 +1,236 @@
+//! Settles what a drawn run means for a hunt.
+//!
+//! The hunt has guessed the run's recovery time and latency, and must not blame the nodes for a bad
+//! guess. It therefore repeats some runs with other values. It never changes a verdict: an
+//! [`Outcome`] is the report of one of those runs, as `swelkie test` would have judged it.
+
+use std::time::Duration;
+
+use swelkie_checkers::Validity;
+use swelkie_protocol::text::grouped;
+use swelkie_protocol::units::short_duration;
+use swelkie_spec::RunSpec;
+use swelkie_store::report::{Report, Warning, WarningKind};
+
+use super::budget::{MIN_RECOVERY_FACTOR, is_storm, long_recovery};
+use super::failure::Failure;
+use crate::error::RunError;
+use crate::search::profile::Cost;
+use crate::search::swarm::Swarm;
+
+/// A reason to repeat a run, with the option that changes.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Rerun {
+    /// The nodes have not converged, but may only be late.
+    LongerRecovery(Duration),
+    /// A storm has cut the run short. Messages that cause each other make fewer rounds on a slower
+    /// network.
+    HigherLatency(Duration),
+    /// A storm has cut short a run without clients, after it had `waited` for long. A cluster that
+    /// has not converged may cause a growing storm, so that no long run of it ends.
+    ShorterRecovery {
+        recovery: Duration,
+        waited: Duration,
+    },
+}
+
+/// The meaning of a drawn run.
+#[derive(Debug)]
+pub(super) enum Outcome {
+    /// The run is invalid, and more time would not have resolved these failures.
+    Failed(Vec<Failure>),
+    /// The run is valid, but was invalid with this shorter recovery time.
+    Slow(Duration),
+    /// The run reached this limit of events before it had a verdict.
+    CutShort(u64),
+    /// The run is valid, or is unknown for another reason.
+    NoFailure,
+}
+
+/// A run that [`settle`] asks for.
+pub(super) struct Trial {
+    pub spec: RunSpec,
+    /// The number of events after which the run is cut short, or `None` for a live run.
+    pub max_events: Option<u64>,
+    /// The way in which the run differs from the previous one, if it is not the first.
+    pub rerun: Option<Rerun>,
+}
+
+/// Executes a `drawn` run and any reruns. Returns the report that counts, and its meaning.
+pub(super) fn settle(
+    swarm: Swarm,
+    drawn: &RunSpec,
+    max_events: Option<u64>,
+    mut execute: impl FnMut(Trial) -> Result<Report, RunError>,
+) -> Result<(Report, Outcome), RunError> {
+    let mut report = execute(Trial {
+        spec: drawn.clone(),
+        max_events,
+        rerun: None,
+    })?;
+    let mut reruns = Vec::new();
+    let mut first_storm = None;
+
+    // A live run would not repeat itself.
+    while let Some(max_events) = max_events
+        && let Some(rerun) = next_rerun(swarm, &report, max_events, &reruns)
+    {
+        let repeated = execute(rerun.trial(drawn, &report, max_events))?;
+        reruns.push(rerun);
+
+        // Of two runs with the same failure, the shorter one counts, which is faster to shrink.
+        match rerun {
+            Rerun::LongerRecovery(recovery) => {
+                let remaining = Failure::reportable(&repeated);
+                let failures = lasting_failures(&report, recovery, |failure| {
+                    remaining.iter().any(|other| other.key == failure.key)
+                });
+                if !failures.is_empty() {
+                    return Ok((report, Outcome::Failed(failures)));
+                }
+                if repeated.validity == Validity::Valid && first_storm.is_none() {
+                    return Ok((repeated, Outcome::Slow(report.spec.recovery().timeout)));
+                }
+                report = repeated;
+            }
+            Rerun::HigherLatency(_) => first_storm = Some(std::mem::replace(&mut report, repeated)),
+            Rerun::ShorterRecovery { waited, .. } => {
+                let failures =
+                    lasting_failures(&repeated, waited, |failure| failure.is_excused_in(&report));
+                if !failures.is_empty() {
+                    return Ok((repeated, Outcome::Failed(failures)));
+                }
+            }
+        }
+    }
+
+    let failures = Failure::reportable(&report);
+    if !failures.is_empty() {
+        return Ok((report, Outcome::Failed(failures)));
+    }
+
+    // That a slower network has no storm does not make the drawn run pass.
+    let report = first_storm.unwrap_or(report);
+    let limit = report.run.events.exceeded_limit;
+    Ok((report, limit.map_or(Outcome::NoFailure, Outcome::CutShort)))
+}
+
+/// Returns the rerun that the latest `report` calls for after the `earlier` reruns, if any. It never
+/// changes an option that the user has set.
+fn next_rerun(swarm: Swarm, report: &Report, max_events: u64, earlier: &[Rerun]) -> Option<Rerun> {
+    let has_drawn_recovery = swarm.given.recovery.is_none();
+    let failures = Failure::reportable(report);
+    if !failures.is_empty() {
+        let may_be_late = has_drawn_recovery
+            && failures.iter().any(|failure| failure.may_be_late)
+            && !matches!(earlier.last(), Some(Rerun::LongerRecovery(_)));
+        return may_be_late.then(|| Rerun::LongerRecovery(long_recovery(report, max_events)));
+    }
+
+    if !is_storm(report, swarm.profile.cost)
+        || matches!(earlier.last(), Some(Rerun::ShorterRecovery { .. }))
+    {
+        return None;
+    }
+    let is_slower = earlier
+        .iter()
+        .any(|rerun| matches!(rerun, Rerun::HigherLatency(_)));
+    if swarm.given.latency.is_none() && !is_slower {
+        return Some(Rerun::HigherLatency(swarm.max_latency()));
+    }
+
+    let end = report.milestones.end;
+    let waited = end.since(report.milestones.settled.unwrap_or(end));
+    let recovery = Duration::from_secs_f64(swarm.min_recovery().ceil());
+    let may_diverge = has_drawn_recovery && !report.spec.has_operations() && waited > recovery;
+    may_diverge.then_some(Rerun::ShorterRecovery {
+        recovery,
+        waited: Duration::from_secs(waited.as_secs()),
+    })
+}
+
+impl Rerun {
+    /// Returns the trial that follows the one with the `latest` report.
+    fn trial(self, drawn: &RunSpec, latest: &Report, mut max_events: u64) -> Trial {
+        let mut spec = as_judged(drawn.clone(), latest);
+        match self {
+            Rerun::LongerRecovery(recovery) => {
+                spec.recovery = Some(recovery);
+                max_events = max_events.saturating_mul(MIN_RECOVERY_FACTOR + 1);
+            }
+            Rerun::HigherLatency(latency) => {
+                spec.latency = Some(latency);
+                spec.recovery = drawn.recovery;
+            }
+            Rerun::ShorterRecovery { recovery, .. } => {
+                spec.recovery = Some(recovery);
+                max_events = latest.run.events.exceeded_limit.unwrap_or(max_events);
+            }
+        }
+        Trial {
+            spec,
+            max_events: Some(max_events),
+            rerun: Some(self),
+        }
+    }
+}
+
+/// Returns the failures of the `shorter` run that more time does not resolve. `persists` tells
+/// whether a run that has `waited` for longer shows a failure too.
+fn lasting_failures(
+    shorter: &Report,
+    waited: Duration,
+    persists: impl Fn(&Failure) -> bool,
+) -> Vec<Failure> {
+    let mut failures = Failure::reportable(shorter);
+    failures.retain(|failure| !failure.may_be_late || persists(failure));
+    for failure in failures.iter_mut().filter(|failure| failure.may_be_late) {
+        failure.outlasted_recovery = Some(waited);
+    }
+    failures
+}
+
+impl Outcome {
+    /// Explains the outcome in its `report`, and returns the failures.
+    pub(super) fn annotate(self, report: &mut Report, cost: Cost) -> Vec<Failure> {
+        match self {
+            Outcome::Failed(failures) => return failures,
+            Outcome::Slow(short_recovery) => {
+                let text = format!(
+                    "slow recovery: a run failed with {} to recover, but passed with {}; to require \
+                     a time, set --recovery",
+                    short_duration(short_recovery),
+                    short_duration(report.spec.recovery().timeout)
+                );
+                report
+                    .warnings
+                    .push(Warning::new(WarningKind::SlowRecovery, text));
+            }
+            Outcome::CutShort(limit) => {
+                let remark = if is_storm(report, cost) {
+                    "the nodes were far busier than without faults"
+                } else {
+                    "a much larger --budget allows more"
+                };
+                let text = format!(
+                    "a run was cut short at {}, after {} events; {remark}",
+                    report.milestones.end,
+                    grouped(limit)
+                );
+                report.headline = format!("too many events with seed {}", report.spec.seed().0);
+                report.warnings = vec![Warning::new(WarningKind::EventLimit, text)];
+            }
+            Outcome::NoFailure => {}
+        }
+        Vec::new()
+    }
+}
+
+/// Returns a `drawn` run with the changes under which the search has produced its `report`.
+pub(super) fn as_judged(drawn: RunSpec, report: &Report) -> RunSpec {
+    RunSpec {
+        recovery: report.spec.recovery,
+        latency: report.spec.latency,
+        ..drawn
+    }
+}
