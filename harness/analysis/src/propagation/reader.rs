@@ -212,7 +212,7 @@ impl<'a> PropagationReader<'a> {
             }
             MessageEvent::Duplicate { .. } => self.on_duplicate(record),
             MessageEvent::Drop { reason, fault, .. } => {
-                self.on_drop(record, *reason, fault.as_deref())
+                self.on_drop(record, *reason, fault.as_deref());
             }
             MessageEvent::Omit(omitted) => self.defects.omitted = Some(*omitted),
         }

@@ -186,7 +186,7 @@ impl Driver<'_> {
                 return Err(Error::exhausted(error));
             }
             Err(error) => {
-                self.report_event(process_id, ProcessInput::SpawnFailed(error.to_string()))
+                self.report_event(process_id, ProcessInput::SpawnFailed(error.to_string()));
             }
         }
         Ok(())

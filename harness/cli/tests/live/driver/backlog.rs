@@ -39,7 +39,7 @@ fn throttles_sender_until_queue_limit() {
         start_all(engine, input, 2);
         match input {
             Input::Process(id, ProcessInput::Line(line)) if id.process == ProcessId(0) => {
-                engine.deliver(1, "n0", &body(line))
+                engine.deliver(1, "n0", &body(line));
             }
             Input::Overload { .. } => engine.finish(),
             _ => {}
@@ -75,10 +75,10 @@ fn slow_reader_receives_every_message() {
         start_all(engine, input, 2);
         match input {
             Input::Process(id, ProcessInput::Line(line)) if id.process == ProcessId(0) => {
-                engine.deliver(1, "n0", &body(line))
+                engine.deliver(1, "n0", &body(line));
             }
             Input::Process(id, ProcessInput::Line(_)) if id.process == ProcessId(1) => {
-                engine.finish()
+                engine.finish();
             }
             _ => {}
         }
@@ -187,7 +187,7 @@ fn kill_discards_backlog() {
         engine.set_deadline(now + Duration::from_millis(100));
         match input {
             Input::Process(id, ProcessInput::Line(line)) if id.process == ProcessId(0) => {
-                engine.deliver(1, "n0", &body(line))
+                engine.deliver(1, "n0", &body(line));
             }
             Input::Overload { description } => panic!("{description}"),
             Input::Process(

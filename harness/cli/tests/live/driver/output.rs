@@ -20,7 +20,7 @@ fn messages_round_trip_as_lines() {
             engine.deliver(0, "c\"2", "{}");
         }
         Input::Process(_, ProcessInput::Line(line)) if line.starts_with(b"{\"id\":2") => {
-            engine.finish()
+            engine.finish();
         }
         _ => {}
     });
