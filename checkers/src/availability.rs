@@ -70,13 +70,14 @@ impl fmt::Display for Availability {
     }
 }
 
-/// Measures the `availability` metric and checks it against `required`, if given.
+/// Measures the `availability` metric and checks it against the strictest of `required`.
 ///
 /// Reports `unavailable` (invalid) if too few operations succeeded, and `no-operations` (unknown)
 /// if there is a requirement but no operation completed.
 #[must_use]
-pub fn check(history: &History, required: Option<Availability>) -> Verdict {
-    let required = required.and_then(Availability::fraction);
+pub fn check(history: &History, required: &[Availability]) -> Verdict {
+    let fractions = required.iter().filter_map(|each| each.fraction());
+    let required = fractions.reduce(f64::max);
     let tally = Tally::new(history);
     let mut verdict = Verdict::valid();
     if tally.completed() == 0 {
@@ -202,7 +203,7 @@ mod tests {
 
     #[test]
     fn counts_only_completed_main_phase_operations() {
-        let verdict = check(&history(3, 1), None);
+        let verdict = check(&history(3, 1), &[]);
         assert_eq!(
             verdict.metrics.get("availability"),
             Some(Metric::Number(0.75))
@@ -212,20 +213,22 @@ mod tests {
 
     #[test]
     fn enforces_the_required_fraction() {
-        let required = |text: &str| Some(text.parse().unwrap());
+        let required = |text: &str| -> Vec<Availability> {
+            text.split(' ').map(|word| word.parse().unwrap()).collect()
+        };
         assert_eq!(
-            check(&history(3, 0), required("total")).validity,
+            check(&history(3, 0), &required("total")).validity,
             Validity::Valid
         );
         assert_eq!(
-            check(&history(3, 1), required("total")).validity,
+            check(&history(3, 1), &required("total")).validity,
             Validity::Invalid
         );
         assert_eq!(
-            check(&history(3, 1), required("0.75")).validity,
+            check(&history(3, 1), &required("0.75")).validity,
             Validity::Valid
         );
-        let verdict = check(&history(3, 1), required("75.1%"));
+        let verdict = check(&history(3, 1), &required("majority 75.1% 50%"));
         assert_eq!(verdict.validity, Validity::Invalid);
         assert!(
             verdict.anomalies[0]
@@ -235,11 +238,11 @@ mod tests {
             verdict.anomalies[0].text
         );
         assert_eq!(
-            check(&history(0, 0), required("0")).validity,
+            check(&history(0, 0), &required("0")).validity,
             Validity::Unknown
         );
         assert_eq!(
-            check(&history(0, 2), required("0")).validity,
+            check(&history(0, 2), &required("0")).validity,
             Validity::Valid
         );
     }

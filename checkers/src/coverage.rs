@@ -161,9 +161,22 @@ fn is_answered(operation: &Operation, role: Role) -> bool {
 }
 
 /// Checks that the history of a run contains enough successful operations to be called valid.
+///
+/// `probes` are the operations of the progress phase, which `history` may lack. A probe can show that
+/// its kind of operation works, but is no test of the workload's property.
 #[must_use]
-pub fn check(history: &History, source: Source, role_of: impl Fn(&Operation) -> Role) -> Verdict {
-    let tally = Tally::new(history, role_of);
+pub fn check(
+    history: &History,
+    probes: &[Operation],
+    source: Source,
+    role_of: impl Fn(&Operation) -> Role,
+) -> Verdict {
+    let mut tally = Tally::new(history, &role_of);
+    for probe in probes {
+        if let Some(attempts) = tally.by_function.get_mut(probe.f) {
+            attempts.answered |= is_answered(probe, role_of(probe));
+        }
+    }
 
     let mut verdict = Verdict::valid();
     for attempts in tally
@@ -345,12 +358,17 @@ mod tests {
                 cause.kind = result.into();
             }
         }
-        check(&history, Source::Generator, |operation| match operation.f {
-            "get" => Role::Read,
-            "put" => Role::Write,
-            "cas" => Role::NegativeRead,
-            _ => Role::Auxiliary,
-        })
+        check(
+            &history,
+            &[],
+            Source::Generator,
+            |operation| match operation.f {
+                "get" => Role::Read,
+                "put" => Role::Write,
+                "cas" => Role::NegativeRead,
+                _ => Role::Auxiliary,
+            },
+        )
     }
 
     #[test]

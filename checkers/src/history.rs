@@ -13,6 +13,8 @@
 //! history of n operations that adds m values therefore takes O(n + m·nodes) memory, regardless of
 //! the size of each read.
 
+use std::collections::BTreeSet;
+
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::timestamp;
@@ -50,7 +52,7 @@ pub enum Phase {
     /// The last round of final reads, which determines the final state of each node.
     Final,
     /// The phase after the final reads, in which the cluster must work again. Its operations can
-    /// reveal anomalies, but count toward no statistic and no requirement of coverage.
+    /// reveal anomalies, and show that an operation works, but count toward no statistic.
     Progress,
 }
 
@@ -168,6 +170,8 @@ pub struct NodeRecord {
 pub struct History {
     /// The nodes under test.
     pub nodes: Vec<NodeRecord>,
+    /// The nodes that ignored the progress phase after the cluster had shown that it works, by index.
+    pub absentees: BTreeSet<usize>,
     /// The operations, in invocation order.
     pub operations: Vec<Operation>,
     /// Indices into `operations`, in completion order. Each [`ReadDiff`] is relative to this order.

@@ -58,6 +58,13 @@ pub fn suspects(history: &History) -> Vec<bool> {
     suspects
 }
 
+/// Returns `true` if some checked node missed its last request.
+#[must_use]
+pub fn has_suspect(history: &History) -> bool {
+    let suspects = suspects(history);
+    history.checked_nodes().any(|node| suspects[node])
+}
+
 /// Returns `true` if some checked node missed its last request, but has not yet missed enough
 /// requests to be called unresponsive.
 #[must_use]
@@ -83,8 +90,8 @@ pub fn unresponsive_nodes(history: &History) -> Vec<usize> {
 fn last_requests(history: &History) -> Vec<LastRequests> {
     let mut nodes = vec![LastRequests::default(); history.nodes.len()];
     for (index, operation) in history.operations.iter().enumerate() {
-        // The progress phase needs only one node to answer, so it holds nothing against the others.
-        if operation.phase == Phase::Progress {
+        // Until the cluster has made progress, the lack of a leader may explain a node's silence.
+        if operation.phase == Phase::Progress && !history.absentees.contains(&operation.node) {
             continue;
         }
 
@@ -277,7 +284,9 @@ fn no_final_read(history: &History, node: usize, last: &LastRequests) -> Anomaly
     Anomaly::new(AnomalyKind::NoFinalRead, text).with_operations(last.last_final)
 }
 
-pub(crate) fn describe_error(operation: &Operation) -> String {
+/// Describes how an operation failed, with the text of the error escaped.
+#[must_use]
+pub fn describe_error(operation: &Operation) -> String {
     let Some(cause) = &operation.cause else {
         return "no reply".to_owned();
     };

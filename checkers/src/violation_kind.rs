@@ -23,6 +23,8 @@ pub enum ViolationKind {
     TopologyRejected,
     /// A thread or a task died with an uncaught error, but the process kept running.
     DeadThread,
+    /// After the faults, a member failed every operation of a kind that all members had served.
+    NotServing,
     /// The node closed its stdout but kept running.
     StdoutClosed,
     /// The node closed its stdin but kept running.
@@ -82,6 +84,13 @@ impl ViolationKind {
         self <= ViolationKind::TopologyRejected
     }
 
+    /// Returns `true` if a part of the node has stopped working, although its process lives on. That
+    /// may be harmless, but is worth a finding in a hunt.
+    #[must_use]
+    pub fn is_partial_failure(self) -> bool {
+        matches!(self, ViolationKind::DeadThread | ViolationKind::NotServing)
+    }
+
     /// Returns `true` if the violation can lose a reply that the node believes it has sent.
     #[must_use]
     pub fn can_lose_reply(self) -> bool {
@@ -112,6 +121,7 @@ impl ViolationKind {
             ViolationKind::TopologyTimeout => "topology-timeout",
             ViolationKind::TopologyRejected => "topology-rejected",
             ViolationKind::DeadThread => "dead-thread",
+            ViolationKind::NotServing => "not-serving",
             ViolationKind::StdoutClosed => "stdout-closed",
             ViolationKind::StdinClosed => "stdin-closed",
             ViolationKind::NotJson => "not-json",

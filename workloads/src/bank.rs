@@ -131,10 +131,11 @@ impl Workload for Bank {
     }
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
-        match kind {
+        if kind.writes() {
             // Each attempt draws new accounts, and some account can always pay 1.
-            ProbeKind::Write => Transfer::between_random_accounts(1, cx.rng).invocation(),
-            ProbeKind::Read | ProbeKind::ReadKey(_) => READ,
+            Transfer::between_random_accounts(1, cx.rng).invocation()
+        } else {
+            READ
         }
     }
 
@@ -174,8 +175,7 @@ impl Workload for Bank {
     }
 
     fn recovered(&self, history: &History) -> bool {
-        let mut nodes = history.nodes.iter().zip(liveness::suspects(history));
-        !nodes.any(|(node, is_silent)| node.checked && is_silent)
+        !liveness::has_suspect(history)
     }
 
     fn schema(&self) -> Schema {

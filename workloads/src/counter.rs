@@ -127,10 +127,7 @@ impl Workload for Counter {
     }
 
     fn probe(&mut self, kind: ProbeKind, _cx: &mut GeneratorContext) -> Invocation {
-        match kind {
-            ProbeKind::Write => add(1),
-            ProbeKind::Read | ProbeKind::ReadKey(_) => READ,
-        }
+        if kind.writes() { add(1) } else { READ }
     }
 
     fn request(&self, invocation: &Invocation, values: &ValueTable) -> Option<Body> {

@@ -15,7 +15,7 @@
 //! the history more expensive to check. Unique values do not have this problem. With them, keys are
 //! never retired, and a cas expects the last observed value. Without cas, writers issue only writes.
 //!
-//! The progress phase reads every key, and then writes and reads one of them again.
+//! The progress phase reads every key, and then writes, updates and reads one of them again.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -90,6 +90,8 @@ pub(crate) struct LinKv {
     uses_cas: bool,
     /// A key that the progress phase has read, so that overwriting it cannot hide a lost write.
     probed_key: Option<u64>,
+    /// The last value of `probed_key` that the progress phase has observed.
+    probed_value: Option<String>,
 }
 
 impl LinKv {
@@ -100,6 +102,7 @@ impl LinKv {
             last_unique: options.unique_values.then_some(0),
             uses_cas: !options.no_cas,
             probed_key: None,
+            probed_value: None,
         }
     }
 
@@ -296,17 +299,36 @@ impl Workload for LinKv {
 
     fn probes(&self, history: &History) -> Vec<Probe> {
         let keys: BTreeSet<u64> = history.operations.iter().filter_map(key_of).collect();
-        keys.into_iter()
+        let mut probes: Vec<Probe> = keys
+            .into_iter()
             .map(|key| Probe::read_key(READ, key))
-            .chain([Probe::write(WRITE, "a write"), Probe::read(READ, "a read")])
-            .collect()
+            .collect();
+
+        probes.push(Probe::write(WRITE, "a write"));
+        // A schedule can list a cas despite `--no-cas`, and can do without one.
+        if history.operations.iter().any(|each| each.f == CAS) {
+            probes.push(Probe {
+                f: CAS,
+                kind: ProbeKind::CompareAndSet,
+                description: "a cas",
+            });
+        }
+        probes.push(Probe::read(READ, "a read"));
+        probes
     }
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
         let spare_key = self.probed_key.unwrap_or(self.next_key);
         match kind {
             ProbeKind::ReadKey(key) => read(key),
-            ProbeKind::Write => invocation(WRITE, spare_key, self.next_value(cx)),
+            ProbeKind::WriteKey(_) | ProbeKind::Write => {
+                invocation(WRITE, spare_key, self.next_value(cx))
+            }
+            ProbeKind::CompareAndSet => {
+                let value = self.next_value(cx);
+                let expected = self.probed_value.as_deref().unwrap_or("0");
+                invocation(CAS, spare_key, format_args!("[{expected},{value}]"))
+            }
             ProbeKind::Read => read(spare_key),
         }
     }
@@ -351,6 +373,9 @@ impl Workload for LinKv {
         if operation.phase == Phase::Progress {
             if self.probed_key.is_none() && progress::is_success(operation, self) {
                 self.probed_key = key_of(operation);
+            }
+            if operation.outcome == Outcome::Ok && key_of(operation) == self.probed_key {
+                self.probed_value = observed_value(operation).map(str::to_owned);
             }
             return;
         }

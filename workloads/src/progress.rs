@@ -25,10 +25,22 @@ pub struct Probe {
 pub enum ProbeKind {
     /// A read of a key that was in use during the run.
     ReadKey(u64),
+    /// A write to a key that was in use during the run.
+    WriteKey(u64),
     /// Any write. Echoes and ID requests count as writes.
     Write,
+    /// Any compare-and-set. It succeeds if it makes the comparison, whatever the result.
+    CompareAndSet,
     /// Any read.
     Read,
+}
+
+impl ProbeKind {
+    /// Returns `true` if the access may change the state.
+    #[must_use]
+    pub fn writes(self) -> bool {
+        !matches!(self, ProbeKind::ReadKey(_) | ProbeKind::Read)
+    }
 }
 
 impl Probe {
@@ -37,6 +49,14 @@ impl Probe {
             f,
             kind: ProbeKind::ReadKey(key),
             description: "a read",
+        }
+    }
+
+    pub(crate) fn write_key(f: &'static str, key: u64) -> Probe {
+        Probe {
+            f,
+            kind: ProbeKind::WriteKey(key),
+            description: "a write",
         }
     }
 
@@ -56,12 +76,12 @@ impl Probe {
         }
     }
 
-    /// Returns the key that the probe must read, if it is tied to one.
+    /// Returns the key that the probe must access, if it is tied to one.
     #[must_use]
     pub fn key(&self) -> Option<u64> {
         match self.kind {
-            ProbeKind::ReadKey(key) => Some(key),
-            ProbeKind::Write | ProbeKind::Read => None,
+            ProbeKind::ReadKey(key) | ProbeKind::WriteKey(key) => Some(key),
+            ProbeKind::Write | ProbeKind::CompareAndSet | ProbeKind::Read => None,
         }
     }
 
@@ -73,7 +93,8 @@ impl Probe {
         }
         let role = workload.role(operation);
         match self.kind {
-            ProbeKind::Write => role.writes(),
+            ProbeKind::WriteKey(_) | ProbeKind::Write => role.writes(),
+            ProbeKind::CompareAndSet => true,
             ProbeKind::ReadKey(_) | ProbeKind::Read => role.reads(),
         }
     }
@@ -103,11 +124,25 @@ pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
 
     // There may be thousands of keys, and their reads all have the same answer.
     let mut reads_worked = None;
-    probes.retain(|probe| match probe.kind {
-        ProbeKind::Write => has_worked(probe, workload, history),
-        ProbeKind::ReadKey(_) | ProbeKind::Read => {
+    probes.retain(|probe| {
+        if probe.kind.writes() {
+            has_worked(probe, workload, history)
+        } else {
             *reads_worked.get_or_insert_with(|| has_worked(probe, workload, history))
         }
+    });
+    probes
+}
+
+/// Returns a probe for each kind of operation that was attempted in `history`, but has never worked.
+#[must_use]
+pub fn unproven_probes(workload: &dyn Workload, history: &History) -> Vec<Probe> {
+    let mut probes = workload.probes(history);
+    probes.retain(|probe| {
+        let mut operations = history.operations.iter();
+        probe.key().is_none()
+            && operations.any(|operation| probe.is_like(operation, workload))
+            && !has_worked(probe, workload, history)
     });
     probes
 }

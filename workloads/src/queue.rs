@@ -147,9 +147,10 @@ impl Workload for Queue {
     }
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
-        match kind {
-            ProbeKind::Write => self.enqueue(self.next_item, cx),
-            ProbeKind::Read | ProbeKind::ReadKey(_) => DEQUEUE,
+        if kind.writes() {
+            self.enqueue(self.next_item, cx)
+        } else {
+            DEQUEUE
         }
     }
 

@@ -160,9 +160,10 @@ impl Workload for SetWorkload {
     }
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
-        match kind {
-            ProbeKind::Write => self.add(cx),
-            ProbeKind::Read | ProbeKind::ReadKey(_) => self.read(),
+        if kind.writes() {
+            self.add(cx)
+        } else {
+            self.read()
         }
     }
 

@@ -279,11 +279,11 @@ impl Workload for Transactions {
         let new_key = self.unused_key();
         let step = match kind {
             ProbeKind::ReadKey(key) => read_step(key),
-            ProbeKind::Write => {
+            ProbeKind::Read => read_step(new_key),
+            ProbeKind::WriteKey(_) | ProbeKind::Write | ProbeKind::CompareAndSet => {
                 self.probe_writes += 1;
                 self.write_step(new_key, self.probe_writes)
             }
-            ProbeKind::Read => read_step(new_key),
         };
         invocation(&[step])
     }

@@ -81,13 +81,10 @@ impl CheckArguments {
     /// Returns the workload's options. Flags take precedence over a stored run's options.
     fn options(&self, run: Option<&Report>) -> Result<Options> {
         swelkie::check_models(&self.consistency_models, &self.workload)?;
-        let mut spec = RunSpec::default();
-        if let Some(run) = run {
-            spec.consistency_models
-                .clone_from(&run.spec.consistency_models);
-            spec.duplicates = run.spec.duplicates;
-        }
-
+        let mut spec = RunSpec {
+            workload: Some(self.workload.clone()),
+            ..RunSpec::default()
+        };
         if !self.consistency_models.is_empty() {
             spec.consistency_models = Some(self.consistency_models.clone());
         }
@@ -95,6 +92,17 @@ impl CheckArguments {
             Some(DuplicateRule::Forbid) => spec.duplicates = Some(Duplicates::Forbid),
             Some(DuplicateRule::Allow) => spec.duplicates = Some(Duplicates::Allow),
             None => {}
+        }
+        for (key, reason) in spec.unused_options() {
+            terminal::warn(&format!("{key} has no effect, because {reason}"));
+        }
+
+        if let Some(run) = run {
+            spec = spec.or(&RunSpec {
+                consistency_models: run.spec.consistency_models.clone(),
+                duplicates: run.spec.duplicates,
+                ..RunSpec::default()
+            });
         }
         Ok(spec.workload_options())
     }

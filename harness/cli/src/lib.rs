@@ -49,7 +49,7 @@ use anyhow::Result;
 use clap::builder::Styles;
 use clap::builder::styling::{AnsiColor, Effects};
 use clap::{ArgAction, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
-use swelkie::{ExitStatus, Harness, Registry};
+use swelkie::{ExitStatus, Harness, Key, Registry};
 
 use arguments::TestArguments;
 use check::CheckArguments;
@@ -132,6 +132,7 @@ enum Command {
     Check(CheckArguments),
     /// Run several nodes on the same workload and compare their metrics
     #[command(after_help = compare::examples())]
+    #[command(mut_arg(Key::Builtin.name(), |flag| flag.action(ArgAction::Append)))]
     Compare(Box<CompareArguments>),
     /// Run experiments on thousands of simulated clusters
     #[command(after_help = lab::EXAMPLES)]
@@ -200,6 +201,9 @@ fn run_command_line(arguments: &[OsString], registry: Registry) -> ExitCode {
     };
 
     terminal::set_color(cli.color);
+    for warning in flags::overridden(Cli::definition(&registry), arguments) {
+        terminal::warn(&warning);
+    }
     // A built-in node installs its own subscriber, to record a profile.
     if !matches!(cli.command, Command::Node { .. }) {
         logging::init(cli.verbose);

@@ -236,12 +236,12 @@ fn remaining_flags_set_their_options() {
     );
     assert_eq!(options.trace, Some(TraceFormat::Flame));
     assert!(options.log_stderr() && options.log_net_send() && options.log_net_recv());
-    assert_eq!(options.availability, Some(Availability::Total));
+    assert_eq!(options.availability, Some(vec![Availability::Total]));
     assert_eq!(options.assertions(), ["ops.ok > 3", "ops.fail < 1"]);
 
     assert_eq!(
-        accepted("--availability 99.9%").availability,
-        Some(Availability::AtLeast(0.999))
+        accepted("--availability majority --availability 99.9%").availability(),
+        [Availability::Majority, Availability::AtLeast(0.999)]
     );
     assert_eq!(
         accepted("--topology graph.json").topology,
@@ -658,4 +658,99 @@ fn serve_defaults_to_maelstrom_port() {
     assert_eq!(parse("swelkie serve -p 9000").unwrap(), "127.0.0.1:9000");
     assert_eq!(parse("swelkie serve --listen box:80").unwrap(), "box:80");
     assert_eq!(parse("swelkie serve --listen box:80 --port 81"), None);
+}
+
+#[test]
+fn overridden_value_causes_a_warning() {
+    let warnings = |line: &str| {
+        let line = words(&format!("swelkie {line}"));
+        assert!(Cli::parse_with(&line, &Registry::new()).is_ok(), "{line:?}");
+        crate::flags::overridden(Cli::definition(&Registry::new()), &line)
+    };
+    for (command, flag, first, last) in [
+        ("test", "--faults", "a.toml", "b.toml"),
+        ("test", "--builtin", "merkle", "flood"),
+        ("hunt", "--budget", "1m", "2m"),
+        ("doctor audit", "--seed", "1", "2"),
+    ] {
+        assert_eq!(
+            warnings(&format!("{command} {flag} {first} --sim {flag}={last}")),
+            [format!(
+                "{flag} {first} has no effect, because {flag} {last} overrides it"
+            )]
+        );
+    }
+    for line in [
+        "test --rate 5 --sim --rate 5 --sim --nemesis kill --nemesis pause -- --rate 7",
+        "compare --builtin merkle --builtin flood",
+    ] {
+        assert_eq!(warnings(line), [""; 0]);
+    }
+}
+
+#[test]
+fn variable_with_two_values_is_rejected() {
+    let error = error_for("-w echo --bin /bin/true --env A=1 --env B=2 --env A=3");
+    assert!(error.contains("only one value"), "{error}");
+}
+
+#[test]
+fn option_without_effect_causes_a_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    let schedule = directory.path().join("faults.toml");
+    std::fs::write(&schedule, r#"network = { latency = "9ms", fifo = false }"#).unwrap();
+    let overriding = format!("-w echo --faults {}", schedule.display());
+
+    let warned_about = |line: &str| -> Vec<String> {
+        let spec = options(&format!("--builtin echo --sim {line}")).unwrap();
+        let warnings = Plan::new(&spec).unwrap().warnings().to_vec();
+        warnings
+            .into_iter()
+            .filter_map(|each| each.subject)
+            .collect()
+    };
+    for (key, value, unused, used) in [
+        ("topology", "line", "-w g-set", "-w broadcast"),
+        ("key-count", "3", "-w lin-kv", "-w kafka"),
+        ("max-writes-per-key", "3", "-w bank", "-w txn-list-append"),
+        ("max-txn-length", "3", "-w kafka", "-w txn-rw-register"),
+        (
+            "consistency-models",
+            "serializable",
+            "-w lin-kv",
+            "-w txn-list-append",
+        ),
+        ("unique-values", "", "-w txn-rw-register", "-w lin-kv"),
+        ("no-cas", "", "-w kafka", "-w lin-kv"),
+        ("duplicates", "allow", "-w kafka", "-w queue"),
+        ("agreement", "1", "-w lin-kv", "-w g-set"),
+        ("agreement", "1", "-w g-set --recovery-fixed", "-w g-set"),
+        ("concurrency", "3", "-w none", "-w echo"),
+        (
+            "latency-dist",
+            "exponential",
+            "-w echo",
+            "-w echo --latency 5",
+        ),
+        ("nemesis-interval", "1", "-w echo", "-w echo --nemesis kill"),
+        (
+            "checker-timeout",
+            "1",
+            "-w echo",
+            "-w echo --checker /bin/true",
+        ),
+        ("store", "runs", "-w echo --no-store", "-w echo"),
+        (
+            "wipe",
+            "",
+            "-w echo --nemesis pause",
+            "-w echo --nemesis kill",
+        ),
+        ("latency", "5", &overriding, "-w echo"),
+        ("fifo", "", &overriding, "-w echo"),
+    ] {
+        assert_eq!(warned_about(&format!("{unused} --{key} {value}")), [key]);
+        assert_eq!(warned_about(&format!("{used} --{key} {value}")), [""; 0]);
+    }
+    assert_eq!(warned_about(&format!("{overriding} --latency 9")), [""; 0]);
 }

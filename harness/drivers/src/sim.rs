@@ -265,7 +265,12 @@ impl<'a> Simulation<'a> {
                     let dest = self.names[node].clone();
                     self.deliver(now, node, &Message { src, dest, body });
                 }
-                Output::Start { id, wipe } => self.start(now, id.process.0, id.incarnation, wipe),
+                Output::Start { id, wipe } => {
+                    if id.incarnation > 0 {
+                        self.report_stored_data(now);
+                    }
+                    self.start(now, id.process.0, id.incarnation, wipe);
+                }
                 Output::Kill { process, .. } | Output::Terminate { process } => {
                     self.kill(now, process.0);
                 }

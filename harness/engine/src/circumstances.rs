@@ -66,7 +66,7 @@ impl Circumstances {
 
     /// Returns all circumstances of a run that has ended.
     pub(crate) fn finish(cx: &Context, fleet: &Fleet) -> Vec<Circumstance> {
-        // Only simulation drivers report stored data, and only after the run.
+        // Only simulation drivers report stored data, and fully only after the run.
         let stores_nothing = |node| cx.circumstances.is_simulated && !fleet.keeps_state(node, cx);
         cx.circumstances
             .periods

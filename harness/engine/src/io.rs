@@ -129,8 +129,8 @@ pub enum ProcessInput {
     /// A power failure has undone these unsynced changes, such as `rename of a to b was undone`. The
     /// descriptions are escaped for display.
     ChangesUndone(Vec<String>),
-    /// A simulated process has stored data that would survive a restart. The driver may report this
-    /// after the run has finished.
+    /// A simulated process has stored data that would survive a restart. The driver checks this for
+    /// all processes whenever one restarts, and after the run has finished.
     DataStored,
     /// The process is doing something that would never terminate, which ends the run. The text is a
     /// verb phrase whose subject is the process.

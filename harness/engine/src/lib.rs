@@ -107,7 +107,7 @@ pub use clients::{LateConvergence, ProgressRecord};
 pub use config::{
     Config, EngineOptions, Interface, JournalConfig, NetworkConfig, NodeConfig, Rate, Recovery,
 };
-pub use engine::{Engine, EventCount};
+pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
 pub use lifecycle::{Membership, NodeExit, listed_actions};

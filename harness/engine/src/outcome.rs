@@ -9,6 +9,7 @@ use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 
 use crate::clients::{LateConvergence, ProgressRecord};
+use crate::engine::MajorityRecord;
 use crate::lifecycle::{Membership, NodeExit};
 use crate::messaging::{Directory, Traffic};
 use crate::nemesis::{FaultRecord, MessageTypes, UnfiredFault};
@@ -51,7 +52,7 @@ pub struct FinishedRun {
     /// The client operations that the workload checks.
     pub history: History,
     /// The record of the majority phase, if the run had one.
-    pub majority: Option<ProgressRecord>,
+    pub majority: Option<MajorityRecord>,
     /// The record of the progress phase, if the run had one.
     pub progress: Option<ProgressRecord>,
     /// The reason why Maelstrom might not have seen the nodes converge, if there is one.

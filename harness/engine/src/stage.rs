@@ -15,7 +15,7 @@ pub enum Stage {
     Starting,
     /// The main phase: clients invoke operations and faults are injected.
     Operating,
-    /// The majority phase: only a majority has healed, and must serve the basic operations.
+    /// The majority phase: one majority after another must serve the basic operations.
     Degraded,
     /// The time limit has passed and faults are healed. Operations in flight are completing.
     Draining,

@@ -14,8 +14,10 @@ use crate::reactive::Reactive;
 
 impl Fault {
     /// Draws a fault that pauses the nodes of `minority`, cuts them off from the other nodes in one
-    /// or both directions or, if `may_kill` is set, kills them. It lasts until the final heal.
+    /// or both directions or, if `may_kill` is set, kills them. It lasts until the next heal.
+    /// `round` is the number in its name.
     pub fn on_minority(
+        round: usize,
         minority: &[usize],
         may_kill: bool,
         cluster: &Participants,
@@ -31,7 +33,7 @@ impl Fault {
         };
 
         Fault::new(
-            "majority-phase".to_owned(),
+            format!("majority-phase.{round}"),
             Origin::MajorityPhase,
             Duration::ZERO,
             None,
@@ -52,6 +54,7 @@ fn on_processes(nodes: &[usize], fault: ProcessFault) -> Action {
         nodes: nodes.to_vec(),
         fault,
         forever: false,
-        wipe: None,
+        // `--wipe` would leave no node with its data after the last round.
+        wipe: Some(false),
     }
 }

@@ -315,6 +315,12 @@ impl RunSpec {
         }
     }
 
+    /// Returns the requirements on availability, all of which must hold.
+    #[must_use]
+    pub fn availability(&self) -> &[Availability] {
+        self.availability.as_deref().unwrap_or_default()
+    }
+
     /// Returns the assertions on metrics, such as `net.servers.msgs-per-op < 20`.
     #[must_use]
     pub fn assertions(&self) -> &[String] {
@@ -332,7 +338,7 @@ impl RunSpec {
     pub fn engine_options(&self) -> EngineOptions {
         let default = EngineOptions::default();
         EngineOptions {
-            majority_phase: self.availability == Some(Availability::Majority),
+            majority_phase: self.availability().contains(&Availability::Majority),
             wipe: self.wipe == Some(true),
             spares: self.spares.unwrap_or(0),
             restart: self.restart == Some(true),

@@ -26,6 +26,7 @@ mod serialization;
 mod syntax;
 #[cfg(test)]
 mod tests;
+mod unused;
 mod values;
 
 pub use builder::RunSpecBuilder;

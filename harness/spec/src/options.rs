@@ -346,8 +346,9 @@ options! {
     #[default = "random, and printed"]
     Seed("seed") => seed: Seed = SEED;
 
-    /// Require a success rate (total, 0.999 or 99.9%), or progress without a minority (majority)
-    Availability("availability") => availability: Availability = AVAILABILITY;
+    /// Require a success rate (total, 0.999 or 99.9%), or progress without any minority (majority)
+    /// (repeatable)
+    Availability("availability") => availability: Vec<Availability> = List(AVAILABILITY, Shorthand::None);
 
     /// Require a condition on a metric: 'net.until-recovery.msgs-per-op < 20'
     Assert("assert") => assert: Vec<String> = List(TEXT, Shorthand::None);

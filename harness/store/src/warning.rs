@@ -26,6 +26,8 @@ pub enum WarningKind {
     Option,
     /// The faults on links affected no message.
     IneffectiveFaults,
+    /// An option had no effect, because it needs a fault that the run did not have.
+    MissingFault,
     /// The run ended before some faults started.
     UnstartedFaults,
     /// No random fault of some kind healed while operations were still being invoked.

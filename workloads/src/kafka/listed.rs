@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use serde_json::json;
 use swelkie_checkers::Value;
 
-use super::{ASSIGN, Kafka, Offsets, invocation, parse, parse_poll, parse_send, poll, send};
+use super::{ASSIGN, Kafka, Offsets, invocation, parse, parse_poll, parse_send, poll};
 use crate::keys::Write;
 use crate::script::{AdoptError, natural};
 use crate::workload::Invocation;
@@ -22,7 +22,7 @@ const EXPECTED_ASSIGN: &str = r#"a list of keys, such as `["8", "9"]`"#;
 impl Kafka {
     pub(super) fn adopt_send(&mut self, value: &str) -> Result<Invocation, AdoptError> {
         match parse_write(value) {
-            Some(write) if self.adopted.insert((write.key, write.value)) => Ok(send(write)),
+            Some(write) if self.adopted.insert((write.key, write.value)) => Ok(self.send(write)),
             _ => Err(AdoptError::invalid_value(value, EXPECTED_SEND)),
         }
     }
@@ -43,14 +43,6 @@ impl Kafka {
             next.entry(key).or_insert(0);
         }
         Ok(poll(next))
-    }
-
-    /// Returns a new message for the highest adopted key, or `None` if no `send` was adopted.
-    pub(super) fn write_after_adopted(&mut self) -> Option<Write> {
-        let &(key, last) = self.adopted.last()?;
-        let value = last + 1;
-        self.adopted.insert((key, value));
-        Some(Write { key, value })
     }
 }
 

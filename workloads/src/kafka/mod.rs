@@ -26,7 +26,9 @@ use serde_json::json;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::{NEVER_SUCCEEDED, Role};
 use swelkie_checkers::logs::{self, PollResult};
-use swelkie_checkers::{History, Operation, Outcome, Phase, Value, ValueTable, Verdict, stats};
+use swelkie_checkers::{
+    History, Operation, Outcome, Phase, Value, ValueTable, Verdict, liveness, stats,
+};
 use swelkie_protocol::Body;
 use swelkie_protocol::text::{counted, short};
 
@@ -36,7 +38,7 @@ use crate::progress::{Probe, ProbeKind};
 use crate::properties::{FinalState, Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFields, ReplyFormat, ReplyValue};
-use crate::script::{AdoptError, require_null};
+use crate::script::{AdoptError, natural, require_null};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
 /// One in this many operations is a `crash`.
@@ -87,6 +89,8 @@ pub(crate) struct Kafka {
     keys: KeyPool,
     /// The key and message of each adopted `send`. If there are any, they replace the pool.
     adopted: BTreeSet<(u64, u64)>,
+    /// The highest message that was sent to each key, acknowledged or not.
+    highest_messages: BTreeMap<u64, u64>,
     /// The next offsets of each process. A process without an entry has no keys assigned.
     clients: FxHashMap<u64, Offsets>,
     /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
@@ -106,6 +110,7 @@ impl Kafka {
         Kafka {
             keys: KeyPool::new(config),
             adopted: BTreeSet::new(),
+            highest_messages: BTreeMap::new(),
             clients: FxHashMap::default(),
             commits: Offsets::new(),
             unpolled: BTreeMap::new(),
@@ -126,12 +131,24 @@ impl Kafka {
         invocation(ASSIGN, &json!(keys))
     }
 
-    /// Generates a `send` of a new message.
-    fn send(&mut self, cx: &mut GeneratorContext) -> Invocation {
-        match self.write_after_adopted() {
-            Some(write) => send(write),
-            None => send(self.keys.next_write(cx.rng)),
-        }
+    /// Returns a `send`, and records its message as used.
+    fn send(&mut self, write: Write) -> Invocation {
+        let highest = self.highest_messages.entry(write.key).or_default();
+        *highest = write.value.max(*highest);
+        invocation(SEND, &json!([[SEND, write.key.to_string(), write.value]]))
+    }
+
+    /// Returns a `send` of a new message to `key`. The pool must not be used afterwards.
+    fn probe_send(&mut self, key: u64) -> Invocation {
+        let value = self.highest_messages.get(&key).map_or(1, |last| last + 1);
+        self.send(Write { key, value })
+    }
+
+    /// Returns a `poll` of `key` alone, from the position of `process`.
+    fn probe_poll(&mut self, key: String, process: u64) -> Invocation {
+        let positions = self.clients.entry(process).or_default();
+        let next = *positions.entry(key.clone()).or_insert(0);
+        poll(&Offsets::from([(key, next)]))
     }
 
     /// Returns `true` if some client has sent a commit for `key` at or above `offset`.
@@ -280,10 +297,6 @@ fn invocation(f: &'static str, input: &serde_json::Value) -> Invocation {
     Invocation { f, input }
 }
 
-fn send(write: Write) -> Invocation {
-    invocation(SEND, &json!([[SEND, write.key.to_string(), write.value]]))
-}
-
 /// Returns a `poll` that starts each key at its entry in `offsets`.
 fn poll(offsets: &Offsets) -> Invocation {
     invocation(POLL, &json!([[POLL, offsets]]))
@@ -398,7 +411,8 @@ impl Workload for Kafka {
         } else if cx.rng.random_bool(0.5) {
             poll(next)
         } else {
-            self.send(cx)
+            let write = self.keys.next_write(cx.rng);
+            self.send(write)
         };
         Some(generated)
     }
@@ -434,27 +448,47 @@ impl Workload for Kafka {
             return None;
         }
 
-        // Poll for as long as the reader makes progress, and has not yet seen every message.
+        // Poll for as long as the reader makes progress, and has not yet seen every message. The
+        // first poll also shows that the node is alive.
         let reader = self.final_readers.get(&node)?;
         let next = self.clients.get(&reader.process)?;
-        if !reader.is_progressing || !self.is_behind(next) {
-            return None;
-        }
-        Some(poll(next))
+        let is_first_poll = step == 1 && !next.is_empty();
+        (is_first_poll || (reader.is_progressing && self.is_behind(next))).then(|| poll(next))
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {
-        vec![Probe::write(SEND, "a send"), Probe::read(POLL, "a poll")]
+        // Each log can have its own leader. Once the final reads have begun, they cover every key.
+        let mut probes = Vec::new();
+        if self.final_readers.is_empty() {
+            for key in self.written_keys.iter().filter_map(|key| natural(key)) {
+                probes.extend([Probe::read_key(POLL, key), Probe::write_key(SEND, key)]);
+            }
+        }
+        probes.extend([Probe::write(SEND, "a send"), Probe::read(POLL, "a poll")]);
+        probes
     }
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
         match kind {
-            ProbeKind::Write => self.send(cx),
-            ProbeKind::Read | ProbeKind::ReadKey(_) => {
+            ProbeKind::WriteKey(key) => self.probe_send(key),
+            ProbeKind::Write | ProbeKind::CompareAndSet => match self.adopted.last() {
+                Some(&(key, _)) => self.probe_send(key),
+                None => self.probe_send(self.keys.pick(cx.rng)),
+            },
+            ProbeKind::ReadKey(key) => self.probe_poll(key.to_string(), cx.process),
+            ProbeKind::Read => {
                 let key = self.written_keys.first().map_or("0", String::as_str);
-                poll(&Offsets::from([(key.to_owned(), 0)]))
+                self.probe_poll(key.to_owned(), cx.process)
             }
         }
+    }
+
+    fn keys(&self, operation: &Operation) -> Vec<u64> {
+        if let Some((key, _message)) = parse_send::<u64>(&operation.input) {
+            return Vec::from_iter(natural(key));
+        }
+        let offsets: Offsets = parse_poll(&operation.input).unwrap_or_default();
+        offsets.keys().filter_map(|key| natural(key)).collect()
     }
 
     fn request(&self, invocation: &Invocation, _values: &ValueTable) -> Option<Body> {
@@ -585,8 +619,8 @@ impl Workload for Kafka {
         invocation.f == ASSIGN
     }
 
-    fn recovered(&self, _history: &History) -> bool {
-        self.unpolled.is_empty()
+    fn recovered(&self, history: &History) -> bool {
+        self.unpolled.is_empty() && !liveness::has_suspect(history)
     }
 
     fn schema(&self) -> Schema {

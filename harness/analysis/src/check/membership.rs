@@ -2,7 +2,7 @@
 
 use swelkie_checkers::{Anomaly, Outcome};
 use swelkie_engine::{Answer, EndReason, FinishedRun};
-use swelkie_faults::FaultKind;
+use swelkie_faults::{Change, FaultKind, Origin};
 use swelkie_protocol::text::list;
 use swelkie_store::report::{Warning, WarningKind};
 
@@ -34,9 +34,40 @@ pub(super) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<S
 
 /// Returns the warnings about nodes that joined or left.
 pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
-    [uncertain_nodes(run), unread_joiners(run)]
-        .into_iter()
-        .flatten()
+    [
+        unused_spares(run),
+        uncertain_nodes(run),
+        unread_joiners(run),
+    ]
+    .into_iter()
+    .flatten()
+}
+
+/// Warns about the spares that no operator asked to add.
+fn unused_spares(run: &FinishedRun) -> Option<Warning> {
+    let mut spares: Vec<&str> = (0..run.nodes.len())
+        .filter(|&node| !run.membership.is_founder(node))
+        .map(|node| run.nodes[node].as_str())
+        .collect();
+    for fault in run.faults.iter().filter(|fault| fault.start.is_some()) {
+        if let Some(request) = &fault.scope.request
+            && request.change() == Some(Change::Add)
+        {
+            // Random requests need not get to every spare.
+            let is_random = fault.origin == Origin::Random;
+            spares.retain(|&spare| !is_random && request.subject() != Some(spare));
+        }
+    }
+    if spares.is_empty() || run.end_reason != EndReason::Complete {
+        return None;
+    }
+
+    let text = format!(
+        "--spares kept {} out of the test, because no `operator` fault sent `add-node` for {}",
+        list(&spares, MAX_LISTED),
+        if spares.len() == 1 { "it" } else { "them" }
+    );
+    Some(Warning::new(WarningKind::MissingFault, text).about("spares"))
 }
 
 /// Warns about the new members whose state should have been read, but that served nothing.

@@ -13,6 +13,7 @@ mod membership;
 mod metrics;
 mod outages;
 mod progress;
+mod rounds;
 mod sockets;
 mod stalls;
 mod stderr;
@@ -53,7 +54,7 @@ pub use violations::Strictness;
 #[derive(Clone, Debug, Default)]
 pub struct Requirements {
     /// The operations that must succeed.
-    pub availability: Option<Availability>,
+    pub availability: Vec<Availability>,
     /// Conditions on metrics.
     pub assertions: Vec<Assertion>,
     /// The protocol violations that make the run invalid.
@@ -379,6 +380,12 @@ fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict
         && let Some(checker) = checker
     {
         let _ = write!(remark, "; {} accepted the run", external::subject(checker));
+    }
+    if verdict.validity == Validity::Valid
+        && let Some(remark) = &mut verdict.remark
+        && let Some(rounds) = rounds::describe(run)
+    {
+        let _ = write!(remark, "; {rounds}");
     }
 }
 

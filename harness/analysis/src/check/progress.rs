@@ -32,24 +32,37 @@ pub(super) fn check(run: &FinishedRun) -> Option<Anomaly> {
 
 /// Returns the `unavailable` anomaly, if the majority phase of `run` failed.
 pub(super) fn check_majority(run: &FinishedRun) -> Option<Anomaly> {
-    let stall = Stall::new(run, run.majority.as_ref()?)?;
-    let majority = stall.list_nodes(&stall.record.nodes.iter().copied().collect());
-    let mut faults = run.faults.iter();
-    let fault = faults.find(|fault| fault.origin == Origin::MajorityPhase)?;
+    let faults = run.faults.iter();
+    let (round, fault) = run
+        .majority
+        .as_ref()?
+        .rounds
+        .iter()
+        .zip(faults.filter(|fault| fault.origin == Origin::MajorityPhase))
+        .find(|(round, _)| !round.progress.stalled.is_empty())?;
+    let stall = Stall::new(run, &round.progress)?;
+
+    let members = run.membership.members();
+    let spared: BTreeSet<usize> = members
+        .filter(|node| !round.minority.contains(node))
+        .collect();
+    let majority = stall.list_nodes(&spared);
 
     let condition = format!(
         "the only new fault ({}) spared the majority {majority}",
         escape(&fault.summary)
     );
     let mut anomaly = stall.anomaly(AnomalyKind::Unavailable, &condition, fault.start?);
-    anomaly.scope.nodes = Some(stall.record.nodes.clone());
+    anomaly.scope.nodes = Some(Vec::from_iter(spared));
     Some(anomaly)
 }
 
 /// Returns the circumstances that the history shows for the phases that failed.
 pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
-    let records = run.majority.iter().chain(&run.progress);
-    records
+    let rounds = run.majority.iter().flat_map(|record| &record.rounds);
+    rounds
+        .map(|round| &round.progress)
+        .chain(&run.progress)
         .filter_map(|record| Stall::new(run, record))
         .flat_map(|stall| stall.circumstances())
         .collect()
@@ -232,37 +245,41 @@ impl<'a> Stall<'a> {
         )
     }
 
-    /// Lists the probes that never succeeded. The reads of particular keys share one item.
+    /// Lists the probes that never succeeded. The reads of particular keys share one item, and so do
+    /// the writes.
     fn list_stalled_probes(&self) -> String {
-        let mut keys: Vec<u64> = self.record.stalled.iter().filter_map(Probe::key).collect();
-        keys.sort_unstable();
-        let key_names: Vec<String> = keys.iter().map(u64::to_string).collect();
-
-        let mut subjects = Vec::new();
-        match key_names.as_slice() {
-            [] => {}
-            [key] => subjects.push(format!("the read of key {key}")),
-            _ => subjects.push(format!(
-                "the reads of keys {}",
-                list(&key_names, MAX_EXAMPLES)
-            )),
-        }
-
-        let mut descriptions = Vec::new();
+        let mut read_keys = BTreeSet::new();
+        let mut written_keys = BTreeSet::new();
         for probe in &self.record.stalled {
             match probe.kind {
-                // The item above covers the reads of particular keys.
-                ProbeKind::ReadKey(_) => {}
-                // The generic read probe is redundant if that item already says that reads stalled.
-                ProbeKind::Read if !keys.is_empty() => {}
-                ProbeKind::Read | ProbeKind::Write => {
-                    descriptions.push(probe.description.to_owned());
-                }
+                ProbeKind::ReadKey(key) => read_keys.insert(key),
+                ProbeKind::WriteKey(key) => written_keys.insert(key),
+                ProbeKind::Read | ProbeKind::Write | ProbeKind::CompareAndSet => continue,
+            };
+        }
+
+        // A generic probe is redundant if an item already says that such operations stalled.
+        let mut descriptions = BTreeSet::new();
+        for probe in &self.record.stalled {
+            let keys = if probe.kind.writes() {
+                &written_keys
+            } else {
+                &read_keys
+            };
+            if keys.is_empty() {
+                descriptions.insert(probe.description.to_owned());
             }
         }
-        descriptions.sort_unstable();
 
-        subjects.extend(descriptions);
+        let subjects: Vec<String> = describe_keys("the read of", "the reads of", &read_keys)
+            .into_iter()
+            .chain(describe_keys(
+                "the write to",
+                "the writes to",
+                &written_keys,
+            ))
+            .chain(descriptions)
+            .collect();
         list(&subjects, MAX_LISTED)
     }
 
@@ -370,6 +387,16 @@ impl<'a> Stall<'a> {
             circumstances.push(at_end(CircumstanceKind::EarlierOutage, &text, help));
         }
         circumstances
+    }
+}
+
+/// Describes the accesses to `keys`, such as `the reads of keys 3 and 7`, unless there are none.
+fn describe_keys(singular: &str, plural: &str, keys: &BTreeSet<u64>) -> Option<String> {
+    let names: Vec<String> = keys.iter().map(u64::to_string).collect();
+    match names.as_slice() {
+        [] => None,
+        [key] => Some(format!("{singular} key {key}")),
+        _ => Some(format!("{plural} keys {}", list(&names, MAX_EXAMPLES))),
     }
 }
 

@@ -21,6 +21,9 @@ pub(super) fn check(run: &FinishedRun, verdict: &mut Verdict) {
         let anomaly = Anomaly::new(AnomalyKind::FaultNeverFired, text);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
+    if let Some(anomaly) = super::rounds::omission(run) {
+        verdict.add_anomaly(Validity::Unknown, anomaly);
+    }
 }
 
 /// Returns further lines that list the message types that a trigger could have matched.

@@ -15,8 +15,8 @@ pub enum Strictness {
     /// Those that end their node.
     #[default]
     Fatal,
-    /// Dead threads too.
-    DeadThreads,
+    /// [Partial failures](ViolationKind::is_partial_failure) too.
+    PartialFailures,
     /// All for which the node is to blame.
     All,
 }
@@ -25,7 +25,7 @@ impl Strictness {
     fn rejects(self, kind: ViolationKind) -> bool {
         match self {
             Strictness::Fatal => kind.is_fatal(),
-            Strictness::DeadThreads => kind.is_fatal() || kind == ViolationKind::DeadThread,
+            Strictness::PartialFailures => kind.is_fatal() || kind.is_partial_failure(),
             Strictness::All => kind.blames_node(),
         }
     }
@@ -47,10 +47,12 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
             anomaly.time = Some(violation.first_time.nanos());
             anomaly.crash.clone_from(&violation.crash);
             anomaly.class = class(run, violation);
-            anomaly.scope = Scope::of_node(
-                violation.node,
-                circumstances::until(run, violation.first_time),
-            );
+            // Other violations happen in an instant, but this one lasts.
+            let end = match violation.kind {
+                ViolationKind::NotServing => run.milestones.end,
+                _ => violation.first_time,
+            };
+            anomaly.scope = Scope::of_node(violation.node, circumstances::until(run, end));
             verdict.add_anomaly(Validity::Invalid, anomaly);
         }
     }
@@ -66,6 +68,7 @@ fn class(run: &FinishedRun, violation: &Violation) -> Class {
         }
         ViolationKind::InitRejected | ViolationKind::TopologyRejected => Class::Exit,
         ViolationKind::DeadThread => Class::Panic,
+        ViolationKind::NotServing => Class::Shortfall,
         _ => Class::Safety,
     }
 }

@@ -9,7 +9,7 @@ use swelkie_checkers::{Nanos, Outcome, Phase, Validity, Verdict};
 use swelkie_engine::{Answer, EndReason, FaultRecord, FinishedRun, LateConvergence, Suspension};
 use swelkie_faults::{FaultKind, Origin};
 use swelkie_network::Role;
-use swelkie_protocol::text::counted;
+use swelkie_protocol::text::{counted, short};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::{FinalState, Independence};
@@ -120,28 +120,33 @@ fn ineffective_link_faults(
     Some(Warning::new(WarningKind::IneffectiveFaults, text))
 }
 
-/// Warns if no request of an operator is known to have had an effect.
+/// Warns if no request for an action of the schedule is known to have had an effect, or else if no
+/// request of random faults is.
 fn ineffective_requests(run: &FinishedRun) -> Option<Warning> {
     let requests: Vec<_> = run
         .faults
         .iter()
         .filter(|fault| fault.scope.action == FaultKind::Operator)
         .collect();
-    if requests
+    let accepted: FxHashSet<&str> = requests
         .iter()
-        .any(|fault| fault.answer() == Some(Answer::Accepted))
-    {
-        return None;
-    }
+        .filter(|fault| fault.answer() == Some(Answer::Accepted))
+        .filter_map(|fault| Some(fault.scope.request.as_ref()?.name()))
+        .collect();
 
-    // A required fault that never started has made the run unknown.
-    let note = requests
-        .iter()
-        .filter(|fault| {
-            fault.origin == Origin::Random || (!fault.optional && fault.start.is_some())
-        })
-        .find_map(|fault| fault.notes.last())?;
-    let text = format!("none of this run's operator requests succeeded: {note}");
+    let text = requests.iter().find_map(|fault| {
+        let note = fault.notes.last()?;
+        if fault.origin == Origin::Random {
+            let text = format!("none of this run's operator requests succeeded: {note}");
+            return accepted.is_empty().then_some(text);
+        }
+
+        // A required fault that never fired has made the run unknown.
+        let is_unfired = run.unfired.iter().any(|other| other.index == fault.index);
+        let action = fault.scope.request.as_ref()?.name();
+        (!fault.optional && !is_unfired && !accepted.contains(action))
+            .then(|| format!("no `{}` request succeeded: {note}", short(action)))
+    })?;
     Some(Warning::new(WarningKind::IneffectiveFaults, text).about(FaultKind::Operator.name()))
 }
 

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use swelkie_checkers::excuses::{self, Circumstance, Effect};
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict, availability, coverage, stats};
+use swelkie_checkers::{
+    Anomaly, AnomalyKind, Class, Validity, Verdict, availability, coverage, stats,
+};
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_store::report::WorkloadVerdict;
 use swelkie_workloads::FinalState;
@@ -31,7 +33,7 @@ pub(super) fn check(
     end_with_recovery(run, &mut checked);
     let summary = summarize(run, &checked, circumstances);
 
-    let mut counted = availability::check(&run.history, requirements.availability)
+    let mut counted = availability::check(&run.history, &requirements.availability)
         .merge(check_coverage(run, requirements.operation_source));
     end_with_recovery(run, &mut counted);
 
@@ -48,10 +50,16 @@ pub(super) fn check(
 }
 
 /// Confines the anomalies of a checker to the operations and the recovery. Whatever happened in the
-/// progress phase came too late to cause them.
+/// progress phase came too late to cause them, except for the silence of a node in that phase.
 fn end_with_recovery(run: &FinishedRun, verdict: &mut Verdict) {
-    let bounds = circumstances::until(run, run.milestones.end_of_recovery());
     for anomaly in &mut verdict.anomalies {
+        let is_absent = |node| run.history.absentees.contains(&node);
+        let end = if anomaly.class == Class::Silence && anomaly.node.is_some_and(is_absent) {
+            run.milestones.end
+        } else {
+            run.milestones.end_of_recovery()
+        };
+        let bounds = circumstances::until(run, end);
         let start = *anomaly.scope.period.start().max(bounds.start());
         anomaly.scope.period = start..=start.max(*bounds.end());
     }
@@ -64,9 +72,13 @@ fn ended_before_recovery(run: &FinishedRun) -> bool {
 
 fn check_coverage(run: &FinishedRun, source: coverage::Source) -> Verdict {
     if run.workload.schema().is_checked() {
-        coverage::check(&run.history, source, |operation| {
-            run.workload.role(operation)
-        })
+        let probes = run.progress.as_ref().map(|record| &record.operations[..]);
+        coverage::check(
+            &run.history,
+            probes.unwrap_or_default(),
+            source,
+            |operation| run.workload.role(operation),
+        )
     } else if run.client_programs && run.end_reason == EndReason::Complete {
         coverage::check_any_succeeded(&run.history)
     } else {

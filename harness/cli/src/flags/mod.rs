@@ -1,6 +1,7 @@
 //! The flags that describe a test. They are generated from the options of a [`RunSpec`].
 
 mod help;
+mod repetition;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +17,7 @@ use swelkie_spec::parse::{self, ValueError};
 use swelkie_spec::{Form, Shorthand};
 
 pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help, list_only};
+pub(crate) use repetition::overridden;
 
 pub(crate) const STRESS_COUNT: &str = "stress-count";
 pub(crate) const STRESS_DURATION: &str = "stress-duration";
@@ -27,7 +29,7 @@ pub(crate) const STRESS_DURATION: &str = "stress-duration";
 pub(crate) struct TestFlags {
     pub spec: RunSpec,
     pub stress: Stress,
-    /// Every `--builtin`, for `compare`. As with other options, `spec` has only the last.
+    /// Every `--builtin`, for `compare`, which alone keeps more than the last.
     pub builtins: Vec<String>,
 }
 
@@ -111,8 +113,6 @@ fn flag(key: Key) -> Arg {
     let flag = flag.long(key.name());
     match key {
         Key::Workload => flag.short('w'),
-        // `compare` takes several built-in nodes.
-        Key::Builtin => flag.action(ArgAction::Append),
         // Maelstrom has these flags.
         Key::Nodes => flag
             .alias("node")

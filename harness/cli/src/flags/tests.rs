@@ -173,7 +173,7 @@ prop_compose! {
 
 prop_compose! {
     fn verdict_and_limits()(
-        availability in maybe(prop_oneof![Just(Availability::Total), Just(Availability::Majority), (0.0..1.0).prop_map(Availability::AtLeast)]),
+        availability in list(prop_oneof![Just(Availability::Total), Just(Availability::Majority), (0.0..1.0).prop_map(Availability::AtLeast)]),
         assert in list(TEXT),
         (checker, store) in (maybe(path()), maybe(path())),
         (checker_timeout, recovery, agreement) in (maybe(duration()), maybe(duration()), maybe(duration())),

@@ -30,7 +30,7 @@ const NEEDS_REORDERING: &str = "this run does not fail unless messages are reord
 may assume that links keep their order, as with TCP, pass --fifo";
 
 /// The note on a finding that may be harmless.
-const DEAD_THREAD: &str = "the process survived this error, so it fails a single run only with \
+const NEEDS_STRICT: &str = "the process survived this error, so it fails a single run only with \
 --strict";
 
 /// The note on a finding that only shows that a node stores nothing.
@@ -178,8 +178,8 @@ fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
         }
     }
 
-    if finding.is_dead_thread() {
-        notes.push(DEAD_THREAD.to_owned());
+    if finding.needs_strict() {
+        notes.push(NEEDS_STRICT.to_owned());
     }
     if finding.needs_reordering {
         notes.push(NEEDS_REORDERING.to_owned());

@@ -168,6 +168,8 @@ impl LoadedSuite {
         // `--seed` sets only the base seed. A regression test depends on the seed that it sets.
         test.spec.seed = written.spec.seed;
         test.stress = flags.stress.or(test.stress);
+        test.spec
+            .drop_unused(|key| self.file.defaults.is_set(key) && !flags.spec.is_set(key));
 
         // Built-in suites ask for `explore`, which applies only to simulated programs.
         if matches!(self.origin, Origin::Builtin { .. }) && !test.spec.simulates_programs() {

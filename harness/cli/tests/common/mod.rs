@@ -109,7 +109,7 @@ impl Run {
         // Few tests need the HTML report, and rendering it dominates a short debug run.
         options.no_report = Some(true);
         // Few tests depend on what nodes do after they have converged.
-        options.agreement = Some(Duration::ZERO);
+        options.agreement = options.has_final_reads().then_some(Duration::ZERO);
         Run {
             options,
             harness: Harness::default(),

@@ -19,7 +19,7 @@ const HOSTILE: &str = "]]></failure>&amp;&#0;\u{0}\u{8}\u{b}\u{1b}[31m\u{85}\u{2
 
 /// Simulates a `flood` run, which loses values under a partition.
 fn report(nemesis: &[&str], seed: u64) -> Report {
-    let spec = swelkie::RunSpec::builder("broadcast")
+    let mut spec = swelkie::RunSpec::builder("broadcast")
         .builtin("flood")
         .sim(true)
         .no_store()
@@ -32,6 +32,7 @@ fn report(nemesis: &[&str], seed: u64) -> Report {
         .nemesis_interval(Duration::from_secs(3))
         .seed(seed)
         .build();
+    spec.drop_unused(|_| true);
     swelkie::run(&spec).expect("the simulation starts")
 }
 

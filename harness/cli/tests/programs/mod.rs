@@ -13,6 +13,7 @@ mod glomers;
 mod hermetic;
 mod hierarchy;
 mod kafka;
+mod members;
 mod node_assertions;
 mod process_faults;
 mod progress;

@@ -102,6 +102,7 @@ fn reads_and_writes_must_each_work() {
         ("g-counter", "writes"),
         ("lin-kv", "writes"),
         ("lin-kv", "read"),
+        ("lin-kv", "cas"),
         ("txn-list-append", "writes"),
         ("kafka", "send"),
     ] {
@@ -553,12 +554,12 @@ fn correct_nodes_need_only_a_majority() {
                 options.seed = Some(Seed(seed));
                 options.time_limit = Some(Duration::from_secs(3));
                 options.rate = Some(Rate::PerSecond(30.0));
-                options.availability = Some(Availability::Majority);
+                options.availability = Some(vec![Availability::Majority]);
                 options.no_report = Some(true);
             });
             let report = run.report_unchecked();
             assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-            assert_eq!((report.faults.len(), report.warnings.len()), (1, 0));
+            assert_eq!((report.faults.len(), report.warnings.len()), (3, 0));
         }
     }
 }

@@ -52,7 +52,12 @@ impl Driver<'_> {
                 src,
                 body,
             } => self.deliver(process_id, id, &src, &body),
-            Output::Start { id, wipe } => self.start_node(id, wipe)?,
+            Output::Start { id, wipe } => {
+                if id.incarnation > 0 {
+                    self.report_nodes_with_data();
+                }
+                self.start_node(id, wipe)?;
+            }
             Output::Kill {
                 process: process_id,
                 power_loss,

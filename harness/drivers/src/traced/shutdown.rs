@@ -49,7 +49,7 @@ impl Driver<'_> {
     }
 
     /// Tells the engine which nodes have stored data that would survive a restart.
-    fn report_nodes_with_data(&mut self) {
+    pub(super) fn report_nodes_with_data(&mut self) {
         for process_id in ProcessId::all(self.nodes.len()) {
             if self.nodes[process_id].files.has_data() {
                 self.report_event(process_id, ProcessInput::DataStored);

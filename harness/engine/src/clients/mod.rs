@@ -8,9 +8,11 @@
 //! - [`recovery`] performs the final reads after the faults have ended.
 //! - [`convergence`] detects convergence that Maelstrom would not have waited for.
 //! - [`progress`] then requires the cluster to work again, retrying as [`prober`] decides.
+//! - [`agenda`] decides what that phase asks of each member.
 //! - [`load`] keeps a stalled cluster busy before the progress phase gives up.
 //! - [`responsiveness`] detects whether a node that ignores clients still responds to its peers.
 
+mod agenda;
 mod convergence;
 mod load;
 mod operations;

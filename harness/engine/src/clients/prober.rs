@@ -21,17 +21,20 @@ use swelkie_workloads::progress::{Probe, ProbeKind};
 const MIN_BACKOFF: Duration = Duration::from_millis(5);
 /// The pause after a failed sweep is the time since the latest success, divided by this number.
 const BACKOFF_DIVISOR: u32 = 4;
-/// The number of sweeps that must fail in a row before a thorough prober gives up. Slow timeouts
-/// would otherwise leave a cluster that works intermittently only a few chances.
-const MIN_FAILED_SWEEPS: u32 = 10;
 
 /// The condition on which a [`Prober`] gives up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Persistence {
     /// At the first failure after the timeout, because real time is expensive.
     UntilTimeout,
-    /// When the remaining probes have failed through every node after the timeout.
-    Thorough,
+    /// When the remaining probes have failed through every node after the timeout, and this many
+    /// sweeps have failed in a row.
+    Sweeps(u32),
+}
+
+impl Persistence {
+    /// Slow timeouts must not leave a cluster that works intermittently only a few chances.
+    pub(super) const THOROUGH: Persistence = Persistence::Sweeps(10);
 }
 
 /// The next step of the progress phase.
@@ -153,7 +156,10 @@ impl Prober {
         self.failed_sweeps += 1;
 
         // Each probe that is reported must have failed a whole sweep after the deadline.
-        if self.sweep_start >= deadline && self.failed_sweeps >= MIN_FAILED_SWEEPS {
+        if let Persistence::Sweeps(min_sweeps) = self.persistence
+            && self.sweep_start >= deadline
+            && self.failed_sweeps >= min_sweeps
+        {
             self.overdue.push(self.probe());
             let probes_to_report = self.pending.len().min(MAX_EXAMPLES);
             if self.overdue.len() >= probes_to_report {
@@ -233,7 +239,7 @@ mod tests {
     #[test]
     fn stays_with_the_node_that_works() {
         let latency = Duration::from_secs(1);
-        let (step, end) = run(500, latency, Persistence::Thorough, |_, _, node| node == 2);
+        let (step, end) = run(500, latency, Persistence::THOROUGH, |_, _, node| node == 2);
         assert_eq!(step, Step::Done);
         assert_eq!(end, Time::ZERO + latency * 503);
     }
@@ -241,7 +247,7 @@ mod tests {
     #[test]
     fn tries_every_node_once_more_at_the_timeout() {
         let deadline = Time::ZERO + TIMEOUT;
-        let (step, _) = run(0, Duration::ZERO, Persistence::Thorough, |now, _, node| {
+        let (step, _) = run(0, Duration::ZERO, Persistence::THOROUGH, |now, _, node| {
             now >= deadline && node == 2
         });
         assert_eq!(step, Step::Done);
@@ -250,7 +256,7 @@ mod tests {
     #[test]
     fn reports_only_the_stuck_keys() {
         let stuck = [ProbeKind::ReadKey(3), ProbeKind::ReadKey(7)];
-        let (step, end) = run(20, Duration::ZERO, Persistence::Thorough, |_, kind, _| {
+        let (step, end) = run(20, Duration::ZERO, Persistence::THOROUGH, |_, kind, _| {
             !stuck.contains(&kind)
         });
 
@@ -265,7 +271,7 @@ mod tests {
     #[test]
     fn reports_each_probe_of_a_dead_cluster_once() {
         for keys in 0..12 {
-            let (step, _) = run(keys, Duration::ZERO, Persistence::Thorough, |_, _, _| false);
+            let (step, _) = run(keys, Duration::ZERO, Persistence::THOROUGH, |_, _, _| false);
             let Step::GiveUp(failed) = step else {
                 panic!("expected a failure, found {step:?}");
             };
@@ -280,7 +286,7 @@ mod tests {
     fn write_does_not_wait_behind_the_reads_that_need_it() {
         let mut has_written = false;
         let latency = Duration::from_secs(5);
-        let (step, _) = run(1000, latency, Persistence::Thorough, |_, kind, _| {
+        let (step, _) = run(1000, latency, Persistence::THOROUGH, |_, kind, _| {
             has_written |= kind == ProbeKind::Write;
             has_written
         });

@@ -2,22 +2,26 @@
 //!
 //! An error reply shows that a node is alive, but "no leader" is also what a stuck cluster replies.
 //! As in TigerBeetle's VOPR, a run therefore ends with a fault-free phase in which each basic
-//! operation must succeed through at least one node. The [`Prober`] decides what to try and when.
-//! Before a simulation gives up, it applies a steady [`Load`].
+//! operation must succeed through at least one node, and then each member must answer. The phase is
+//! a sequence of [`Trial`]s from the [`agenda`]. Within a trial, the [`Prober`] decides what to try
+//! and when. Before a simulation gives up, it applies a steady [`Load`].
 //!
 //! The phase must not change what the run measured, so the network statistics are taken at its
 //! start.
 //!
-//! The optional *majority phase* is a progress phase before the final heal, in which a minority of
-//! the nodes is impaired. Its operations stay in the history, because the final reads follow them.
+//! The optional *majority phase* consists of progress phases before the final heal, in and between
+//! its rounds. Their operations stay in the history, because the final reads follow them.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use swelkie_checkers::{Anomaly, History, Operation, Phase, liveness};
 use swelkie_protocol::Time;
+use swelkie_protocol::text::counted;
 use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{self, Probe, ProbeKind};
 
+use super::agenda::{self, Goal, Trial};
 use super::load::{Load, LoadConfig};
 use super::operations::Operations;
 use super::prober::{Persistence, Prober, Step};
@@ -25,12 +29,15 @@ use crate::circumstances;
 use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::context::Context;
+use crate::violations::ViolationKind;
 
 /// A simulation waits for at least this many mean link latencies. On a network that is slow
 /// for its timers, a consensus protocol elects a leader only by luck, but does so eventually.
 const LINK_LATENCIES: u32 = 1000;
+/// The time by which the phase is extended for a member that is still exiting and restarting.
+const EXTENSION: Duration = Duration::from_secs(5);
 
-/// The record of a run's progress phase or majority phase.
+/// The record of a run's progress phase, or of a round of its majority phase.
 #[derive(Clone, Debug)]
 pub struct ProgressRecord {
     /// The start of the phase.
@@ -48,7 +55,7 @@ pub struct ProgressRecord {
     pub operations: Vec<Operation>,
     /// Some probes that failed to the end. Empty if the phase succeeded or was cut short.
     pub stalled: Vec<Probe>,
-    /// All probes that did not succeed, including those that were not tried to the end.
+    /// Like `stalled`, but with the probes that were not tried to the end.
     pub unfinished: Vec<Probe>,
     /// The violations that the operations revealed, if they are not part of the run's history. See
     /// [`progress::split_off_probes`].
@@ -62,6 +69,7 @@ pub(crate) struct ProgressConfig {
     /// See [`ProgressRecord::base_timeout`].
     base_timeout: Duration,
     max_timeout: Duration,
+    recovery_timeout: Duration,
     /// The mean latency between nodes.
     latency: Duration,
     load: LoadConfig,
@@ -73,9 +81,28 @@ impl ProgressConfig {
             is_simulated: config.simulated,
             base_timeout: config.progress_timeout(),
             max_timeout: config.options.max_progress_wait,
+            recovery_timeout: config.recovery.timeout,
             latency: config.network.mean_latency(),
             load: LoadConfig::new(config),
         }
+    }
+
+    pub(crate) fn recovery_timeout(&self) -> Duration {
+        self.recovery_timeout
+    }
+
+    /// Returns the prober of a trial that starts at `now`, and may take `timeout` if it must pass.
+    fn prober(&self, now: Time, trial: &Trial, timeout: Duration) -> Prober {
+        let enough_to_judge = Persistence::Sweeps(liveness::MIN_UNANSWERED as u32);
+        let (timeout, persistence) = match trial.goal {
+            Goal::Survey | Goal::Recheck => (Duration::ZERO, Persistence::UntilTimeout),
+            Goal::Coverage => (Duration::ZERO, Persistence::Sweeps(1)),
+            Goal::Progress | Goal::Service if self.is_simulated => (timeout, Persistence::THOROUGH),
+            Goal::Progress => (timeout, Persistence::UntilTimeout),
+            Goal::Reply | Goal::Service => (timeout, enough_to_judge),
+        };
+        let Trial { probes, nodes, .. } = trial.clone();
+        Prober::new(now, probes, nodes, timeout, persistence)
     }
 
     /// Returns the time without any success after which the phase fails.
@@ -92,14 +119,32 @@ impl ProgressConfig {
     }
 }
 
-/// The state of the progress phase or the majority phase.
+/// The occasion of a [`ProgressPhase`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    /// A round of the majority phase, which asks nothing of single members.
+    Round,
+    /// The pause between two rounds. A failure ends the majority phase, but is not reported.
+    BetweenRounds,
+    /// The end of the run.
+    End,
+}
+
+/// The state of the progress phase, or of a part of the majority phase.
 pub(crate) struct ProgressPhase {
     config: ProgressConfig,
-    is_majority_phase: bool,
+    occasion: Occasion,
     record: ProgressRecord,
-    /// All probes of the phase. There is at least one.
-    probes: Vec<Probe>,
+    trial: Trial,
+    /// The index in the history of the first operation of `trial`.
+    first_attempt: usize,
     prober: Prober,
+    /// The trials after the current one, as far as they are known.
+    agenda: VecDeque<Trial>,
+    /// The time until which the members may fail once the cluster works. They share it, so that the
+    /// length of the phase does not grow with the number of members that are stuck.
+    member_deadline: Option<Time>,
+    has_failed_member: bool,
     /// The client slot of each node.
     slots: Vec<usize>,
     status: Status,
@@ -115,8 +160,6 @@ enum Status {
         load: Box<Load>,
         stalled: Vec<Probe>,
     },
-    /// All probes have succeeded, and these silent nodes have yet to be asked once more.
-    Rechecking(Vec<usize>),
 }
 
 impl ProgressPhase {
@@ -140,13 +183,30 @@ impl ProgressPhase {
         // Silent nodes are tried last, because they may time out again.
         nodes.sort_by_key(|&node| is_silent[node]);
 
-        let probes = progress::required_probes(operations.workload(), operations.history());
-        ProgressPhase::new(now, config, probes, nodes, operations, cluster, cx)
+        let main = Trial {
+            goal: Goal::Progress,
+            probes: progress::required_probes(operations.workload(), operations.history()),
+            nodes,
+        };
+        let surveys = agenda::before(&main, &is_silent, cluster);
+        ProgressPhase::new(now, config, surveys, main, operations, cluster, cx)
     }
 
-    /// Schedules the majority phase for `start`, or returns `None` if it could not change the verdict.
-    ///
-    /// Restarts are not waited for, because a node may need the minority to finish its `init`.
+    /// Like [`ProgressPhase::start`], for the pause between two rounds of the majority phase.
+    pub(crate) fn start_between_rounds(
+        start: Time,
+        config: ProgressConfig,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Option<ProgressPhase> {
+        let mut phase = ProgressPhase::start(start, config, operations, cluster, cx)?;
+        phase.occasion = Occasion::BetweenRounds;
+        Some(phase)
+    }
+
+    /// Schedules a round of the majority phase for `start`, or returns `None` if it could not change
+    /// the verdict.
     pub(crate) fn start_on_majority(
         start: Time,
         config: ProgressConfig,
@@ -164,53 +224,67 @@ impl ProgressPhase {
             }
         }
 
+        let main = Trial {
+            goal: Goal::Progress,
+            probes,
+            nodes: majority,
+        };
         let mut phase =
-            ProgressPhase::new(start, config, probes, majority, operations, cluster, cx)?;
-        phase.is_majority_phase = true;
+            ProgressPhase::new(start, config, Vec::new(), main, operations, cluster, cx)?;
+        phase.occasion = Occasion::Round;
         Some(phase)
     }
 
     fn new(
         now: Time,
         config: ProgressConfig,
-        probes: Vec<Probe>,
-        nodes: Vec<usize>,
+        surveys: Vec<Trial>,
+        main: Trial,
         operations: &mut Operations,
         cluster: &Cluster,
         cx: &mut Context,
     ) -> Option<ProgressPhase> {
         // A crash already makes the run invalid.
-        if probes.is_empty() || nodes.is_empty() || cluster.fleet.any_crashed() {
+        if main.probes.is_empty() || main.nodes.is_empty() || cluster.fleet.any_crashed() {
             return None;
         }
 
-        let persistence = if config.is_simulated {
-            Persistence::Thorough
-        } else {
-            Persistence::UntilTimeout
-        };
-        let timeout = config.timeout(cluster);
-        let prober = Prober::new(now, probes.clone(), nodes.clone(), timeout, persistence);
+        let nodes = main.nodes.clone();
+        let mut agenda = VecDeque::from(surveys);
+        agenda.push_back(main);
+        let trial = agenda.pop_front()?;
 
+        let first_operation = operations.history().operations.len();
         Some(ProgressPhase {
             config,
-            is_majority_phase: false,
+            occasion: Occasion::End,
             record: ProgressRecord {
                 start: now,
                 end: now,
                 nodes,
                 base_timeout: config.base_timeout,
-                first_operation: operations.history().operations.len(),
+                first_operation,
                 operations: Vec::new(),
                 stalled: Vec::new(),
                 unfinished: Vec::new(),
                 revealed: Vec::new(),
             },
-            probes,
-            prober,
+            prober: config.prober(now, &trial, config.timeout(cluster)),
+            trial,
+            first_attempt: first_operation,
+            agenda,
+            member_deadline: None,
+            has_failed_member: false,
             slots: operations.add_clients(cx),
             status: Status::Waiting(now),
         })
+    }
+
+    /// Returns `true` if the phase has given up on a member, or on an operation that has worked.
+    pub(crate) fn has_failed(&self, operations: &Operations) -> bool {
+        let has_worked =
+            |probe| progress::has_worked(probe, operations.workload(), operations.history());
+        self.has_failed_member || self.record.stalled.iter().any(has_worked)
     }
 
     /// Returns the time of the next attempt, or [`Time::MAX`] while the phase waits for a reply.
@@ -218,7 +292,7 @@ impl ProgressPhase {
         match &self.status {
             Status::Waiting(time) => *time,
             Status::UnderLoad { load, .. } => load.next_deadline(),
-            Status::Probing(_) | Status::Rechecking(_) => Time::MAX,
+            Status::Probing(_) => Time::MAX,
         }
     }
 
@@ -249,47 +323,71 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) -> bool {
-        match self.next_step(now, operations) {
-            None => {}
-            // A crash already makes the run invalid, and may explain any lack of progress.
-            Some(_) if cluster.fleet.any_crashed() => return true,
-            Some(Step::AttemptAt(time)) => self.status = Status::Waiting(time),
-            Some(Step::Done) => self.status = Status::Rechecking(self.nodes_to_recheck(operations)),
-            Some(Step::GiveUp(stalled)) => {
-                if !self.config.is_simulated || matches!(self.status, Status::UnderLoad { .. }) {
-                    self.give_up(now, stalled, operations.history());
-                    circumstances::survey(now, operations.history(), &cluster.fleet, cx);
-                    return true;
-                }
-                let load = Box::new(self.start_load(now, operations, cx));
-                self.status = Status::UnderLoad { load, stalled };
-            }
-        }
-
-        let Status::Rechecking(nodes) = &mut self.status else {
+        let Some(step) = self.next_step(now, operations, cluster) else {
             return false;
         };
-        while operations.slots().is_idle() {
-            let Some(node) = nodes.pop() else {
-                return true;
-            };
-            let slot = self.slots[node];
-            let probe = self.probes[self.probes.len() - 1];
-            let invocation = operations.generate_probe(slot, probe.kind);
-            operations.invoke(now, slot, invocation, Phase::Progress, cluster, cx);
+        // A crash already makes the run invalid, and may explain any lack of progress.
+        if cluster.fleet.any_crashed() {
+            return true;
         }
+
+        let can_try_load = self.config.is_simulated
+            && matches!(self.trial.goal, Goal::Progress | Goal::Service)
+            && !matches!(self.status, Status::UnderLoad { .. });
+        match (step, self.trial.goal) {
+            (Step::AttemptAt(time), _) => {
+                self.status = Status::Waiting(time);
+                return false;
+            }
+            (Step::GiveUp(stalled), _) if can_try_load => {
+                let load = Box::new(self.start_load(now, operations, cx));
+                self.status = Status::UnderLoad { load, stalled };
+                return false;
+            }
+            (Step::GiveUp(stalled), Goal::Progress) => {
+                self.give_up(now, stalled, operations.history());
+                circumstances::survey(now, operations.history(), &cluster.fleet, cx);
+                return true;
+            }
+            // The supervisor has a deadline, by which the member stays up or has crashed.
+            (Step::GiveUp(_), Goal::Reply) if !cluster.fleet.is_stable(self.trial.nodes[0]) => {
+                self.member_deadline = Some(now + EXTENSION);
+                self.agenda.push_front(self.trial.clone());
+            }
+            (Step::GiveUp(stalled), Goal::Reply | Goal::Service) => {
+                self.give_up_on_member(now, stalled[0], operations, cx);
+            }
+            (Step::Done, Goal::Progress) if self.occasion != Occasion::Round => {
+                let first = self.record.first_operation;
+                self.agenda = agenda::after(now, &self.trial, first, operations, cluster).into();
+                self.member_deadline = Some(now + self.config.timeout(cluster));
+            }
+            (Step::Done, _) | (Step::GiveUp(_), Goal::Survey | Goal::Coverage | Goal::Recheck) => {}
+        }
+
+        let Some(trial) = self.agenda.pop_front() else {
+            return true;
+        };
+        let timeout = match self.member_deadline {
+            Some(deadline) => deadline.since(now),
+            None => self.config.timeout(cluster),
+        };
+        self.prober = self.config.prober(now, &trial, timeout);
+        self.trial = trial;
+        self.first_attempt = operations.history().operations.len();
+        self.status = Status::Waiting(now);
         false
     }
 
     /// Returns the next step once the current attempt or the load is over.
-    fn next_step(&mut self, now: Time, operations: &Operations) -> Option<Step> {
+    fn next_step(&mut self, now: Time, operations: &Operations, cluster: &Cluster) -> Option<Step> {
         match &mut self.status {
-            Status::Waiting(_) | Status::Rechecking(_) => None,
+            Status::Waiting(_) => None,
             Status::Probing(op) => {
                 let attempt = &operations.history().operations[*op];
                 if attempt.completed.is_none() {
                     None
-                } else if progress::is_success(attempt, operations.workload()) {
+                } else if self.trial.is_passed_by(attempt, operations, &cluster.fleet) {
                     Some(self.prober.on_success(now))
                 } else {
                     Some(self.prober.on_failure(now))
@@ -309,32 +407,57 @@ impl ProgressPhase {
     }
 
     fn start_load(&self, now: Time, operations: &mut Operations, cx: &mut Context) -> Load {
-        let mut probes = self.probes.iter().copied();
+        let mut probes = self.trial.probes.iter().copied();
         let write = probes.find(|probe| probe.kind == ProbeKind::Write);
         let pending = self.prober.pending();
-        let nodes = &self.record.nodes;
+        let nodes = &self.trial.nodes;
         Load::start(now, self.config.load, pending, write, nodes, operations, cx)
     }
 
-    /// Returns the nodes that left their last request unanswered, if the cluster has only just
-    /// recovered. They may have dropped requests because there was no leader.
-    fn nodes_to_recheck(&self, operations: &Operations) -> Vec<usize> {
-        let workload = operations.workload();
-        let mut attempts = operations.history().operations[self.record.first_operation..].iter();
-        let worked_at_once = attempts.all(|attempt| progress::is_success(attempt, workload));
-        if worked_at_once || self.is_majority_phase || workload.properties().final_state.is_some() {
-            return Vec::new();
+    /// Records that the member of the current trial has failed every attempt at `probe`.
+    fn give_up_on_member(
+        &mut self,
+        now: Time,
+        probe: Probe,
+        operations: &mut Operations,
+        cx: &mut Context,
+    ) {
+        let node = self.trial.nodes[0];
+        self.has_failed_member = true;
+
+        // The progress phase will ask again, and report what it finds.
+        if self.occasion == Occasion::BetweenRounds {
+            self.agenda.clear();
+            return;
+        }
+        if self.trial.goal == Goal::Reply {
+            self.agenda.retain(|trial| trial.nodes != [node]);
+            operations.mark_absent(node);
+            return;
         }
 
-        let suspects = liveness::suspects(operations.history());
-        let nodes = self.record.nodes.iter().copied();
-        nodes.filter(|&node| suspects[node]).collect()
+        let mut attempts = Vec::from_iter(&operations.history().operations[self.first_attempt..]);
+        attempts.retain(|attempt| probe.is_like(attempt, operations.workload()));
+        let start = Time(attempts[0].invoked);
+        let name = cx.directory.node_name(node);
+        cx.violations
+            .record(ViolationKind::NotServing, node, start, || {
+                format!(
+                    "{name} failed all {} at {} from {start} to {now}, although the cluster had \
+                 recovered, and all members had served such operations before the first fault; \
+                 the last error was {}",
+                    counted(attempts.len() as u64, "attempt", "attempts"),
+                    probe.description,
+                    liveness::describe_error(attempts[attempts.len() - 1]),
+                )
+            });
     }
 
     /// Records the failure of the phase.
     fn give_up(&mut self, now: Time, stalled: Vec<Probe>, history: &History) {
         self.record.end = now;
         self.record.stalled = stalled;
+        self.record.unfinished = self.prober.pending();
         self.record.operations = history.operations[self.record.first_operation..].to_vec();
     }
 
@@ -345,12 +468,8 @@ impl ProgressPhase {
         workload: &dyn Workload,
         history: &mut History,
     ) -> ProgressRecord {
-        let mut record = ProgressRecord {
-            unfinished: self.prober.pending(),
-            ..self.record
-        };
-
-        if self.is_majority_phase {
+        let mut record = self.record;
+        if self.occasion == Occasion::Round {
             record
                 .stalled
                 .retain(|probe| progress::has_worked(probe, workload, history));

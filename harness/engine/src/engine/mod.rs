@@ -2,10 +2,11 @@
 //!
 //! The engine only connects its parts. [`routing`] carries messages between them, [`segments`] does
 //! the same for sockets, [`disk`] passes on the events of simulated disks, and [`stages`] decides
-//! which part runs the clients.
+//! which part runs the clients. [`majority`] is the stage that also injects faults.
 
 mod disk;
 mod events;
+mod majority;
 mod routing;
 mod segments;
 mod stages;
@@ -36,6 +37,7 @@ use routing::Router;
 use stages::Stages;
 
 pub use events::EventCount;
+pub use majority::{MajorityObstacle, MajorityRecord, MajorityRound};
 
 /// The state machine of one run. See the [crate documentation](crate) for how to drive it.
 pub struct Engine {

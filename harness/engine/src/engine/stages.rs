@@ -15,12 +15,12 @@ use swelkie_checkers::{Phase, liveness};
 use swelkie_protocol::Time;
 
 use super::Engine;
+use super::majority::MajorityPhase;
 use crate::circumstances::{self, Circumstances};
 use crate::clients::{
     ClientPrograms, FinalStep, LateConvergence, ProgressConfig, ProgressPhase, RecoveryPhase,
     has_final_reads,
 };
-use crate::cluster::Cluster;
 use crate::config::{Config, Recovery};
 use crate::diagnostics;
 use crate::io::Output;
@@ -43,10 +43,8 @@ pub(super) struct Stages {
     is_simulated: bool,
     has_majority_phase: bool,
 
-    /// The nodes that must work in the majority phase. Empty until the minority is impaired.
-    majority_nodes: Vec<usize>,
-    /// `None` until the operations of the main phase have completed.
-    majority: Option<ProgressPhase>,
+    /// `None` until the time limit.
+    majority: Option<MajorityPhase>,
     /// `None` until recovery starts, and if it has nothing to do.
     recovery: Option<RecoveryPhase>,
     progress: Option<ProgressPhase>,
@@ -72,7 +70,6 @@ impl Stages {
             progress_config: ProgressConfig::new(config),
             is_simulated: config.simulated,
             has_majority_phase: config.options.majority_phase,
-            majority_nodes: Vec::new(),
             majority: None,
             recovery: None,
             progress: None,
@@ -96,10 +93,10 @@ impl Stages {
         }
     }
 
-    /// Returns the majority phase or the progress phase while it is in progress.
+    /// Returns the progress phase, or that of the majority phase, while it is in progress.
     fn active_progress(&mut self) -> Option<&mut ProgressPhase> {
         match self.current {
-            Stage::Degraded => self.majority.as_mut(),
+            Stage::Degraded => self.majority.as_mut()?.active_progress(),
             Stage::Probing => self.progress.as_mut(),
             _ => None,
         }
@@ -291,60 +288,22 @@ impl Engine {
         self.cluster.fleet.end_main_phase(now);
         if self.stages.has_majority_phase {
             self.stages.enter(now, Stage::Degraded);
+            self.stages.majority = Some(MajorityPhase::new(self.stages.progress_config));
             self.cluster.heal(now, &mut self.cx);
         } else {
             self.heal(now);
         }
     }
 
-    /// Impairs a minority once the membership has settled, or else skips the majority phase.
-    fn impair_minority(&mut self, now: Time) {
-        let Cluster { nemesis, fleet, .. } = &mut self.cluster;
-        if !nemesis.settle_membership(now, fleet) {
-            return;
-        }
-
-        // Two members have none to spare. Without a majority, the progress phase asks more of the
-        // remaining nodes.
-        let membership = fleet.membership();
-        let frontends = membership
-            .members()
-            .filter(|node| fleet.frontends().contains(node));
-        let has_minority = frontends.count() > 2 && membership.uncertain().count() == 0;
-        if has_minority && !fleet.has_lost_majority() {
-            self.stages.majority_nodes = nemesis.impair_minority(now, fleet);
-        } else {
-            self.heal(now);
-            self.settle(now);
-        }
-    }
-
-    /// Starts or continues the majority phase, and heals the minority once it is over.
+    /// Continues the majority phase, and heals the last minority once it is over.
     fn advance_majority(&mut self, now: Time) {
-        if self.stages.majority_nodes.is_empty() {
-            self.impair_minority(now);
+        let Some(phase) = &mut self.stages.majority else {
             return;
-        }
-
-        let is_fault_queued = self.cluster.nemesis.next_deadline() <= now;
-        let is_over = match &mut self.stages.majority {
-            Some(phase) => phase.advance(now, &mut self.operations, &self.cluster, &mut self.cx),
-            None if is_fault_queued || !self.operations.slots().is_idle() => false,
-            None => {
-                // A cluster may stop working only once its timers have detected the fault.
-                self.stages.majority = ProgressPhase::start_on_majority(
-                    now + self.stages.recovery_config.timeout,
-                    self.stages.progress_config,
-                    self.stages.majority_nodes.clone(),
-                    &mut self.operations,
-                    &self.cluster,
-                    &mut self.cx,
-                );
-                self.stages.majority.is_none()
-            }
         };
-        if is_over {
-            self.heal(now);
+        if phase.advance(now, &mut self.operations, &mut self.cluster, &mut self.cx) {
+            if phase.is_over() {
+                self.heal(now);
+            }
             self.settle(now);
         }
     }

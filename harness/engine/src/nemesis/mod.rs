@@ -13,7 +13,7 @@
 //! | `processes` | kills, pauses and skews nodes |
 //! | `disk_errors` | makes disk calls fail |
 //! | `operator` | sends the requests of an operator |
-//! | `minority` | impairs a minority for the majority phase |
+//! | `minority` | impairs the minorities of the majority phase |
 //! | `record` | the stored outcome of an activation |
 //!
 //! The final heal ends the activations that are still active. Ending an activation undoes only its
@@ -125,7 +125,7 @@ struct FaultState {
     /// `true` if `match` has selected a message.
     filter_fired: bool,
     until_fired: bool,
-    /// The reason why an activation found no targets, or no request.
+    /// The reason why an activation found no targets, or no request that a node supports.
     binding_error: Option<String>,
 }
 
@@ -381,6 +381,12 @@ impl Nemesis {
                 let affected = record.affected + network.affected(self.fault_id(index));
                 was_active && links.involves(Endpoint(node as u32)) && affected > 0
             })
+    }
+
+    /// Returns the time at which the first fault started, if one has.
+    pub(crate) fn first_start(&self) -> Option<Time> {
+        let activations = self.activations.iter();
+        activations.filter_map(|each| each.record.start).min()
     }
 
     /// Returns the latest time at which a fault was active, or [`Time::ZERO`] if none has started.

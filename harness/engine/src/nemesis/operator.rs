@@ -12,7 +12,7 @@ use std::time::Duration;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use swelkie_faults::{Action, Change, Fault, FaultEdge, Request};
 use swelkie_network::Endpoint;
-use swelkie_protocol::text::excerpt;
+use swelkie_protocol::text::{excerpt, short};
 use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{Body, ErrorCode, Rng, Time};
 
@@ -55,6 +55,8 @@ struct Call {
     alternatives: Vec<usize>,
     /// The strongest answer so far.
     answer: Answer,
+    /// `true` while every answer has been that the action is not supported.
+    is_unsupported: bool,
     /// The time until which anything but a success leads to another attempt.
     retry_until: Time,
     /// The end of the wait for `awaited`, or of the pause before a retry.
@@ -172,6 +174,7 @@ impl Nemesis {
             awaited: BTreeMap::new(),
             alternatives,
             answer: Answer::Refused,
+            is_unsupported: true,
             retry_until: if is_retry {
                 now + self.operator.patience
             } else {
@@ -225,7 +228,9 @@ impl Nemesis {
         };
 
         cx.record_client_delivery(now, packet);
-        let (answer, detail) = interpret(&self.call_mut(index).request, &packet.payload.body);
+        let call = self.call_mut(index);
+        let (answer, code, detail) = interpret(&call.request, &packet.payload.body);
+        call.is_unsupported &= code == Some(ErrorCode::NotSupported);
         self.note_answer(index, node, answer, detail);
         self.continue_call(now, index, fleet, cx);
     }
@@ -313,6 +318,13 @@ impl Nemesis {
 
         let record = &mut self.activations[index].record;
         record.end = Some(now);
+        if call.answer == Answer::Refused && call.is_unsupported {
+            let name = short(call.request.name());
+            let reason = format!("no node that was asked supports the action `{name}`");
+            self.states[record.index]
+                .binding_error
+                .get_or_insert(reason);
+        }
         if call.answer == Answer::Accepted && !call.has_targets {
             // The search for a member that accepts the request is of no interest.
             record.notes.retain(|note| {
@@ -405,18 +417,18 @@ fn no_candidate(change: Change) -> &'static str {
     }
 }
 
-/// Returns the meaning of a reply, and a description of it unless it is a success.
-fn interpret(request: &Request, reply: &Body) -> (Answer, String) {
+/// Returns the meaning of a reply and, unless it is a success, its error code and a description.
+fn interpret(request: &Request, reply: &Body) -> (Answer, Option<ErrorCode>, String) {
     let fields: serde_json::Value = reply.parse().unwrap_or_default();
     let code = fields["code"].as_u64().map(ErrorCode::from_code);
     let answer = match fields["type"].as_str() {
         Some(kind) if kind.strip_suffix("_ok") == Some(request.name()) => {
-            return (Answer::Accepted, String::new());
+            return (Answer::Accepted, None, String::new());
         }
         Some("error") if code.is_some_and(|code| code.is_definite()) => Answer::Refused,
         _ => Answer::Unknown,
     };
 
     let detail = fields["text"].as_str().unwrap_or(reply.text());
-    (answer, excerpt(detail, MAX_QUOTED_MESSAGE))
+    (answer, code, excerpt(detail, MAX_QUOTED_MESSAGE))
 }

@@ -6,9 +6,8 @@ use std::time::Duration;
 use serde_json::json;
 use swelkie_checkers::excuses::{self, CircumstanceKind};
 use swelkie_checkers::{Outcome, Phase, Validity};
-use swelkie_engine::{FinishedRun, Rate, ViolationKind};
-use swelkie_faults::FaultKind;
-use swelkie_protocol::{Seed, Time};
+use swelkie_engine::ViolationKind;
+use swelkie_protocol::Time;
 use swelkie_workloads::registry;
 
 use crate::driver::{
@@ -96,11 +95,12 @@ fn malformed_reply_is_a_violation_and_not_a_success() {
 }
 
 #[test]
-fn progress_phase_costs_a_working_cluster_one_request() {
+fn progress_phase_costs_each_working_member_one_request() {
     let outcome = run(config(3, ""), echo).outcome;
 
     let progress = outcome.progress.unwrap();
-    assert_eq!(progress.operations.len(), 1);
+    let asked: Vec<usize> = progress.operations.iter().map(|each| each.node).collect();
+    assert_eq!(asked, [0, 1, 2]);
     assert_eq!(outcome.milestones.end, seconds(10));
 
     // The statistics have `init` and the main phase, each with a request and a reply.
@@ -217,85 +217,4 @@ fn silent_node_is_excused_if_its_majority_stays_down() {
         excuses::apply(&mut verdict, &outcome.circumstances);
         assert_eq!(verdict.validity, expected);
     }
-}
-
-/// Runs five nodes with a majority phase. Only n0 serves requests.
-fn run_with_fixed_leader(schedule: &str, seed: u64) -> FinishedRun {
-    let mut config = config(5, schedule);
-    config.options.majority_phase = true;
-    config.rate = Rate::PerSecond(5.0);
-    config.seed = Seed(seed);
-    let run = run(config, |delivery| {
-        if delivery.is("init") || delivery.node == 0 {
-            return echo(delivery);
-        }
-        Reaction::Reply(json!({"type": "error", "code": 11}))
-    });
-    run.outcome
-}
-
-#[test]
-fn majority_phase_asks_only_a_majority_without_the_lost_nodes() {
-    let kill = r#"fault = [{ kind = "kill", targets = ["n3"], at = "2s", forever = true }]"#;
-    let mut results = BTreeSet::new();
-    for seed in 0..20 {
-        let outcome = run_with_fixed_leader(kill, seed);
-        let majority = outcome.majority.unwrap();
-        assert!(majority.nodes.len() == 3 && !majority.nodes.contains(&3));
-        let mut nodes = outcome.circumstances.iter().filter_map(|each| each.node);
-        assert!(nodes.all(|node| !majority.nodes.contains(&node)));
-        assert_eq!(majority.stalled.is_empty(), majority.nodes.contains(&0));
-        assert_eq!(outcome.progress.unwrap().stalled, []);
-        results.insert(majority.stalled.is_empty());
-    }
-    assert_eq!(results.len(), 2);
-}
-
-#[test]
-fn majority_phase_kills_only_in_runs_with_kills() {
-    let kinds = |schedule| -> BTreeSet<FaultKind> {
-        (0..20)
-            .map(|seed| {
-                run_with_fixed_leader(schedule, seed)
-                    .faults
-                    .pop()
-                    .unwrap()
-                    .scope
-                    .action
-            })
-            .collect()
-    };
-    let mut expected = BTreeSet::from([FaultKind::Partition, FaultKind::OneWay, FaultKind::Pause]);
-    assert_eq!(kinds(""), expected);
-    assert_eq!(
-        kinds(r#"fault = [{ kind = "stop", targets = "all", at = "2s", for = "1s" }]"#),
-        expected
-    );
-
-    expected.insert(FaultKind::Kill);
-    assert_eq!(
-        kinds(r#"fault = [{ kind = "kill", targets = "all", at = "9s" }]"#),
-        expected
-    );
-}
-
-#[test]
-fn majority_phase_sees_a_stall_that_starts_on_a_timer() {
-    let mut config = config(3, "");
-    config.options.majority_phase = true;
-    let detection = Time::ZERO + config.time_limit + Duration::from_secs(5);
-    let run = run(config, |delivery| {
-        if delivery.time < detection {
-            return echo(delivery);
-        }
-        Reaction::Reply(json!({"type": "error", "code": 11}))
-    });
-    assert_eq!(run.outcome.majority.unwrap().stalled.len(), 1);
-}
-
-#[test]
-fn majority_phase_needs_a_majority() {
-    let kill =
-        r#"fault = [{ kind = "kill", targets = ["n1", "n2", "n3"], at = "2s", forever = true }]"#;
-    assert!(run_with_fixed_leader(kill, 1).majority.is_none());
 }

@@ -4,6 +4,8 @@ mod clients;
 mod driver;
 mod exits;
 mod faults;
+mod majority;
+mod members;
 mod operator;
 mod roles;
 mod servers;

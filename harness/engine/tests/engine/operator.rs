@@ -86,11 +86,10 @@ fn clients_and_checks_follow_the_membership() {
             .all(|operation| operation.outcome == Outcome::Ok)
     );
     assert_eq!(outcome.progress.unwrap().nodes, [1, 2, 3]);
-    let majority = outcome.majority.unwrap().nodes;
-    assert!(
-        majority.len() == 2 && !majority.contains(&0),
-        "{majority:?}"
-    );
+    let rounds = outcome.majority.unwrap().rounds;
+    let mut impaired: Vec<usize> = rounds.into_iter().flat_map(|each| each.minority).collect();
+    impaired.sort_unstable();
+    assert_eq!(impaired, [1, 2, 3]);
 }
 
 #[test]

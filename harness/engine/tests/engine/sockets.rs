@@ -22,6 +22,8 @@ use crate::driver::{self, circumstances_at, seconds};
 const SERVER: usize = 0;
 const CLIENT: usize = 1;
 const PORT: u16 = 2380;
+/// The end of the operations, which start at 10 ms.
+const TIME_LIMIT: Time = Time(3_010_000_000);
 const LISTEN: Command = Command::Listen {
     protocol: Protocol::Tcp,
     port: PORT,
@@ -69,7 +71,7 @@ impl Nodes {
                 src,
                 body,
                 ..
-            } => self.on_message(node, src, body.parse().unwrap()),
+            } => self.on_message(now, node, src, body.parse().unwrap()),
             Output::Socket {
                 process: ProcessId(node),
                 event,
@@ -80,7 +82,7 @@ impl Nodes {
         }
     }
 
-    fn on_message(&mut self, node: usize, src: NodeId, body: Value) {
+    fn on_message(&mut self, now: Time, node: usize, src: NodeId, body: Value) {
         match (node, body["type"] == "init") {
             (SERVER, true) => self.command(SERVER, LISTEN),
             (CLIENT, true) => {
@@ -89,7 +91,8 @@ impl Nodes {
                 self.connect();
                 return;
             }
-            (CLIENT, false) => self.write_line(),
+            // The statistics would not count a line of the progress phase.
+            (CLIENT, false) if now < TIME_LIMIT => self.write_line(),
             _ => {}
         }
         self.reply(node, &src, &body);

@@ -22,6 +22,11 @@ pub(super) fn read(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
     check_duration(&table)?;
     check_until(&table)?;
     check_every(&table)?;
+    if table.forever == Some(true) && table.wipe == Some(true) {
+        let message = "`wipe = true` cannot be used with `forever = true`";
+        return Err(error_at(table.kind.span(), message)
+            .with_label("the data is wiped when the node restarts, which it never does"));
+    }
 
     let kind = *table.kind.get_ref();
     let selection = selection::read(table.take_selector())?;

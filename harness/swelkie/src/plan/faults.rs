@@ -5,10 +5,14 @@ use std::collections::BTreeMap;
 
 use itertools::Itertools as _;
 use swelkie_engine::Interface;
-use swelkie_faults::{FaultKind, Nemesis, NemesisError, Participants, RandomOptions, ScheduleSpec};
+use swelkie_faults::{
+    Action, FaultKind, Nemesis, NemesisError, Participants, RandomOptions, ScheduleSpec,
+};
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_spec::{Faults, Key, Role, RunSpec};
+use swelkie_store::report::{Warning, WarningKind};
 
+use super::unused_option;
 use crate::error::UsageError;
 
 /// The faults of a run, with every target and time resolved.
@@ -64,6 +68,40 @@ impl ResolvedFaults {
             plan.warnings.push(Diagnostic::warning(warning));
         }
         Ok(ResolvedFaults { plan, cluster })
+    }
+
+    /// Warns about each option to which the schedule's `[network]` gives another value.
+    pub(super) fn overridden_options(&self, spec: &RunSpec) -> impl Iterator<Item = Warning> {
+        let network = &self.plan.network;
+        let latency = network.latency.unwrap_or(spec.latency());
+        let differences = [
+            (Key::Latency, latency.mean != spec.latency().mean),
+            (Key::LatencyDist, latency.shape != spec.latency().shape),
+            (
+                Key::ClientLatency,
+                network.client_latency != spec.client_latency,
+            ),
+            (Key::Fifo, network.fifo.unwrap_or(false) != spec.fifo()),
+        ];
+        let reason = "the schedule's `[network]` overrides it";
+        differences
+            .into_iter()
+            .filter(|&(key, differs)| differs && spec.is_set(key))
+            .map(|(key, _)| unused_option(WarningKind::Option, key, reason))
+    }
+
+    /// Warns if `--wipe` applies to none of the faults.
+    pub(super) fn unused_wipe(&self, spec: &RunSpec) -> Option<Warning> {
+        let is_used = self.plan.schedule.faults.iter().any(|fault| {
+            matches!(
+                fault.action,
+                Action::Process { fault, forever: false, wipe: None | Some(true), .. }
+                    if fault.termination().is_some()
+            )
+        });
+        let reason = "no fault restarts a node and leaves wiping to this option";
+        (spec.engine_options().wipe && !is_used)
+            .then(|| unused_option(WarningKind::MissingFault, Key::Wipe, reason))
     }
 
     /// Returns the faults as a schedule file. `header` is the comment at its top, and `comment`

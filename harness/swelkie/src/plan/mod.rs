@@ -123,7 +123,7 @@ impl Plan {
             client,
             checker: programs::checker(spec, harness)?,
             requirements: Requirements {
-                availability: spec.availability,
+                availability: spec.availability().to_vec(),
                 assertions,
                 strictness: if spec.strict() {
                     Strictness::All
@@ -295,17 +295,22 @@ fn warnings(spec: &RunSpec, faults: &ResolvedFaults, timeouts: &Timeouts) -> Vec
             );
             Warning::new(WarningKind::Option, text).about(name.display())
         });
-    let lacks_minority = spec.engine_options().majority_phase && spec.frontends().len() < 3;
-    let about_majority = lacks_minority.then(|| {
-        let text = "--availability majority has no effect with fewer than three nodes";
-        Warning::new(WarningKind::Option, text).about(Key::Availability.name())
-    });
+    let about_unused = spec
+        .unused_options()
+        .into_iter()
+        .map(|(key, reason)| unused_option(WarningKind::Option, key, reason));
     about_faults
         .chain(about_variables)
-        .chain(about_majority)
+        .chain(about_unused)
+        .chain(faults.overridden_options(spec))
+        .chain(faults.unused_wipe(spec))
         .chain(timeouts.warning.clone())
         .chain(assertions::warnings(spec))
         .collect()
+}
+
+fn unused_option(kind: WarningKind, key: Key, reason: &str) -> Warning {
+    Warning::new(kind, format!("{key} has no effect, because {reason}")).about(key.name())
 }
 
 /// Returns how long the nodes must keep agreeing before the run ends.

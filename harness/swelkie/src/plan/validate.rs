@@ -1,12 +1,12 @@
 //! The rules that a specification must satisfy, as far as they need no files.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_engine::{Rate, services};
 use swelkie_network::LatencyShape;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
-use swelkie_spec::{Key, ModelName, RunSpec};
+use swelkie_spec::{Key, ModelName, RunSpec, Variable};
 use swelkie_workloads::registry;
 
 use super::roles;
@@ -35,6 +35,7 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
     check_server(spec)?;
     check_spares(spec, nodes.len())?;
     roles::validate(spec, &nodes)?;
+    check_variables(spec)?;
     check_workload(spec)?;
     check_latency_parameters(spec)?;
     check_operations(spec, harness.max_operations)?;
@@ -94,6 +95,21 @@ fn check_spares(spec: &RunSpec, node_count: usize) -> Result<(), UsageError> {
         }
         _ => Ok(()),
     }
+}
+
+/// Rejects a variable that has two values, one of which the nodes would never see.
+fn check_variables(spec: &RunSpec) -> Result<(), UsageError> {
+    let mut values = BTreeMap::new();
+    for Variable { name, value } in spec.env.iter().flatten() {
+        if values
+            .insert(name, value)
+            .is_some_and(|first| first != value)
+        {
+            let reason = "expected only one value for each variable";
+            return Err(UsageError::invalid_value(Key::Env, name.display(), reason));
+        }
+    }
+    Ok(())
 }
 
 /// Rejects the options that apply only to programs.

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use itertools::Itertools as _;
 use swelkie_checkers::Metric;
 use swelkie_checkers::assertion::Assertion;
-use swelkie_checkers::availability::Availability;
 
 use super::RunResult;
 use crate::RunSpec;
@@ -68,7 +67,8 @@ impl TrackedMetric {
 /// Returns the metrics that are tracked for runs of `spec`.
 pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
     let mut tracked = Vec::new();
-    if spec.availability.and_then(Availability::fraction).is_some() {
+    let mut required = spec.availability().iter();
+    if required.any(|each| each.fraction().is_some()) {
         tracked.push(TrackedMetric::new("availability", Worse::Lower));
     }
 

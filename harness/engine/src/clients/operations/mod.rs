@@ -546,6 +546,11 @@ impl Operations {
         self.history.nodes[node].checked = is_checked;
     }
 
+    /// Records that `node` has ignored the progress phase, although the cluster worked.
+    pub(super) fn mark_absent(&mut self, node: usize) {
+        self.history.absentees.insert(node);
+    }
+
     /// Records that `endpoint`, if it is a node, replied to a request that was invoked at `invoked`.
     fn mark_served(&mut self, endpoint: Endpoint, invoked: u64) {
         if !self.is_liveness_fixed

@@ -61,18 +61,23 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    /// Returns the safety violations of a run or, if it has none, one violation of liveness. A dead
-    /// thread may be harmless, so it hides neither.
+    /// Returns the safety violations of a run or, if it has none, one violation of liveness. A
+    /// partial failure may be harmless, so it hides neither.
     pub(super) fn reportable(report: &Report) -> Vec<Failure> {
         let (liveness, mut failures): (Vec<_>, Vec<_>) =
             Failure::all(report).partition(Failure::is_liveness);
-        if failures.iter().all(Failure::is_dead_thread) {
+        if failures.iter().all(Failure::is_partial) {
             failures.extend(liveness.into_iter().min_by_key(Failure::liveness_rank));
         }
         failures
     }
 
-    pub(super) fn is_dead_thread(&self) -> bool {
+    /// Returns `true` for a [partial failure](ViolationKind::is_partial_failure).
+    pub(super) fn is_partial(&self) -> bool {
+        self.is_dead_thread() || self.family == Family::Kind(ViolationKind::NotServing.into())
+    }
+
+    fn is_dead_thread(&self) -> bool {
         self.family == Family::Kind(ViolationKind::DeadThread.into())
     }
 

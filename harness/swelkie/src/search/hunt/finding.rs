@@ -70,10 +70,10 @@ impl Finding {
         &self.failure.key
     }
 
-    /// Returns `true` if the cause is a dead thread, which fails a single run only with `--strict`.
+    /// Returns `true` if the cause fails a single run only with `--strict`, as a dead thread does.
     #[must_use]
-    pub fn is_dead_thread(&self) -> bool {
-        self.failure.is_dead_thread()
+    pub fn needs_strict(&self) -> bool {
+        self.failure.is_partial()
     }
 
     /// Returns `true` if the cause is the death of a process or of one of its threads.
@@ -225,7 +225,7 @@ impl Investigator<'_> {
         let run = lead.first_run;
         let drawn = self.swarm.draw(self.stages[run.stage], run.seed).spec;
         let mut spec = as_judged(drawn, &lead.report);
-        if lead.failure.is_dead_thread() {
+        if lead.failure.is_partial() {
             spec.strict = Some(true);
         }
 

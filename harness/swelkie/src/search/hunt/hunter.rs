@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use swelkie_analysis::check::Strictness;
+use swelkie_faults::Change;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, WarningKind};
@@ -188,6 +189,11 @@ impl<'a> Hunter<'a> {
             WarningKind::Schedule => given.faults.is_some() || given.nemesis.is_some(),
             WarningKind::IneffectiveFaults => given.faults.is_some() || tests_named_kind,
             WarningKind::UnstartedFaults | WarningKind::UntestedRecovery => given.faults.is_some(),
+            // Other runs have the fault, unless it is an action that the nodes do not list.
+            WarningKind::MissingFault => {
+                let mut actions = self.swarm.profile.actions.iter();
+                given.spares.is_some() && actions.all(|each| each.change() != Some(Change::Add))
+            }
             _ => true,
         }
     }
@@ -206,7 +212,7 @@ impl<'a> Hunter<'a> {
     ) -> Result<(Report, Vec<Failure>), RunError> {
         let (mut report, outcome) = outcome::settle(self.swarm, spec, max_events, |trial| {
             let rules = Rules {
-                strictness: Strictness::DeadThreads,
+                strictness: Strictness::PartialFailures,
                 max_events: trial.max_events,
                 ..Rules::default()
             };

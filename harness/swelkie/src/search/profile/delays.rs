@@ -38,6 +38,12 @@ impl Delays {
         }))
     }
 
+    /// Returns `true` if the schedule sets the latency of all links between nodes.
+    pub(super) fn overrides_latency(&self) -> bool {
+        let network = self.0.network.as_ref();
+        network.is_some_and(|network| network.latency.is_some())
+    }
+
     /// Returns the mean latency of the slowest link between nodes, or zero if none is set.
     pub(super) fn longest_latency(&self) -> Duration {
         let Some(network) = &self.0.network else {

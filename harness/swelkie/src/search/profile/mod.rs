@@ -67,6 +67,8 @@ pub(super) struct Profile {
     pub longest_period: Duration,
     /// The mean latency of the slowest link in the user's schedule, or zero if it sets none.
     pub scheduled_latency: Duration,
+    /// `true` if the user's schedule overrides `--latency`.
+    pub overrides_latency: bool,
     /// The time from the first operation until the cluster serves its clients.
     pub startup_time: Duration,
     /// `true` if the loss of a node interrupts the service for a while, as that of a leader does.
@@ -124,6 +126,7 @@ impl Default for Profile {
             message_scale: Profile::DEFAULT_TIME_SCALE,
             longest_period: Duration::ZERO,
             scheduled_latency: Duration::ZERO,
+            overrides_latency: false,
             startup_time: Duration::ZERO,
             has_failover: false,
             recovery_time: Duration::ZERO,
@@ -151,8 +154,10 @@ impl Profile {
     /// # Errors
     /// Returns an error if the user's schedule cannot be read.
     pub(super) fn unmeasured(given: &RunSpec) -> Result<Profile, UsageError> {
+        let delays = Delays::read(given)?;
         Ok(Profile {
-            scheduled_latency: Delays::read(given)?.longest_latency(),
+            scheduled_latency: delays.longest_latency(),
+            overrides_latency: delays.overrides_latency(),
             ..Profile::default()
         })
     }

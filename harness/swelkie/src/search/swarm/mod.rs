@@ -255,7 +255,12 @@ impl Swarm<'_> {
         if stage == Stage::Swarm {
             self.vary_options(&mut drawn, load, rng);
         }
+        if self.profile.overrides_latency {
+            drawn.latency = None;
+            drawn.latency_dist = None;
+        }
         let mut spec = self.given.or(&drawn);
+        spec.drop_unused(|key| !self.given.is_set(key));
 
         // The drawn faults replace `--nemesis`. The kinds that need a second node stay there, so
         // that the run warns about them.

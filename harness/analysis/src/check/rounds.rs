@@ -1,0 +1,65 @@
+//! Says what the majority phase has tried, and what it has left out.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use swelkie_checkers::{Anomaly, AnomalyKind};
+use swelkie_engine::{FinishedRun, MajorityObstacle};
+use swelkie_protocol::text::{counted, list};
+
+/// The maximum number of nodes in a list.
+const MAX_LISTED: usize = 5;
+
+/// Returns an anomaly if the phase could not impair a minority that it should have.
+pub(super) fn omission(run: &FinishedRun) -> Option<Anomaly> {
+    let record = run.majority.as_ref()?;
+    let reason = match record.obstacle? {
+        MajorityObstacle::UncertainMember(node) => format!(
+            "it is unknown whether {} is a member\n\
+             help: reply with a success to a change of membership that is already in effect",
+            run.nodes[node]
+        ),
+        MajorityObstacle::NoMajority => "too many members are down for good".to_owned(),
+        MajorityObstacle::TooFewMembers => {
+            "a cluster needs three members, two of them with clients, to spare one".to_owned()
+        }
+        MajorityObstacle::NoRecovery => "not all members worked again after it\n\
+                                         help: raise --recovery to wait longer"
+            .to_owned(),
+        MajorityObstacle::Crash => "a node had crashed".to_owned(),
+    };
+
+    let text = match record.rounds.len() {
+        0 => format!("--availability majority was not tested, because {reason}"),
+        rounds => format!("the majority phase ended with round {rounds}, because {reason}"),
+    };
+    Some(Anomaly::new(AnomalyKind::FaultNeverFired, text))
+}
+
+/// Returns a clause for the headline of a valid run, if it had a majority phase.
+pub(super) fn describe(run: &FinishedRun) -> Option<String> {
+    let rounds = &run.majority.as_ref()?.rounds;
+    let impaired: BTreeSet<usize> = rounds
+        .iter()
+        .flat_map(|round| round.minority.iter().copied())
+        .collect();
+    let (spared, needed): (Vec<usize>, Vec<usize>) = run
+        .membership
+        .members()
+        .partition(|node| impaired.contains(node));
+
+    let mut text = format!(
+        "a majority sufficed in {}",
+        counted(rounds.len() as u64, "round", "rounds")
+    );
+    if needed.is_empty() {
+        text += " that left out each member";
+    } else {
+        let [spared, needed] = [spared, needed].map(|nodes| {
+            let names: Vec<&str> = nodes.iter().map(|&node| run.nodes[node].as_str()).collect();
+            list(&names, MAX_LISTED)
+        });
+        let _ = write!(text, " without {spared}, but {needed} could not be spared");
+    }
+    Some(text)
+}

@@ -1,0 +1,247 @@
+//! Decides what a progress phase asks of which nodes.
+//!
+//! ```text
+//!   Survey ─► Progress ─► Coverage ─► Reply or Recheck, for each member ─► Service, for each member
+//!                │ fails
+//!                └► the phase is over
+//! ```
+//!
+//! One serving node shows that the cluster works, but says nothing about the others. They are asked
+//! only afterwards, when a missing leader no longer explains their silence or their errors.
+
+use std::collections::BTreeSet;
+
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{CauseKind, Operation, Phase, liveness};
+use swelkie_protocol::Time;
+use swelkie_workloads::progress::{self, Probe, is_success};
+
+use super::operations::Operations;
+use crate::cluster::Cluster;
+use crate::lifecycle::Fleet;
+
+/// What a [`Trial`] is meant to show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Goal {
+    /// What a new member has stored, before a probe overwrites it. The member may refuse.
+    Survey,
+    /// That each probe succeeds through some node.
+    Progress,
+    /// Whether an operation that has never worked does so through some node. It may fail.
+    Coverage,
+    /// That a member replies, if only with an error, and does not keep exiting over the requests.
+    Reply,
+    /// Whether a member that was silent throughout recovery replies now that the cluster works.
+    Recheck,
+    /// That a member serves the operations which all members served before the faults.
+    Service,
+}
+
+/// Probes that are attempted through some nodes, one at a time. Neither list is empty.
+#[derive(Clone, Debug)]
+pub(super) struct Trial {
+    pub goal: Goal,
+    pub probes: Vec<Probe>,
+    pub nodes: Vec<usize>,
+}
+
+impl Trial {
+    fn new(goal: Goal, probes: Vec<Probe>, nodes: Vec<usize>) -> Option<Trial> {
+        (!probes.is_empty()).then_some(Trial {
+            goal,
+            probes,
+            nodes,
+        })
+    }
+
+    /// Returns `true` if `attempt` is all that the trial asks of its probe.
+    pub(super) fn is_passed_by(
+        &self,
+        attempt: &Operation,
+        operations: &Operations,
+        fleet: &Fleet,
+    ) -> bool {
+        match self.goal {
+            // An adapter replies even if the request has ended its server.
+            Goal::Reply | Goal::Recheck => {
+                has_reply(attempt, operations) && fleet.is_stable(attempt.node)
+            }
+            Goal::Survey | Goal::Progress | Goal::Coverage | Goal::Service => {
+                is_success(attempt, operations.workload())
+            }
+        }
+    }
+}
+
+/// Returns the trials that precede `main`, the trial of the cluster's progress.
+pub(super) fn before(main: &Trial, is_silent: &[bool], cluster: &Cluster) -> Vec<Trial> {
+    let mut reads = main.probes.clone();
+    reads.retain(|probe| probe.key().is_some() && !probe.kind.writes());
+
+    main.nodes
+        .iter()
+        .filter(|&&node| !cluster.fleet.membership().is_founder(node) && !is_silent[node])
+        .filter_map(|&node| Trial::new(Goal::Survey, reads.clone(), vec![node]))
+        .collect()
+}
+
+/// Returns the trials that follow once `main`, the trial of the cluster's progress, has succeeded.
+/// `first_operation` is the index of the first operation of the phase.
+pub(super) fn after(
+    now: Time,
+    main: &Trial,
+    first_operation: usize,
+    operations: &Operations,
+    cluster: &Cluster,
+) -> Vec<Trial> {
+    let unproven = progress::unproven_probes(operations.workload(), operations.history());
+
+    let mut trials = Vec::from_iter(Trial::new(Goal::Coverage, unproven, main.nodes.clone()));
+    trials.extend(roll_call(main, first_operation, operations, &cluster.fleet));
+    trials.extend(service_trials(now, main, operations, cluster));
+    trials
+}
+
+/// Returns a trial for each member that has not shown that it is alive since the faults healed.
+fn roll_call(
+    main: &Trial,
+    first_operation: usize,
+    operations: &Operations,
+    fleet: &Fleet,
+) -> Vec<Trial> {
+    let history = operations.history();
+    let workload = operations.workload();
+    let (earlier, probes) = history.operations.split_at(first_operation);
+    let final_reads = earlier
+        .iter()
+        .rev()
+        .take_while(|operation| matches!(operation.phase, Phase::Recovery | Phase::Final))
+        .filter(|operation| workload.role(operation) != Role::Local);
+
+    let was_read: BTreeSet<usize> = final_reads.clone().map(|read| read.node).collect();
+    let has_replied: BTreeSet<usize> = final_reads
+        .chain(probes)
+        .filter(|operation| has_reply(operation, operations))
+        .map(|operation| operation.node)
+        .collect();
+    let is_silent = liveness::suspects(history);
+
+    // A node may have dropped its requests only because there was no leader yet. If the final state
+    // is checked, no later reply makes up for a final read.
+    let worked_at_once = probes.iter().all(|probe| is_success(probe, workload));
+    let deserves_recheck = !worked_at_once && workload.properties().final_state.is_none();
+
+    // The last probe is a read, if the workload has one.
+    let mut each_kind = main.probes.clone();
+    each_kind.retain(|probe| probe.key().is_none());
+    let last = &main.probes[main.probes.len() - 1..];
+
+    let mut trials = Vec::new();
+    for &node in &main.nodes {
+        let (goal, probes) = if is_silent[node] && was_read.contains(&node) {
+            (deserves_recheck.then_some(Goal::Recheck), last)
+        } else if fleet.exits().iter().any(|exit| exit.node == node) {
+            // A node that is restarted after its exits looks healthy while nobody asks it.
+            (Some(Goal::Reply), &each_kind[..])
+        } else {
+            ((!has_replied.contains(&node)).then_some(Goal::Reply), last)
+        };
+        trials.extend(goal.and_then(|goal| Trial::new(goal, probes.to_vec(), vec![node])));
+    }
+    trials
+}
+
+/// Returns a trial for each member that has not served, since the last fault, all operations that
+/// every member must serve.
+fn service_trials(
+    now: Time,
+    main: &Trial,
+    operations: &Operations,
+    cluster: &Cluster,
+) -> Vec<Trial> {
+    // A member may depend on one that is gone, and may rightly refuse once it has lost its data.
+    let fleet = &cluster.fleet;
+    if fleet.lost_members().next().is_some() {
+        return Vec::new();
+    }
+    let members = main.nodes.iter().filter(|&&node| !fleet.was_wiped(node));
+
+    let last_fault = cluster.nemesis.last_active(now);
+    let expected: Vec<(Probe, BTreeSet<usize>)> = main
+        .probes
+        .iter()
+        .filter(|probe| probe.key().is_none() && was_served_by_all(probe, operations, cluster))
+        .map(|probe| (*probe, still_serving(probe, last_fault, operations)))
+        .collect();
+
+    members
+        .filter_map(|node| {
+            let missing = expected
+                .iter()
+                .filter(|(_, serving)| !serving.contains(node))
+                .map(|&(probe, _)| probe);
+            Trial::new(Goal::Service, missing.collect(), vec![*node])
+        })
+        .collect()
+}
+
+/// Returns `true` if there were several members before the first fault, and each served operations
+/// like `probe` without any failure. Otherwise the system may have followers that refuse them.
+fn was_served_by_all(probe: &Probe, operations: &Operations, cluster: &Cluster) -> bool {
+    let Some(first_fault) = cluster.nemesis.first_start() else {
+        return false;
+    };
+    let workload = operations.workload();
+    let attempts = operations
+        .history()
+        .operations
+        .iter()
+        .take_while(|operation| operation.invoked < first_fault.nanos())
+        .filter(|operation| operation.end_time() < first_fault.nanos())
+        .filter(|operation| probe.is_like(operation, workload));
+
+    let mut served = BTreeSet::new();
+    for attempt in attempts {
+        if !is_success(attempt, workload) {
+            return false;
+        }
+        served.insert(attempt.node);
+    }
+
+    let fleet = &cluster.fleet;
+    let mut founders = (0..fleet.len())
+        .filter(|&node| fleet.membership().is_founder(node) && fleet.has_clients(node));
+    served.len() >= 2 && founders.all(|node| served.contains(&node))
+}
+
+/// Returns the nodes whose latest operation like `probe` was invoked after `since`, and succeeded.
+fn still_serving(probe: &Probe, since: Time, operations: &Operations) -> BTreeSet<usize> {
+    let workload = operations.workload();
+    let history = &operations.history().operations;
+    let first = history.partition_point(|operation| operation.invoked <= since.nanos());
+
+    let mut serving = BTreeSet::new();
+    for operation in &history[first..] {
+        if !probe.is_like(operation, workload) {
+            continue;
+        }
+        if is_success(operation, workload) {
+            serving.insert(operation.node);
+        } else {
+            serving.remove(&operation.node);
+        }
+    }
+    serving
+}
+
+/// Returns `true` if a reply of its node completed `operation`.
+fn has_reply(operation: &Operation, operations: &Operations) -> bool {
+    match operation.cause_kind() {
+        Some(CauseKind::NodeDown) => false,
+        // A `timeout` error from the node precedes the client's own timeout.
+        Some(CauseKind::Timeout) => {
+            Time(operation.end_time()) - Time(operation.invoked) < operations.timeout()
+        }
+        _ => true,
+    }
+}

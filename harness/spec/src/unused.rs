@@ -1,0 +1,90 @@
+//! The options that have no effect in combination with the others.
+
+use swelkie_network::LatencyShape;
+use swelkie_workloads::Keys;
+use swelkie_workloads::recorded::Schema;
+use swelkie_workloads::registry;
+
+use crate::options::{Key, RunSpec};
+use crate::values::ModelName;
+
+impl RunSpec {
+    /// Returns the options that are set but have no effect, each with the reason.
+    ///
+    /// Combinations that make no sense at all are not among them, because planning rejects those.
+    #[must_use]
+    pub fn unused_options(&self) -> Vec<(Key, &'static str)> {
+        let Ok(workload) = registry::build(self.workload(), &registry::Options::default()) else {
+            return Vec::new();
+        };
+        Key::ALL
+            .iter()
+            .filter(|&&key| self.is_set(key))
+            .filter_map(|&key| Some((key, self.why_unused(key, workload.schema())?)))
+            .collect()
+    }
+
+    /// Unsets the [unused](RunSpec::unused_options) options that `is_default` selects. A default is
+    /// meant for many runs, and need not apply to each.
+    pub fn drop_unused(&mut self, is_default: impl Fn(Key) -> bool) {
+        for (key, _) in self.unused_options() {
+            if is_default(key) {
+                self.unset(key);
+            }
+        }
+    }
+
+    /// Returns the reason why the option `key`, which is set, has no effect.
+    fn why_unused(&self, key: Key, schema: Schema) -> Option<&'static str> {
+        let properties = self.workload_properties();
+        let (has_effect, reason) = match key {
+            Key::Topology => (properties.uses_topology, "the workload sends no topology"),
+            Key::KeyCount | Key::MaxWritesPerKey => (
+                matches!(properties.search.keys, Keys::Shared { .. }),
+                "the workload has no pool of keys",
+            ),
+            Key::MaxTxnLength => (schema.is_transactional(), NO_TRANSACTIONS),
+            Key::ConsistencyModels => {
+                let mut models = self.consistency_models.iter().flatten();
+                let is_implied = models.all(|model| *model == ModelName::Linearizable);
+                (schema.is_transactional() || is_implied, NO_TRANSACTIONS)
+            }
+            Key::UniqueValues | Key::NoCas => {
+                let is_on = [self.unique_values, self.no_cas].contains(&Some(true));
+                (
+                    schema == Schema::Registers || !is_on,
+                    "the workload is not a key-value store with compare-and-set",
+                )
+            }
+            Key::Duplicates => (
+                matches!(schema, Schema::Set(_) | Schema::Queue),
+                "the workload has neither a set nor a queue",
+            ),
+            Key::Agreement if self.recovery_fixed == Some(true) => {
+                (false, "--recovery-fixed reads only once")
+            }
+            Key::Agreement => (self.has_final_reads(), "the workload has no final reads"),
+            Key::Concurrency | Key::ClientLatency => {
+                (self.has_operations(), "the run has no clients")
+            }
+            Key::LatencyDist => {
+                let latency = self.latency();
+                let scales_with_mean = matches!(
+                    latency.shape,
+                    LatencyShape::Uniform | LatencyShape::Exponential | LatencyShape::Pareto { .. }
+                );
+                (
+                    !(scales_with_mean && latency.mean.is_zero()),
+                    "--latency is zero",
+                )
+            }
+            Key::NemesisInterval => (!self.nemesis().is_empty(), "--nemesis names no faults"),
+            Key::CheckerTimeout => (self.checker.is_some(), "there is no --checker"),
+            Key::Store => (!self.no_store(), "--no-store writes nothing"),
+            _ => return None,
+        };
+        (!has_effect).then_some(reason)
+    }
+}
+
+const NO_TRANSACTIONS: &str = "the workload has no transactions";
