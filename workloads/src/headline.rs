@@ -11,6 +11,8 @@ pub enum FinalReads {
         up: usize,
         /// The number of nodes that were down.
         down: usize,
+        /// `true` if the run had further nodes, which are not frontends and so were not read.
+        has_backends: bool,
     },
     /// The final reads of those nodes of a recorded history that have one.
     NamedNodes {
@@ -29,7 +31,14 @@ impl FinalReads {
     /// Returns a noun phrase for the nodes or reads that were checked.
     pub(crate) fn describe_checked(self) -> String {
         match self {
-            FinalReads::Run { up: nodes, down: 0 }
+            FinalReads::Run {
+                up,
+                has_backends: true,
+                ..
+            } => all_counted(up as u64, "checked frontend"),
+            FinalReads::Run {
+                up: nodes, down: 0, ..
+            }
             | FinalReads::NamedNodes {
                 read: nodes,
                 unread: 0,

@@ -353,11 +353,11 @@ fn per_node_programs_are_validated() {
     ");
     insta::assert_snapshot!(error_for("-w echo --node-count 2 --bin ./x --bin n7=./y"), @"
     --bin n7=./y: unknown node `n7` (expected one of: n0, n1)
-    help: if this is a file name, write ./n7=./y
+    help: define it with --nodes or --role; if this is a file name, write ./n7=./y
     ");
     insta::assert_snapshot!(error_for("-w echo --bin ./x --bin ./y"), @"
     --bin has two paths for all nodes: ./x and ./y
-    help: use NODES=PATH to give different nodes different paths
+    help: give each node one path; NODES=PATH overrides a PATH without names
     ");
 }
 

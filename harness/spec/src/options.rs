@@ -189,7 +189,7 @@ options! {
     NodesFile("nodes-file") => nodes_file: NodeList = NODES_FILE;
 
     /// Name a group of nodes, as in web=n1,n2, for other options and fault schedules (repeatable)
-    Role("role") => role: Vec<Role> = List(ROLE, Shorthand::Table);
+    Role("role") => role: Vec<Role> = List(ROLE, Shorthand::TableOfLists);
 
     /// Send client operations only to these nodes or roles; faults still reach all nodes
     #[default = "all nodes"]

@@ -121,7 +121,7 @@ fn deserialize_list<'de, D: Deserializer<'de>>(
         .expecting("a string, a number or an array of them")
         .string(|text| match shorthand {
             Shorthand::Commas => Ok(text.split(',').map(OsString::from).collect()),
-            Shorthand::None | Shorthand::Table => Ok(vec![text.into()]),
+            Shorthand::None | Shorthand::Table | Shorthand::TableOfLists => Ok(vec![text.into()]),
         })
         .i128(|number| Ok(vec![number.to_string().into()]))
         .f64(|number| Ok(vec![number.to_string().into()]))
@@ -140,8 +140,27 @@ fn deserialize_list<'de, D: Deserializer<'de>>(
             });
             Ok(assignments.collect())
         });
+    } else if shorthand == Shorthand::TableOfLists {
+        visitor = visitor.map(|table| {
+            let table: BTreeMap<String, Texts> = table.deserialize().map_err(strip_context)?;
+            let assignments = table.into_iter().map(|(key, Texts(values))| {
+                let mut assignment = OsString::from(format!("{key}="));
+                assignment.push(values.join(",".as_ref()));
+                assignment
+            });
+            Ok(assignments.collect())
+        });
     }
     visitor.deserialize(deserializer)
+}
+
+/// An array of values, or a single one.
+struct Texts(Vec<OsString>);
+
+impl<'de> Deserialize<'de> for Texts {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Texts, D::Error> {
+        deserialize_list(deserializer, Shorthand::None).map(Texts)
+    }
 }
 
 /// Reduces an error from inside an array or a table to its message.

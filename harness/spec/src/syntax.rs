@@ -47,6 +47,8 @@ pub enum Shorthand {
     Commas,
     /// `{ a = "b" }` means `["a=b"]`.
     Table,
+    /// Like `Table`, and `{ a = ["b", "c"] }` means `["a=b,c"]`.
+    TableOfLists,
 }
 
 /// A value that an option does not accept.

@@ -52,7 +52,7 @@ impl RunSpec {
             Key::UniqueValues | Key::NoCas => {
                 let is_on = [self.unique_values, self.no_cas].contains(&Some(true));
                 (
-                    schema == Schema::Registers || !is_on,
+                    matches!(schema, Schema::Registers) || !is_on,
                     "the workload is not a key-value store with compare-and-set",
                 )
             }

@@ -121,7 +121,7 @@ pub enum UsageError {
     /// An option has two paths for the same nodes.
     #[error(
         "{key} has two paths for {}: {} and {}\n\
-         help: use NODES=PATH to give different nodes different paths",
+         help: give each node one path; NODES=PATH overrides a PATH without names",
         .node.as_deref().unwrap_or("all nodes"),
         .first.display(),
         .second.display()
@@ -152,8 +152,9 @@ pub enum UsageError {
         "{key} {value}: unknown node `{name}` (expected one of: {})\nhelp: {}",
         first_names(.known),
         match .key {
-            Key::Role | Key::Frontends => "name the nodes with --nodes".to_owned(),
-            _ => format!("if this is a file name, write ./{value}"),
+            Key::Role => "name the nodes with --nodes".to_owned(),
+            Key::Frontends => "name the nodes with --nodes, and their roles with --role".to_owned(),
+            _ => format!("define it with --nodes or --role; if this is a file name, write ./{value}"),
         }
     )]
     UnknownNode {

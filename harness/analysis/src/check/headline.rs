@@ -206,7 +206,11 @@ mod tests {
         verdict.metrics.count("g-counter.acknowledged-count", 9);
         verdict.metrics.count("g-counter.indeterminate-count", 1);
         let workload = registry::build("g-counter", &Options::default()).unwrap();
-        let reads = FinalReads::Run { up: 4, down: 1 };
+        let reads = FinalReads::Run {
+            up: 4,
+            down: 1,
+            has_backends: false,
+        };
         describe_valid(&*workload, &History::default(), reads, &mut verdict);
         assert_eq!(
             verdict.remark.unwrap(),

@@ -2,7 +2,8 @@
 //!
 //! The same majority must last for the whole outage, because even a correct cluster cannot follow one
 //! that keeps changing. No fault of any kind may be active on its nodes, on the links among them, or
-//! on their links to services and clients.
+//! on their links to services and clients. It must include all nodes that are not frontends, because
+//! any of them may be the only one of its kind.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -87,9 +88,10 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     Some(Warning::new(WarningKind::Outage, text))
 }
 
-/// Returns `true` if each node of `majority`, any of which may be the leader, was asked in each
+/// Returns `true` if each frontend of `majority`, any of which may be the leader, was asked in each
 /// third of `outage`.
 fn was_tried_throughout(run: &FinishedRun, outage: &Range<Nanos>, majority: &Names) -> bool {
+    let frontends = majority - &backends(run);
     let third = length(outage) / 3;
     (0..3).all(|part| {
         let start = outage.start + part * third;
@@ -97,7 +99,7 @@ fn was_tried_throughout(run: &FinishedRun, outage: &Range<Nanos>, majority: &Nam
             .filter(|request| request.invoked <= start + third && request.end_time() > start)
             .map(|request| run.nodes[request.node].as_str())
             .collect();
-        asked.is_superset(majority)
+        asked.is_superset(&frontends)
     })
 }
 
@@ -174,7 +176,19 @@ fn windows_of(run: &FinishedRun) -> Vec<Window<'_>> {
     let milestones = &run.milestones;
     let start = milestones.zero.unwrap_or(Time::MAX).nanos();
     let end = milestones.limit.min(milestones.end).nanos();
-    windows(&nodes, impairments, start..end)
+    let backends = backends(run);
+    let mut windows = windows(&nodes, impairments, start..end);
+    windows.retain(|window| window.majority.is_superset(&backends));
+    windows
+}
+
+/// Returns the nodes that receive no client operations.
+fn backends(run: &FinishedRun) -> Names<'_> {
+    let nodes = run.nodes.iter().enumerate();
+    nodes
+        .filter(|(node, _)| !run.frontends.contains(node))
+        .map(|(_, name)| name.as_str())
+        .collect()
 }
 
 fn names<'a>(owned: impl IntoIterator<Item = &'a String>) -> Names<'a> {

@@ -371,7 +371,11 @@ fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict
     headline::describe_valid(
         &*run.workload,
         &run.history,
-        FinalReads::Run { up, down },
+        FinalReads::Run {
+            up,
+            down,
+            has_backends: run.frontends.len() < run.nodes.len(),
+        },
         verdict,
     );
 

@@ -101,7 +101,7 @@ fn flag(key: Key) -> Arg {
             .default_missing_value("true"),
         Form::Single | Form::Choice(_) | Form::Schedule => plain.action(ArgAction::Set),
         Form::List(Shorthand::Commas) => plain.action(ArgAction::Append).value_delimiter(','),
-        Form::List(Shorthand::None | Shorthand::Table) => plain.action(ArgAction::Append),
+        Form::List(_) => plain.action(ArgAction::Append),
     };
     let flag = help::describe(flag, key);
 

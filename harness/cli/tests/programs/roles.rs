@@ -82,6 +82,37 @@ fn stateless_service_must_work_again_after_a_kill() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn frontends_without_their_database_are_no_majority() {
+    let project = tiers("");
+    let partition = r#"{ kind = "partition", targets = "db", at = "1s", for = "4s" }"#;
+    let run = simulate(&project, partition, "--time-limit 6 --recovery 1");
+    assert_eq!(run.status, 0, "{run}");
+    assert!(!run.to_string().contains("majority"), "{run}");
+}
+
+#[test]
+fn suite_lists_the_nodes_of_a_role() {
+    let project = Project::new();
+    project.write(
+        "suite.toml",
+        r#"[[test]]
+        name = "roles"
+        workload = "broadcast"
+        builtin = "flood"
+        sim = true
+        time-limit = "2s"
+        role = { web = ["n1", "n2"] }
+        frontends = ["web"]"#,
+    );
+    let run = project.run("suite suite.toml --seed 1 --keep all --no-report");
+    assert_eq!(run.status, 0, "{run}");
+
+    let shown = project.run("show");
+    assert!(shown.stdout.contains("both checked frontends"), "{shown}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn shrinking_removes_nodes_from_their_roles() {
     let project = tiers("[ $SWELKIE_INCARNATION = 0 ] || exit 3");
     let kill = r#"{ kind = "restart", targets = "web1", at = "200ms" }"#;

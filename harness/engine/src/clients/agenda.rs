@@ -95,9 +95,10 @@ pub(super) fn after(
     cluster: &Cluster,
 ) -> Vec<Trial> {
     let unproven = progress::unproven_probes(operations.workload(), operations.history());
+    let members = roll_call(main, &unproven, first_operation, operations, &cluster.fleet);
 
     let mut trials = Vec::from_iter(Trial::new(Goal::Coverage, unproven, main.nodes.clone()));
-    trials.extend(roll_call(main, first_operation, operations, &cluster.fleet));
+    trials.extend(members);
     trials.extend(service_trials(now, main, operations, cluster));
     trials
 }
@@ -105,6 +106,7 @@ pub(super) fn after(
 /// Returns a trial for each member that has not shown that it is alive since the faults healed.
 fn roll_call(
     main: &Trial,
+    unproven: &[Probe],
     first_operation: usize,
     operations: &Operations,
     fleet: &Fleet,
@@ -132,7 +134,7 @@ fn roll_call(
     let deserves_recheck = !worked_at_once && workload.properties().final_state.is_none();
 
     // The last probe is a read, if the workload has one.
-    let mut each_kind = main.probes.clone();
+    let mut each_kind = [&main.probes, unproven].concat();
     each_kind.retain(|probe| probe.key().is_none());
     let last = &main.probes[main.probes.len() - 1..];
 

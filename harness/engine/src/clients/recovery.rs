@@ -13,7 +13,8 @@
 //! only every 5 s, or never stop. Superseded rounds stay in the history as [`Phase::Recovery`], and
 //! only the last round counts in statistics.
 //!
-//! A final read that returns an error is retried on its own, within its round.
+//! A final read that returns an error is retried on its own, within its round. A round during which
+//! the supervisor restarts a node is never the last.
 //!
 //! In a workload without final reads, nodes that left a request unanswered are probed until they
 //! reply or recovery ends.
@@ -371,6 +372,11 @@ impl RecoveryPhase {
         if gives_up && may_have_collided && can_try_alone {
             self.pace = Pace::Alone;
             self.next_reads = Some(now);
+        }
+
+        // This ends, because a node that keeps exiting crashes at the supervisor's deadline.
+        if cluster.fleet.is_restarting_since(self.round.start) {
+            self.next_reads.get_or_insert(now + MAX_BACKOFF);
         }
 
         // The report counts the messages that the nodes needed to recover.

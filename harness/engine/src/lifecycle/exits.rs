@@ -123,7 +123,7 @@ impl Fleet {
         last_fault: Time,
         cx: &mut Context,
     ) {
-        let status = report.status;
+        let (status, has_panicked) = (report.status, report.has_panicked);
         let circumstances = [
             (CircumstanceKind::DiskError, self.may_give_up(now, node)),
             (
@@ -157,6 +157,7 @@ impl Fleet {
             Some(_) => self.supervise(index, last_fault, cx),
             None => {
                 let rule = match self.process(node).kind {
+                    _ if may_exit && has_panicked => ", after a panic",
                     _ if may_exit => "",
                     ProcessKind::Server(_) if status == Exit::Code(0) => {
                         "; a server must keep running in the foreground"
@@ -186,8 +187,12 @@ impl Fleet {
             return;
         }
 
+        // Of several nodes that keep exiting, the first to miss the deadline need not be the cause.
+        let kept_exiting = |peer: usize| {
+            self.process(peer).has_failed() && self.nodes[peer].unstable_since.is_some()
+        };
         if !self.is_first_startup
-            && let Some(peer) = self.lost_members().next()
+            && let Some(peer) = self.lost_members().find(|&peer| !kept_exiting(peer))
         {
             circumstances::note_lost_peer(time..=time, node, peer, cx);
         }
@@ -215,6 +220,11 @@ impl Fleet {
     /// Returns `false` if the node was restarted after an exit, and has yet to stay up for long.
     pub(crate) fn is_stable(&self, node: usize) -> bool {
         self.nodes[node].unstable_since.is_none() || !self.is_due_to_work(node)
+    }
+
+    /// Returns `true` if the supervisor has restarted a node since `time`, or is about to.
+    pub(crate) fn is_restarting_since(&self, time: Time) -> bool {
+        (0..self.len()).any(|node| !self.is_stable(node) && self.was_affected_since(node, time))
     }
 
     /// Records an exit that no fault asked for, but that is not a crash.

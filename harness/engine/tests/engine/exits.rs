@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::Outcome;
+use serde_json::json;
 use swelkie_checkers::excuses::CircumstanceKind;
-use swelkie_engine::{Config, EndReason, Exit, ExitReport, Output, ViolationKind};
+use swelkie_checkers::{Outcome, Validity};
+use swelkie_engine::{Config, EndReason, Exit, ExitReport, Output, Rate, ViolationKind};
+use swelkie_workloads::registry;
 
 use crate::driver::{
     Delivery, Reaction, Run, circumstances_at, config, echo, is_start_of, run, seconds,
@@ -94,6 +96,61 @@ fn node_that_keeps_exiting_may_need_one_that_is_down_for_good() {
     let last_exit = run.outcome.exits.last().unwrap().time;
     let circumstances = circumstances_at(&run.outcome, last_exit);
     assert!(circumstances.contains(&(CircumstanceKind::PeerDown, Some(0))));
+}
+
+#[test]
+fn all_nodes_that_keep_exiting_are_to_blame() {
+    let run = run(supervised(""), |delivery| {
+        if delivery.time > seconds(3) {
+            Reaction::Exit
+        } else {
+            echo(delivery)
+        }
+    });
+    assert_eq!(run.violations().len(), 2);
+    let mut circumstances = run.outcome.circumstances.iter();
+    assert!(!circumstances.any(|each| each.kind == CircumstanceKind::PeerDown));
+}
+
+/// Runs a correct `g-set`, whose nodes exit over the requests that `is_fatal` selects.
+fn run_set(mut is_fatal: impl FnMut(&Delivery) -> bool) -> Run {
+    let mut config = supervised("");
+    config.workload = registry::build("g-set", &registry::Options::default()).unwrap();
+    config.rate = Rate::PerSecond(5.0);
+
+    let mut set = Vec::new();
+    run(config, |delivery| {
+        if !delivery.is("init") && is_fatal(delivery) {
+            Reaction::Exit
+        } else if delivery.is("add") {
+            set.push(delivery.body["element"].clone());
+            Reaction::Reply(json!({"type": "add_ok"}))
+        } else if delivery.is("read") {
+            Reaction::Reply(json!({"type": "read_ok", "value": set}))
+        } else {
+            echo(delivery)
+        }
+    })
+}
+
+#[test]
+fn final_read_is_repeated_after_an_exit() {
+    // These exits outlast the recovery timeout, but not the patience of the supervisor.
+    let period = seconds(10)..seconds(25);
+    let run = run_set(|delivery| delivery.node == 0 && period.contains(&delivery.time));
+    assert_eq!(run.violations(), []);
+
+    let verdict = run.outcome.workload.check(&run.outcome.history);
+    assert_eq!(verdict.validity, Validity::Valid, "{verdict:?}");
+}
+
+#[test]
+fn node_that_exits_over_one_kind_of_request_has_crashed() {
+    for kind in ["add", "read"] {
+        let run = run_set(|delivery| delivery.is(kind));
+        let violations = run.violations();
+        assert!(violations.contains(&(ViolationKind::Crashed, 0)), "{kind}");
+    }
 }
 
 #[test]

@@ -49,9 +49,10 @@ fn has_panicked(status: Exit, stderr: &str) -> bool {
     };
     let lines = nonblank_lines(stderr);
     match status {
+        Exit::Code(0) => false,
         GO_PANIC if has_trace(&lines, Language::Go) => true,
         RUST_PANIC => has_trace(&lines, Language::Rust),
-        // A panic hook, or the thread that joins the one that has panicked, may choose any status.
+        // A panic hook, or the thread that joins the one that has panicked, may choose the status.
         _ => has_trace(&lines[start_of_last_words(&lines)..], Language::Rust),
     }
 }

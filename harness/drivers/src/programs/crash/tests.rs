@@ -216,6 +216,7 @@ fn only_a_panic_that_ends_the_process_counts() {
         (2, go, true),
         (101, rust, true),
         (1, rust, true),
+        (0, rust, false),
         (1, &survived, false),
         (1, python, false),
         (2, "usage: server\n", false),

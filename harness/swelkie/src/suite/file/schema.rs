@@ -89,9 +89,13 @@ fn option_schema(key: Key) -> Schema {
         Form::Choice(words) => json_schema!({ "enum": words }),
         Form::Schedule => json_schema!({ "type": ["string", "object"] }),
         Form::List(shorthand) => {
-            let mut forms = vec![json_schema!({ "type": "array", "items": single })];
+            let array = json_schema!({ "type": "array", "items": single });
+            let mut forms = vec![array.clone()];
             if shorthand == Shorthand::Table {
                 forms.push(json_schema!({ "type": "object", "additionalProperties": single }));
+            } else if shorthand == Shorthand::TableOfLists {
+                let list = json_schema!({ "anyOf": [array, single] });
+                forms.push(json_schema!({ "type": "object", "additionalProperties": list }));
             }
             forms.push(single);
             json_schema!({ "anyOf": forms })
