@@ -63,6 +63,8 @@ pub enum WarningKind {
     UnreachableAddress,
     /// A server exited while it joined, and was restarted.
     FailedJoin,
+    /// An uncaught error ended a node whose removal had been requested.
+    FailedLeave,
     /// A simulated node never became idle.
     Throttled,
     /// The nodes could not be profiled.

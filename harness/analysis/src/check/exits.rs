@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
 use swelkie_checkers::{Anomaly, Validity, Verdict, ViolationKind};
-use swelkie_engine::{FinishedRun, NodeExit};
+use swelkie_engine::{Crash, Exit, FinishedRun, NodeExit};
 use swelkie_protocol::text::counted;
 use swelkie_store::report::{Warning, WarningKind};
 
@@ -72,18 +72,30 @@ pub(super) fn circumstances(run: &FinishedRun) -> impl Iterator<Item = Circumsta
     })
 }
 
-/// Warns about the servers that exited while they joined.
-pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
-    let mut exits = run
-        .exits
-        .iter()
-        .filter(|exit| exit.excuse == Some(CircumstanceKind::Joining));
+/// Warns about the servers that exited while they joined, and about the nodes that an uncaught error
+/// ended while they left.
+pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
+    let join = warning(run, "while it joined, and was restarted", |exit| {
+        exit.excuse == Some(CircumstanceKind::Joining)
+    });
+    let leave = warning(run, "after an uncaught error while it left", |exit| {
+        exit.excuse == Some(CircumstanceKind::Leaving)
+            && exit.report.status != Exit::Code(0)
+            && matches!(exit.report.crash, Some(Crash::Location { .. }))
+    });
+    let join = join.map(|text| Warning::new(WarningKind::FailedJoin, text));
+    let leave = leave.map(|text| Warning::new(WarningKind::FailedLeave, text));
+    join.into_iter().chain(leave)
+}
+
+/// Describes the exits that `selects` accepts, if there are any.
+fn warning(run: &FinishedRun, occasion: &str, selects: fn(&NodeExit) -> bool) -> Option<String> {
+    let mut exits = run.exits.iter().filter(|exit| selects(exit));
     let first = exits.next()?;
-    let text = format!(
-        "{} {} while it joined, and was restarted; see its log ({} in this run)",
+    Some(format!(
+        "{} {} {occasion}; see its log ({} in this run)",
         run.nodes[first.node],
         first.report.status,
         counted(1 + exits.count() as u64, "such exit", "such exits")
-    );
-    Some(Warning::new(WarningKind::FailedJoin, text))
+    ))
 }

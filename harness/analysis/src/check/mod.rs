@@ -149,7 +149,7 @@ pub fn check_run(
     let mut warnings = warnings::of_run(run, requirements, &verdict);
     warnings.extend(sockets::warnings(run, &verdict));
     warnings.extend(membership::warnings(run));
-    warnings.extend(exits::warning(run));
+    warnings.extend(exits::warnings(run));
     warnings.extend(circumstances::throttling_warning(run, &verdict));
     warnings.extend(analysis_warnings(&analysis));
 

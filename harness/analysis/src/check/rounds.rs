@@ -59,7 +59,7 @@ pub(super) fn describe(run: &FinishedRun) -> Option<String> {
             let names: Vec<&str> = nodes.iter().map(|&node| run.nodes[node].as_str()).collect();
             list(&names, MAX_LISTED)
         });
-        let _ = write!(text, " without {spared}, but {needed} could not be spared");
+        let _ = write!(text, " that left out {spared}, but never {needed}");
     }
     Some(text)
 }

@@ -164,7 +164,7 @@ fn uncertain_membership_leaves_the_majority_untested() {
 }
 
 #[test]
-fn headline_names_the_members_that_could_not_be_spared() {
+fn headline_names_the_members_that_were_never_left_out() {
     let run = with_majority_phase(shortened(Run::sim("lin-kv", "lin-kv-proxy")).nodes(3));
     let headline = assert_result(&run, Validity::Valid, &[]).headline;
     assert!(
@@ -175,13 +175,13 @@ fn headline_names_the_members_that_could_not_be_spared() {
     let kill = r#"fault = [{ kind = "kill", targets = ["n1"], at = "1s", forever = true }]"#;
     let headline = assert_result(&run.schedule(kill), Validity::Valid, &[]).headline;
     assert!(
-        headline.ends_with("without n1, but n0 and n2 could not be spared"),
+        headline.ends_with("1 round that left out n1, but never n0 and n2"),
         "{headline}"
     );
 }
 
 #[test]
-fn majority_phase_kills_only_nodes_that_store_data_in_runs_with_kills() {
+fn majority_phase_kills_only_nodes_that_store_data_and_were_killed_before() {
     let kills = |workload, node, schedule| {
         (0..8).any(|seed| {
             let run = with_majority_phase(shortened(Run::sim(workload, node)))
@@ -193,8 +193,10 @@ fn majority_phase_kills_only_nodes_that_store_data_in_runs_with_kills() {
                 .any(|fault| fault.scope.action == FaultKind::Kill)
         })
     };
-    let kill = r#"fault = [{ kind = "kill", targets = ["n1"], at = "2s", for = "0.1s" }]"#;
+    let kill = r#"fault = [{ kind = "kill", targets = "all", at = "2s", for = "0.1s" }]"#;
+    let kill_one = r#"fault = [{ kind = "kill", targets = "n1", at = "2s", for = "0.1s" }]"#;
     assert!(kills("lin-kv", "raft", kill));
+    assert!(!kills("lin-kv", "raft", kill_one));
     assert!(!kills("lin-kv", "raft", PAUSE));
     assert!(!kills("echo", "echo", kill));
 }

@@ -365,6 +365,7 @@ for line in sys.stdin:
 
     for (ending, status, list, excuse) in [
         ("exit(3)", 0, "excused", Some("leaving")),
+        ("[][0]", 0, "excused", Some("leaving")),
         ("os.abort()", 1, "anomalies", None),
         ("os.kill(os.getpid(),11)", 1, "anomalies", None),
     ] {
@@ -376,5 +377,10 @@ for line in sys.stdin:
         assert_eq!(run.status, status, "{run}");
         assert_eq!(anomaly["kind"], "crashed", "{run}");
         assert_eq!(anomaly["excuse"].as_str(), excuse, "{run}");
+        assert_eq!(
+            run.stdout.contains("failed-leave"),
+            ending == "[][0]",
+            "{run}"
+        );
     }
 }

@@ -14,7 +14,7 @@
 //! only the last round counts in statistics.
 //!
 //! A final read that returns an error is retried on its own, within its round. A round during which
-//! the supervisor restarts a node is never the last.
+//! the supervisor restarts a node does not count.
 //!
 //! In a workload without final reads, nodes that left a request unanswered are probed until they
 //! reply or recovery ends.
@@ -349,6 +349,12 @@ impl RecoveryPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
+        // This ends, because a node that keeps exiting crashes at the supervisor's deadline.
+        if cluster.fleet.is_restarting_since(self.round.start) {
+            self.next_reads = Some(now + MAX_BACKOFF);
+            return;
+        }
+
         let is_storm = self.ongoing_storm(storm_detector, operations).is_some();
         let was_recovered = self.recovered.is_some();
         self.next_reads = if has_final_reads(operations.workload()) {
@@ -372,11 +378,6 @@ impl RecoveryPhase {
         if gives_up && may_have_collided && can_try_alone {
             self.pace = Pace::Alone;
             self.next_reads = Some(now);
-        }
-
-        // This ends, because a node that keeps exiting crashes at the supervisor's deadline.
-        if cluster.fleet.is_restarting_since(self.round.start) {
-            self.next_reads.get_or_insert(now + MAX_BACKOFF);
         }
 
         // The report counts the messages that the nodes needed to recover.

@@ -203,7 +203,7 @@ impl Fleet {
             if self.is_first_startup {
                 "--init-timeout had passed"
             } else {
-                "no fault was active"
+                "the time for recovery had passed"
             },
             counted(count as u64, "exit", "exits")
         );

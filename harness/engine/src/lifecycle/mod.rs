@@ -315,9 +315,9 @@ impl Fleet {
         self.may_give_up(now, node) || self.membership.may_have_left(node)
     }
 
-    /// Returns `true` if a node has had to restart without a chance to save its state.
-    pub(crate) fn any_restarted_after_kill(&self) -> bool {
-        (0..self.len()).any(|node| self.nodes[node].was_killed && self.incarnation(node) > 0)
+    /// Returns `true` if the node has had to restart without a chance to save its state.
+    pub(crate) fn has_restarted_after_kill(&self, node: usize) -> bool {
+        self.nodes[node].was_killed && self.incarnation(node) > 0
     }
 
     /// Returns `true` if the node has finished its initialization, and is still running.

@@ -56,9 +56,10 @@ impl Nemesis {
         cx: &Context,
     ) {
         // Each member gets its turn, so kills would erase all state that is kept only in memory.
-        // Unless the user has asked for kills, that may be true even of a node that writes files.
-        let loses_nothing = |&node: &usize| fleet.is_lost(node) || fleet.keeps_state(node, cx);
-        let may_kill = fleet.any_restarted_after_kill() && minority.iter().all(loses_nothing);
+        // Unless the user's faults have killed a node, that may be true even if it writes files.
+        let mut alive = minority.iter().filter(|&&node| !fleet.is_lost(node));
+        let may_kill =
+            alive.all(|&node| fleet.has_restarted_after_kill(node) && fleet.keeps_state(node, cx));
 
         let mut rng = self.seed.child("majority").fork(&round.to_string());
         let fault = Fault::on_minority(round, minority, may_kill, &self.cluster, &mut rng);
