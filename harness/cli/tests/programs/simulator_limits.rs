@@ -57,7 +57,8 @@ fn output_is_charged_per_line() {
 #[test]
 #[ignore = "slow"]
 fn endless_line_advances_time() {
-    assert_verdict("no-newline", Validity::Unknown, &["simulator-limit"]);
+    let excused = ["unresponsive", "no-progress"];
+    assert_verdict("no-newline", Validity::Unknown, &excused);
 }
 
 #[test]
