@@ -88,6 +88,108 @@ pub fn check_unfinished(history: &History, prefix: &str) -> Verdict {
     verdict
 }
 
+/// Checks that each read includes every add that was acknowledged before the read began, as Jepsen's
+/// `counter` does. While the counter has only grown, a read must also be at least as high as those
+/// that completed before it began.
+///
+/// Reports `stale-read` (invalid), and `never-read` (unknown) if no read follows an acknowledged add.
+#[must_use]
+pub fn check_fresh(history: &History, prefix: &str) -> Verdict {
+    let delta_of = |add: &Operation| match add.input {
+        Value::Int(delta) if add.outcome != Outcome::Fail => i128::from(delta),
+        _ => 0,
+    };
+
+    // Each entry sums up a prefix of the completions.
+    let mut known = vec![Known::default()];
+    let mut invoked = history.operations.iter().peekable();
+    let mut possible = Interval { low: 0, high: 0 };
+    let mut stale = Findings::default();
+    let mut is_tested = false;
+    for (rank, (index, operation)) in history.completed().enumerate() {
+        while let Some(add) = invoked.next_if(|add| add.prior_completions <= rank) {
+            possible.low += delta_of(add).min(0);
+            possible.high += delta_of(add).max(0);
+        }
+
+        let mut next = known[rank];
+        if operation.outcome == Outcome::Ok && operation.f == "add" {
+            next.adds += 1;
+            next.increments += delta_of(operation).max(0);
+            next.decrements += delta_of(operation).min(0);
+        } else if let Value::Int(value) = operation.output {
+            let before = known[operation.prior_completions];
+            is_tested |= before.adds > 0;
+
+            let mut bounds = Interval {
+                low: possible.low + before.increments,
+                high: possible.high + before.decrements,
+            };
+            let earlier_read = before
+                .highest_read
+                .filter(|&(highest, _)| possible.low == 0 && i128::from(highest) > bounds.low);
+            if let Some((highest, _)) = earlier_read {
+                bounds.low = highest.into();
+            }
+
+            // A read that is not even possible is an `impossible-read`.
+            if possible.contains(value) {
+                if !bounds.contains(value) {
+                    stale.push((index, value, bounds, earlier_read));
+                }
+                next.highest_read = next.highest_read.max(Some((value, index)));
+            }
+        }
+        known.push(next);
+    }
+
+    let mut verdict = Verdict::valid();
+    verdict.add_violations(
+        history,
+        AnomalyKind::StaleRead,
+        stale,
+        &format!("{prefix}.anomalies.stale-read"),
+        |(index, value, bounds, earlier_read)| {
+            let reason = match earlier_read {
+                Some((highest, earlier)) => format!(
+                    "{} had returned {highest} before it began",
+                    history.describe_origin(earlier)
+                ),
+                None => format!(
+                    "with the adds that were acknowledged before it began, the sum is {bounds}"
+                ),
+            };
+            let origin = history.describe_origin(index);
+            let text = format!("a read of {origin} returned {value}, but {reason}");
+
+            let read = &history.operations[index];
+            Anomaly::new(AnomalyKind::StaleRead, text)
+                .with_node(history, read.node)
+                .with_time(read.end_time())
+                .with_operations([index])
+                .with_operations(earlier_read.map(|(_, earlier)| earlier))
+        },
+    );
+    if is_tested {
+        verdict
+    } else {
+        let text = "no successful read follows an acknowledged add";
+        verdict.merge(Verdict::unknown(AnomalyKind::NeverRead, text))
+    }
+}
+
+/// The operations that had succeeded at some point of a history.
+#[derive(Clone, Copy, Default)]
+struct Known {
+    adds: usize,
+    /// The sum of the positive deltas.
+    increments: i128,
+    /// The sum of the negative deltas.
+    decrements: i128,
+    /// The result and the index of the highest read.
+    highest_read: Option<(i64, usize)>,
+}
+
 /// Returns `true` if every checked node has a final read, and all final reads are possible sums.
 #[must_use]
 pub fn has_converged(history: &History) -> bool {
@@ -115,11 +217,12 @@ fn write_metrics(history: &History, sums: &PossibleSums, prefix: &str, metrics: 
     );
 }
 
-/// Registers the metrics that [`check`] sets.
+/// Registers the metrics that [`check`] and [`check_fresh`] set.
 pub fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     let counts = [
         "anomalies.wrong-sum",
         "anomalies.impossible-read",
+        "anomalies.stale-read",
         "acknowledged-count",
         "indeterminate-count",
         "backward-reads",
@@ -209,7 +312,7 @@ fn check_bounds(
         }
 
         if let ("read", Outcome::Ok, &Value::Int(value)) = (read.f, read.outcome, &read.output)
-            && !(bounds.low..=bounds.high).contains(&value.into())
+            && !bounds.contains(value)
             && !wrong_sums.contains(&value)
         {
             impossible.push((index, value, bounds));
@@ -266,6 +369,12 @@ fn backward_reads(history: &History) -> usize {
 struct Interval {
     low: i128,
     high: i128,
+}
+
+impl Interval {
+    fn contains(self, value: i64) -> bool {
+        (self.low..=self.high).contains(&value.into())
+    }
 }
 
 impl std::fmt::Display for Interval {
@@ -508,6 +617,24 @@ mod tests {
     }
 
     #[test]
+    fn fresh_reads_go_backward_only_after_a_decrement() {
+        for (delta, later, expected) in [
+            (1, ok(7, 8), Validity::Invalid),
+            (1, ok(5, 8), Validity::Valid),
+            (-1, ok(7, 8), Validity::Valid),
+        ] {
+            let mut builder = HistoryBuilder::new(1);
+            add(&mut builder, 1, ok(1, 2));
+            add(&mut builder, 1, pending(3));
+            add(&mut builder, delta, pending(3));
+            builder.read_counter(0, Phase::Main, ok(4, 6), 2);
+            builder.read_counter(0, Phase::Main, later, 1);
+            let verdict = check_fresh(&builder.build(), "");
+            assert_eq!(verdict.validity, expected, "{delta} {later:?}");
+        }
+    }
+
+    #[test]
     fn many_small_deltas_coalesce() {
         let mut builder = HistoryBuilder::new(1);
         for index in 0..100_000_i64 {
@@ -576,6 +703,35 @@ mod tests {
                 let is_reported = verdict.anomalies.iter().any(|anomaly| anomaly.kind == "impossible-read");
                 prop_assert_eq!(is_reported, !is_legal, "{:?}", verdict);
             }
+        }
+
+        #[test]
+        fn fresh_read_lies_between_two_sums_that_include_the_acknowledged_adds(
+            adds in proptest::collection::vec((-5..5_i64, 0..10_u64, 0..3_usize), 0..7),
+            began in 0..12_u64,
+            value in -8..8_i64,
+        ) {
+            let read = ok(2 * began + 1, 2 * began + 5);
+            let mut builder = HistoryBuilder::new(1);
+            let mut required = 0;
+            let mut optional = Vec::new();
+            for (delta, invoked, outcome) in adds {
+                let span = [ok, info, fail][outcome](2 * invoked, 2 * invoked + 4);
+                add(&mut builder, delta, span);
+                if span.outcome == Outcome::Ok && span.completed < Some(read.invoked) {
+                    required += delta;
+                } else if span.outcome != Outcome::Fail && Some(span.invoked) < read.completed {
+                    optional.push(delta);
+                }
+            }
+            builder.read_counter(0, Phase::Main, read, value);
+
+            let subsets = optional.into_iter().powerset();
+            let sums: Vec<i64> = subsets.map(|subset| required + subset.iter().sum::<i64>()).collect();
+            let is_legal = sums.iter().any(|&sum| sum <= value) && sums.iter().any(|&sum| sum >= value);
+            let history = builder.build();
+            let verdict = check_unfinished(&history, "").merge(check_fresh(&history, ""));
+            prop_assert_eq!(verdict.validity != Validity::Invalid, is_legal, "{:?}", verdict);
         }
 
         #[test]

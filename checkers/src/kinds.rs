@@ -136,6 +136,8 @@ named_kinds! {
         // Any workload.
         /// a read returned a value that was never written.
         Unexpected = "unexpected",
+        /// a read of a counter or a set omits what was known before it began.
+        StaleRead = "stale-read",
         /// an operation could not be interpreted.
         Unreadable = "unreadable",
         /// the checker could neither prove nor refute the property.
@@ -210,6 +212,8 @@ named_kinds! {
         // Banks and queues.
         /// the balances of a read do not sum to the initial total.
         WrongTotal = "wrong-total",
+        /// the final balances differ between nodes, or do not follow from the transfers.
+        WrongBalances = "wrong-balances",
         /// a read returned a balance below zero.
         NegativeBalance = "negative-balance",
         /// the history may not show every item that a queue held.
@@ -321,6 +325,7 @@ impl AnomalyKind {
         matches!(
             self,
             Self::WrongSum
+                | Self::WrongBalances
                 | Self::LostAppend
                 | Self::PartialCommit
                 | Self::IncompatibleOrder

@@ -19,7 +19,7 @@
 //! | [`logs`] | logs retain every acknowledged record, once and in order |
 //! | [`counter`] | final reads equal a possible sum of the adds |
 //! | [`transactions`] | transactions satisfy an isolation level |
-//! | [`bank`] | every read has the same total, and no negative balance |
+//! | [`bank`] | every read has the same total, and the final balances follow from the transfers |
 //! | [`queue`] | every acknowledged item is dequeued, and no other |
 //! | [`linearizable`] | register operations are linearizable |
 //! | [`echo`] | replies equal requests |

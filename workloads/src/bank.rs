@@ -8,18 +8,19 @@
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use swelkie_checkers::bank::{self, Balances, Invariant, TRANSFER};
+use swelkie_checkers::bank::{self, Balances, Initial, NegativeBalances, Rules, TRANSFER};
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{
-    AnomalyKind, History, Operation, Value, ValueTable, Verdict, liveness, stats,
+    Anomaly, AnomalyKind, Class, History, Operation, Value, ValueTable, Verdict, liveness, stats,
 };
 use swelkie_protocol::{Body, Rng};
 
 use crate::headline::{FinalReads, all_counted, plural};
 use crate::imported::ImportedHistory;
+use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
-use crate::properties::Properties;
+use crate::properties::{FinalState, Properties};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, require_null};
@@ -29,6 +30,7 @@ use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 const ACCOUNTS: u32 = 5;
 /// The sum of the balances, which is also Jepsen's default.
 const TOTAL: i128 = 100;
+const INITIAL_BALANCES: &str = r#"{"0":20,"1":20,"2":20,"3":20,"4":20}"#;
 const MAX_AMOUNT: u32 = 5;
 
 const TRANSFER_OK: ReplyFormat = ReplyFormat {
@@ -75,7 +77,26 @@ impl Transfer {
 }
 
 /// A workload that moves money between accounts and reads all balances.
-pub(crate) struct Bank;
+pub(crate) struct Bank {
+    negative_balances: NegativeBalances,
+}
+
+impl Bank {
+    pub(crate) fn new(options: &Options) -> Bank {
+        Bank {
+            negative_balances: options.negative_balances,
+        }
+    }
+
+    fn check_from(&self, history: &History, initial: Initial, has_final_reads: bool) -> Verdict {
+        let rules = Rules {
+            initial,
+            negative_balances: self.negative_balances,
+            has_final_reads,
+        };
+        bank::check(history, &rules)
+    }
+}
 
 impl Workload for Bank {
     fn name(&self) -> &'static str {
@@ -87,6 +108,8 @@ impl Workload for Bank {
         Properties {
             clients_per_node: 4,
             default_rate: 100.0,
+            final_state: Some(FinalState::Shared),
+            may_diverge_after_recovery: true,
             ..Properties::default()
         }
     }
@@ -175,7 +198,10 @@ impl Workload for Bank {
     }
 
     fn recovered(&self, history: &History) -> bool {
-        !liveness::has_suspect(history)
+        let anomalies = self.check(history).anomalies;
+        let is_late =
+            |anomaly: &Anomaly| matches!(anomaly.class, Class::Convergence | Class::Silence);
+        !anomalies.iter().any(is_late) && !liveness::has_suspect(history)
     }
 
     fn schema(&self) -> Schema {
@@ -183,32 +209,31 @@ impl Workload for Bank {
     }
 
     fn check(&self, history: &History) -> Verdict {
-        let invariant = Invariant {
-            total: TOTAL,
-            accounts: Some((0..ACCOUNTS).map(|account| account.to_string()).collect()),
-        };
-        bank::check(history, &invariant)
+        let initial = Balances::parse(INITIAL_BALANCES).expect("the constant is an object");
+        self.check_from(history, Initial::Balances(initial), true)
     }
 
     /// A history does not record the initial balances. Unless they are given, any account is
-    /// accepted, and the default total applies only if some read confirms it.
+    /// accepted, and the default total applies only if some read confirms it. The final balances
+    /// are checked only if the history marks final reads.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
+        let mut verdict = Verdict::valid();
+        let has_final_reads = imported.select_final_reads(&mut verdict);
         let history = &*imported.history;
-        if let Some(initial) = imported.initial.and_then(Balances::parse) {
-            return bank::check(history, &initial.into());
+
+        // Only our own runs mark reads as `recovery`.
+        let of_run = (!imported.recovery.is_empty()).then_some(INITIAL_BALANCES);
+        if let Some(initial) = imported.initial.or(of_run).and_then(Balances::parse) {
+            let initial = Initial::Balances(initial);
+            return verdict.merge(self.check_from(history, initial, has_final_reads));
         }
 
         let total = bank::totals(history)
             .find(|&total| total == TOTAL)
             .or_else(|| bank::totals(history).next())
             .unwrap_or(TOTAL);
-        let verdict = bank::check(
-            history,
-            &Invariant {
-                total,
-                accounts: None,
-            },
-        );
+        let verdict =
+            verdict.merge(self.check_from(history, Initial::Total(total), has_final_reads));
         if total == TOTAL {
             return verdict;
         }
@@ -226,12 +251,24 @@ impl Workload for Bank {
         verdict: &Verdict,
         _reads: FinalReads,
     ) -> Option<String> {
-        Some(format!(
-            "{} had a total of {} and no negative balance, across {}",
+        let mut text = format!(
+            "{} had a total of {}",
             all_counted(verdict.metrics.count_of("ops.read.ok"), "read"),
             bank::totals(history).next()?,
-            plural(verdict.metrics.count_of("ops.transfer.ok"), "transfer"),
-        ))
+        );
+        if self.negative_balances == NegativeBalances::Forbid {
+            text += " and no negative balance";
+        }
+
+        let transfers = plural(verdict.metrics.count_of("ops.transfer.ok"), "transfer");
+        let ending = match verdict.metrics.count_of("bank.reconciled-count") {
+            0 => format!(", across {transfers}; the final balances were not checked"),
+            reads => format!(
+                ", and {} matched {transfers}",
+                all_counted(reads, "final read")
+            ),
+        };
+        Some(text + &ending)
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

@@ -15,8 +15,9 @@ use swelkie_checkers::{
 };
 use swelkie_protocol::Body;
 
-use crate::headline::{FinalReads, plural};
+use crate::headline::{FinalReads, fresh_reads, plural};
 use crate::imported::ImportedHistory;
+use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
 use crate::properties::{FinalState, Independence, Keys, Properties, SearchHints};
 use crate::recorded::Schema;
@@ -44,21 +45,25 @@ const READ: Invocation = Invocation {
 pub(crate) struct Counter {
     name: &'static str,
     deltas: RangeInclusive<i64>,
+    /// `true` if no read may be stale.
+    fresh_reads: bool,
 }
 
 /// Creates the `g-counter` workload, which only increments.
-pub(crate) fn grow_only() -> Counter {
+pub(crate) fn grow_only(options: &Options) -> Counter {
     Counter {
         name: "g-counter",
         deltas: 0..=4,
+        fresh_reads: options.fresh_reads,
     }
 }
 
 /// Creates the `pn-counter` workload, which increments and decrements.
-pub(crate) fn positive_negative() -> Counter {
+pub(crate) fn positive_negative(options: &Options) -> Counter {
     Counter {
         name: "pn-counter",
         deltas: -5..=4,
+        fresh_reads: options.fresh_reads,
     }
 }
 
@@ -76,13 +81,14 @@ impl Workload for Counter {
 
     fn properties(&self) -> Properties {
         Properties {
-            final_state: Some(FinalState::Snapshot),
+            final_state: Some(FinalState::PerNode),
             may_diverge_after_recovery: true,
             independence: Some(Independence::Service),
             search: SearchHints {
                 orders_operations: false,
                 max_operations: 4000,
                 keys: Keys::Fixed,
+                ..SearchHints::default()
             },
             ..Properties::default()
         }
@@ -175,10 +181,15 @@ impl Workload for Counter {
     }
 
     fn check(&self, history: &History) -> Verdict {
-        counter::check(history, self.name)
+        let verdict = counter::check(history, self.name);
+        if self.fresh_reads {
+            return verdict.merge(counter::check_fresh(history, self.name));
+        }
+        verdict
     }
 
-    /// Checks the final reads or, if there are none, the last successful read after all adds.
+    /// Checks the final reads. If there are none and reads may be stale, the last successful read
+    /// after all adds takes their place.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
         let mut verdict = Verdict::valid();
         let has_final_reads = imported.select_final_reads(&mut verdict);
@@ -188,11 +199,19 @@ impl Workload for Counter {
 
         let after_writes = imported.first_after_writes();
         let history = &mut *imported.history;
+        if self.fresh_reads {
+            imported.is_pooled = true;
+            return verdict
+                .merge(counter::check_unfinished(history, self.name))
+                .merge(counter::check_fresh(history, self.name));
+        }
+
         let mut reads = history.operations[after_writes..].iter_mut();
         let Some(last) = reads.rfind(|read| read.outcome == Outcome::Ok) else {
             return counter::check_unfinished(history, self.name).merge(Verdict::unknown(
                 AnomalyKind::NoFinalRead,
-                "no successful read follows the last add",
+                "no successful read follows the last add\nhelp: if no read may be stale, as in \
+                 Jepsen's counter, pass --consistency-models linearizable",
             ));
         };
         last.phase = Phase::Final;
@@ -213,6 +232,10 @@ impl Workload for Counter {
         verdict: &Verdict,
         reads: FinalReads,
     ) -> Option<String> {
+        if self.fresh_reads && matches!(reads, FinalReads::LastRead) {
+            return Some(fresh_reads(verdict));
+        }
+
         let count = |kind| {
             verdict
                 .metrics
@@ -226,11 +249,15 @@ impl Workload for Counter {
                 plural(indeterminate, "indeterminate add")
             ),
         };
-        Some(format!(
+        let claim = format!(
             "{} returned {sum}{}",
             reads.describe_checked(),
             reads.describe_unchecked()
-        ))
+        );
+        if self.fresh_reads {
+            return Some(format!("{claim}, and {}", fresh_reads(verdict)));
+        }
+        Some(claim)
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

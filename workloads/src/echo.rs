@@ -47,6 +47,7 @@ impl Workload for Echo {
                 orders_operations: false,
                 max_operations: 4000,
                 keys: Keys::Fixed,
+                ..SearchHints::default()
             },
             ..Properties::default()
         }

@@ -1,5 +1,6 @@
 //! Phrases for the headline of a valid verdict.
 
+use swelkie_checkers::Verdict;
 use swelkie_protocol::text::counted;
 
 /// The reads on which the final state was checked.
@@ -64,6 +65,14 @@ impl FinalReads {
         };
         format!(" ({} {reason})", plural(nodes as u64, "node"))
     }
+}
+
+/// States that no read of a counter or a set was stale.
+pub(crate) fn fresh_reads(verdict: &Verdict) -> String {
+    format!(
+        "{} included everything that had been acknowledged",
+        all_counted(verdict.metrics.count_of("ops.read.ok"), "read")
+    )
 }
 
 /// Formats `the only node`, `both nodes` or `all 5 nodes`.

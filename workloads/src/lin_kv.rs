@@ -259,6 +259,7 @@ impl Workload for LinKv {
                 orders_operations: true,
                 max_operations: 3000,
                 keys: Keys::PerClientGroup,
+                ..SearchHints::default()
             },
             ..Properties::default()
         }

@@ -1,5 +1,6 @@
 //! The configuration of workloads.
 
+use swelkie_checkers::bank::NegativeBalances;
 use swelkie_checkers::set::Duplicates;
 use swelkie_checkers::transactions::Model;
 
@@ -21,6 +22,12 @@ pub struct Options {
     pub unique_values: bool,
     /// `true` if `lin-kv` issues only reads and writes.
     pub no_cas: bool,
+    /// `true` if no read of a counter or a set may be stale.
+    pub fresh_reads: bool,
+    /// The policy of `bank` for overdrawn accounts.
+    pub negative_balances: NegativeBalances,
+    /// `true` if `queue` dequeues only in the final drain.
+    pub drain_only: bool,
 }
 
 /// Configuration for `txn-list-append` and `txn-rw-register`.

@@ -47,13 +47,13 @@ impl Default for Properties {
     }
 }
 
-/// The way in which the final reads observe the final state.
+/// The state that the final reads observe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FinalState {
-    /// One read returns the whole state of a node. The check needs that read from every node.
-    Snapshot,
-    /// A sequence of operations goes through the state.
-    Scan,
+    /// Each node has a copy, which one read returns. The check needs that read from every node.
+    PerNode,
+    /// The nodes give access to one state, which may take several operations to go through.
+    Shared,
 }
 
 /// The way in which nodes work without messages to each other.
@@ -74,6 +74,8 @@ pub struct SearchHints {
     pub max_operations: u32,
     /// What determines the keys that clients contend for.
     pub keys: Keys,
+    /// `true` if a read removes what it returns, so that a lost reply can hide a lost write.
+    pub has_destructive_reads: bool,
 }
 
 impl Default for SearchHints {
@@ -82,6 +84,7 @@ impl Default for SearchHints {
             orders_operations: true,
             max_operations: 1000,
             keys: Keys::Fixed,
+            has_destructive_reads: false,
         }
     }
 }

@@ -24,7 +24,7 @@ use crate::headline::{FinalReads, all_counted, plural};
 use crate::imported::ImportedHistory;
 use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
-use crate::properties::{FinalState, Properties};
+use crate::properties::{FinalState, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, natural, require_null};
@@ -63,6 +63,8 @@ struct Drain {
 /// A workload that enqueues unique items and dequeues them.
 pub(crate) struct Queue {
     duplicates: Duplicates,
+    /// `true` if the generator leaves all dequeues to the final drain.
+    drain_only: bool,
     next_item: u64,
     /// The number of enqueues so far. Listed items need not be consecutive.
     enqueues: usize,
@@ -74,6 +76,7 @@ impl Queue {
     pub(crate) fn new(options: &Options) -> Queue {
         Queue {
             duplicates: options.duplicates.unwrap_or(Duplicates::Allow),
+            drain_only: options.drain_only,
             next_item: 0,
             enqueues: 0,
             drains: FxHashMap::default(),
@@ -97,14 +100,18 @@ impl Workload for Queue {
 
     fn properties(&self) -> Properties {
         Properties {
-            final_state: Some(FinalState::Scan),
+            final_state: Some(FinalState::Shared),
             may_diverge_after_recovery: self.duplicates == Duplicates::Forbid,
+            search: SearchHints {
+                has_destructive_reads: true,
+                ..SearchHints::default()
+            },
             ..Properties::default()
         }
     }
 
     fn generate(&mut self, cx: &mut GeneratorContext) -> Option<Invocation> {
-        if cx.rng.random_bool(ENQUEUE_SHARE) {
+        if self.drain_only || cx.rng.random_bool(ENQUEUE_SHARE) {
             Some(self.enqueue(self.next_item, cx))
         } else {
             Some(DEQUEUE)

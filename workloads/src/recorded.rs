@@ -36,8 +36,8 @@ pub enum DecodeError {
         /// The required shape.
         expected: &'static str,
     },
-    /// The event has a `key` field, but the workload has no registers.
-    #[error("only lin-kv supports a `key` field")]
+    /// The event has a `key` field, but the decoder is for a single object.
+    #[error("this event has a `key` field, but earlier events have none")]
     UnsupportedKey,
     /// A completion names a different key than its invocation.
     #[error("the key is {found}; expected {expected}, as in its invocation")]
@@ -139,6 +139,12 @@ impl Schema {
             Schema::Bank if Balances::parse(json).is_none() => Err(BALANCES),
             _ => Ok(()),
         }
+    }
+
+    /// Returns `true` if the workload can require, or always requires, that no read is stale.
+    #[must_use]
+    pub fn supports_linearizable(self) -> bool {
+        matches!(self, Schema::Set(_) | Schema::Counter | Schema::Registers)
     }
 
     /// Returns `true` if the data are registers.
@@ -313,6 +319,8 @@ impl Decoder {
             (Schema::Echo, _) => Ok(echoed(argument(operation), fields.required()?)),
             (Schema::UniqueIds, _) => interned(fields, values),
             (Schema::Set(_), "read") => self.set_read_output(operation.node, fields, values),
+            // A counter does not exist before its first add.
+            (Schema::Counter, "read") if fields.value == Some("null") => Ok(Value::Int(0)),
             (Schema::Counter, "read") => integer(fields),
             (Schema::Set(_) | Schema::Counter, _) => self.add_output(operation, fields, values),
             (Schema::Registers, _) => self.register_output(operation, fields),
@@ -505,7 +513,7 @@ fn integer(fields: Fields) -> Result<Value, DecodeError> {
 /// `[key, null]`, which suggests a history of several independent objects.
 fn no_input(fields: Fields) -> Result<Value, DecodeError> {
     match tuple(fields.optional()) {
-        Some([_key, "null"]) => Err(fields.expected("null: this workload has no keys")),
+        Some([_key, "null"]) => Err(fields.expected("null, as the earlier events have no keys")),
         _ => Ok(Value::Nothing),
     }
 }

@@ -44,12 +44,12 @@ pub const WORKLOADS: &[WorkloadEntry] = &[
     WorkloadEntry {
         name: "g-counter",
         summary: "a grow-only counter converges to the sum of all increments",
-        build: |_| Box::new(counter::grow_only()),
+        build: |options| Box::new(counter::grow_only(options)),
     },
     WorkloadEntry {
         name: "pn-counter",
         summary: "a counter converges to the sum of all increments and decrements",
-        build: |_| Box::new(counter::positive_negative()),
+        build: |options| Box::new(counter::positive_negative(options)),
     },
     WorkloadEntry {
         name: "lin-kv",
@@ -73,8 +73,8 @@ pub const WORKLOADS: &[WorkloadEntry] = &[
     },
     WorkloadEntry {
         name: "bank",
-        summary: "transfers between accounts preserve the total and overdraw no account",
-        build: |_| Box::new(bank::Bank),
+        summary: "transfers between accounts take effect, preserve the total and overdraw no account",
+        build: |options| Box::new(bank::Bank::new(options)),
     },
     WorkloadEntry {
         name: "queue",

@@ -22,7 +22,7 @@ use swelkie_checkers::{
 };
 use swelkie_protocol::Body;
 
-use crate::headline::{FinalReads, all_counted, plural};
+use crate::headline::{FinalReads, all_counted, fresh_reads, plural};
 use crate::imported::ImportedHistory;
 use crate::labels::{self, Labels};
 use crate::options::Options;
@@ -53,6 +53,8 @@ pub(crate) struct SetProtocol {
 pub(crate) struct SetWorkload {
     protocol: &'static SetProtocol,
     rules: Rules,
+    /// `true` if no read may be stale.
+    fresh_reads: bool,
     labels: Option<Labels>,
     audiences: Audiences,
     next_id: u64,
@@ -68,6 +70,7 @@ impl SetWorkload {
         SetWorkload {
             protocol,
             rules: rules.with_duplicates(options.duplicates.unwrap_or(Duplicates::Forbid)),
+            fresh_reads: options.fresh_reads,
             labels: options.labels.clone(),
             audiences: Audiences::default(),
             next_id: 0,
@@ -87,6 +90,14 @@ impl SetWorkload {
         }
     }
 
+    fn check_final_reads(&self, history: &History, audiences: &Audiences) -> Verdict {
+        let verdict = set::check_with_audiences(history, &self.rules, audiences);
+        if self.fresh_reads {
+            return verdict.merge(set::check_fresh(history, &self.rules, audiences));
+        }
+        verdict
+    }
+
     fn read(&self) -> Invocation {
         Invocation {
             f: self.rules.read,
@@ -104,13 +115,14 @@ impl Workload for SetWorkload {
         Properties {
             uses_topology: self.protocol.uses_topology,
             propagates: true,
-            final_state: Some(FinalState::Snapshot),
+            final_state: Some(FinalState::PerNode),
             may_diverge_after_recovery: self.rules.duplicates == Duplicates::Forbid,
             search: SearchHints {
                 orders_operations: false,
                 // Every read returns all values.
                 max_operations: 2000,
                 keys: Keys::Fixed,
+                ..SearchHints::default()
             },
             ..Properties::default()
         }
@@ -221,7 +233,7 @@ impl Workload for SetWorkload {
     }
 
     fn check(&self, history: &History) -> Verdict {
-        set::check_with_audiences(history, &self.rules, &self.audiences)
+        self.check_final_reads(history, &self.audiences)
     }
 
     /// Checks the final reads or, if there are none, applies Maelstrom's pooled rule.
@@ -238,22 +250,27 @@ impl Workload for SetWorkload {
         let has_final_reads = imported.select_final_reads(&mut verdict);
         let history = &*imported.history;
         if has_final_reads {
-            return verdict.merge(set::check_with_audiences(history, &self.rules, &audiences));
+            return verdict.merge(self.check_final_reads(history, &audiences));
         }
 
         imported.is_pooled = true;
+        let pooled = set::check_pooled(history, &self.rules, &audiences);
+        if self.fresh_reads {
+            let fresh = set::check_fresh(history, &self.rules, &audiences);
+            return verdict.merge(pooled).merge(fresh);
+        }
         verdict.warn(
             "pooled-reads",
             "the history marks no final reads, so Maelstrom's pooled rule was applied: only the \
              last read in the history must be complete",
         );
-        verdict.merge(set::check_pooled(history, &self.rules, &audiences))
+        verdict.merge(pooled)
     }
 
     fn describe_valid(
         &self,
         history: &History,
-        _verdict: &Verdict,
+        verdict: &Verdict,
         reads: FinalReads,
     ) -> Option<String> {
         // The verdict's metrics cannot replace the history here: they say nothing about audiences,
@@ -270,6 +287,7 @@ impl Workload for SetWorkload {
         let values = all_counted(count, "acknowledged value");
         let checked = reads.describe_checked();
         let claim = match reads {
+            FinalReads::LastRead if self.fresh_reads => return Some(fresh_reads(verdict)),
             FinalReads::LastRead => format!(
                 "the last read returned every value{} that was acknowledged before it began \
                  ({} acknowledged in total)",
@@ -290,7 +308,11 @@ impl Workload for SetWorkload {
                 format!("{values} reached {checked}")
             }
         };
-        Some(claim + &reads.describe_unchecked())
+        let claim = claim + &reads.describe_unchecked();
+        if self.fresh_reads {
+            return Some(format!("{claim}, and {}", fresh_reads(verdict)));
+        }
+        Some(claim)
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

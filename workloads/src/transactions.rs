@@ -201,6 +201,7 @@ impl Workload for Transactions {
                     max_writes_per_key: &[],
                     max_txn_length: &[2, 4, 4, 6],
                 },
+                ..SearchHints::default()
             },
             ..Properties::default()
         }

@@ -43,6 +43,7 @@ impl Workload for UniqueIds {
                 orders_operations: false,
                 max_operations: 4000,
                 keys: Keys::Fixed,
+                ..SearchHints::default()
             },
             ..Properties::default()
         }

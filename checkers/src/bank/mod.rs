@@ -2,14 +2,19 @@
 //!
 //! | kind | condition | result |
 //! |---|---|---|
-//! | `unexpected` | a read has an unknown account, or a null balance | invalid |
+//! | `unexpected` | a read has an unknown account, a null balance, or a change without any transfer | invalid |
 //! | `wrong-total` | the balances of a read do not sum to the total | invalid |
-//! | `negative-balance` | a read has a balance below zero | invalid |
+//! | `negative-balance` | a read has a balance below zero, and [`NegativeBalances`] forbids that | invalid |
+//! | `wrong-balances` | the final reads differ, or the transfers cannot have led to them | invalid |
+//! | `no-final-read` | no node returned a final read | unknown |
 //! | `no-operations` | transfers succeeded, but all reads are equal | unknown |
 //!
-//! As in `jepsen.tests.bank`, each read is judged on its own. It may be stale, and may omit an empty
-//! account. Snapshot isolation is therefore enough to pass.
+//! As in `jepsen.tests.bank`, a read may be stale, and may omit an empty account. Snapshot isolation
+//! is therefore enough to pass. Unlike there, the final reads must include every acknowledged
+//! transfer and no failed one. That check is exact, unless many transfers are indeterminate. Each
+//! balance must then lie within the bounds that they allow.
 
+mod final_reads;
 #[cfg(test)]
 mod tests;
 
@@ -50,6 +55,21 @@ pub struct Transfer<'a> {
     pub amount: i64,
 }
 
+impl Transfer<'_> {
+    /// Returns the argument of `operation`, if it is a transfer.
+    fn of(operation: &Operation) -> Option<Transfer<'_>> {
+        match &operation.input {
+            Value::Json(json) => serde_json::from_str(json).ok(),
+            _ => None,
+        }
+    }
+}
+
+/// Returns the name of an account as a key of [`Balances`], which is always a string.
+fn account_name(account: &RawValue) -> String {
+    serde_json::from_str(account.get()).unwrap_or_else(|_| account.get().to_owned())
+}
+
 /// The balance of each account, which a faulty store may return as null.
 #[derive(Debug, Deserialize, PartialEq, Eq)]
 pub struct Balances(BTreeMap<String, Option<i64>>);
@@ -65,6 +85,19 @@ impl Balances {
         self.0.values().flatten().copied().map(i128::from).sum()
     }
 
+    /// Returns the balances other than zero, because a read may omit an empty account.
+    fn amounts(&self) -> BTreeMap<String, i128> {
+        self.0
+            .iter()
+            .filter_map(|(account, balance)| Some((account.clone(), i128::from((*balance)?))))
+            .filter(|&(_, balance)| balance != 0)
+            .collect()
+    }
+
+    fn balance(&self, account: &str) -> i64 {
+        self.0.get(account).copied().flatten().unwrap_or(0)
+    }
+
     fn overdrawn_account(&self) -> Option<&str> {
         let (account, _) = self
             .0
@@ -74,39 +107,102 @@ impl Balances {
     }
 }
 
-/// The properties of the initial state that transfers preserve.
+/// The checker's configuration.
 #[derive(Debug)]
-pub struct Invariant {
-    /// The sum of all balances.
-    pub total: i128,
-    /// The names of the accounts, if they are known.
-    pub accounts: Option<BTreeSet<String>>,
+pub struct Rules {
+    /// The state before the first transfer.
+    pub initial: Initial,
+    /// The policy for overdrawn accounts.
+    pub negative_balances: NegativeBalances,
+    /// `true` if the history ends with final reads, of which at least one must succeed.
+    pub has_final_reads: bool,
 }
 
-impl From<Balances> for Invariant {
-    fn from(initial: Balances) -> Invariant {
-        Invariant {
-            total: initial.total(),
-            accounts: Some(initial.0.into_keys().collect()),
+/// The policy for a balance below zero.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum NegativeBalances {
+    /// Such a balance is a `negative-balance` anomaly.
+    #[default]
+    Forbid,
+    /// Accounts may be overdrawn.
+    Allow,
+}
+
+/// The known part of a bank's initial state.
+#[derive(Debug)]
+pub enum Initial {
+    /// The balance of every account.
+    Balances(Balances),
+    /// Only the sum of all balances.
+    Total(i128),
+}
+
+impl Initial {
+    fn total(&self) -> i128 {
+        match self {
+            Initial::Balances(balances) => balances.total(),
+            Initial::Total(total) => *total,
+        }
+    }
+
+    fn balances(&self) -> Option<&Balances> {
+        match self {
+            Initial::Balances(balances) => Some(balances),
+            Initial::Total(_) => None,
         }
     }
 }
 
-impl Invariant {
-    /// Describes the first entry of `balances` that is not the balance of a known account.
+/// The facts about the accounts that hold for every read.
+struct Accounts<'a> {
+    /// The balances of all accounts, if they are known.
+    initial: Option<&'a Balances>,
+    /// The accounts that some transfer names.
+    active: BTreeSet<String>,
+    /// The first read with the right total, which shows the balances of the other accounts.
+    reference: Option<&'a Read<'a>>,
+}
+
+impl<'a> Accounts<'a> {
+    fn new(history: &History, initial: &'a Initial, reads: &'a [Read]) -> Accounts<'a> {
+        let transfers = history.operations.iter().filter_map(Transfer::of);
+        let active = transfers.flat_map(|transfer| [transfer.from, transfer.to]);
+        Accounts {
+            initial: initial.balances(),
+            active: active.map(account_name).collect(),
+            reference: reads
+                .iter()
+                .find(|read| read.balances.total() == initial.total()),
+        }
+    }
+
+    /// Describes the first entry of `balances` that cannot be right.
     fn describe_unexpected(&self, balances: &Balances) -> Option<String> {
         for (account, balance) in &balances.0 {
-            if self
-                .accounts
-                .as_ref()
-                .is_some_and(|known| !known.contains(account))
-            {
+            let exists = match self.initial {
+                Some(initial) => initial.0.contains_key(account),
+                // Jepsen's `nil`, which a client gets from a row without an id.
+                None => account != "null",
+            };
+            if !exists {
                 return Some(format!("but there is no account {}", short(account)));
             }
-            if balance.is_none() {
+            let Some(balance) = *balance else {
                 return Some(format!(
                     "in which account {} has no balance",
                     short(account)
+                ));
+            };
+
+            if let Some(reference) = self.reference
+                && !self.active.contains(account)
+                && balance != reference.balances.balance(account)
+            {
+                return Some(format!(
+                    "but account {} has {} in operation {}, and no transfer names it",
+                    short(account),
+                    reference.balances.balance(account),
+                    reference.index
                 ));
             }
         }
@@ -128,8 +224,12 @@ struct Read<'a> {
 impl Read<'_> {
     /// Returns an anomaly that quotes the read, and continues with the clause `problem`.
     fn anomaly(&self, history: &History, kind: AnomalyKind, problem: &str) -> Anomaly {
+        let read = match self.operation.phase {
+            Phase::Final => "the final read",
+            _ => "a read",
+        };
         let text = format!(
-            "a read of {} returned {}, {problem}",
+            "{read} of {} returned {}, {problem}",
             history.describe_origin(self.index),
             excerpt(self.json, BALANCES_CHARS),
         );
@@ -166,17 +266,19 @@ pub fn totals(history: &History) -> impl Iterator<Item = i128> {
     reads(history).flatten().map(|read| read.balances.total())
 }
 
-/// Checks that every read satisfies `invariant`. Inputs and outputs must be [`Value::Json`].
+/// Checks that every read satisfies `rules`. Inputs and outputs must be [`Value::Json`].
 ///
 /// Reports the anomalies in the [module documentation](self), and those of [`liveness`].
 #[must_use]
-pub fn check(history: &History, invariant: &Invariant) -> Verdict {
+pub fn check(history: &History, rules: &Rules) -> Verdict {
     let (reads, unreadable): (Vec<Read>, Vec<usize>) = reads(history).partition_result();
     let mut verdict = Verdict::valid();
 
+    let total = rules.initial.total();
+    let accounts = Accounts::new(history, &rules.initial, &reads);
     let unexpected = reads
         .iter()
-        .filter_map(|read| Some((read, invariant.describe_unexpected(&read.balances)?)));
+        .filter_map(|read| Some((read, accounts.describe_unexpected(&read.balances)?)));
     verdict.add_violations(
         history,
         AnomalyKind::Unexpected,
@@ -185,9 +287,7 @@ pub fn check(history: &History, invariant: &Invariant) -> Verdict {
         |(read, problem)| read.anomaly(history, AnomalyKind::Unexpected, &problem),
     );
 
-    let wrong_totals = reads
-        .iter()
-        .filter(|read| read.balances.total() != invariant.total);
+    let wrong_totals = reads.iter().filter(|read| read.balances.total() != total);
     verdict.add_violations(
         history,
         AnomalyKind::WrongTotal,
@@ -197,12 +297,12 @@ pub fn check(history: &History, invariant: &Invariant) -> Verdict {
             let problem = format!(
                 "whose total is {} instead of {}",
                 read.balances.total(),
-                invariant.total
+                total
             );
             let mut anomaly = read.anomaly(history, AnomalyKind::WrongTotal, &problem);
             // Later reads may only inherit the error of the first.
             if position == 0 {
-                add_context(&mut anomaly, history, &reads, read, invariant.total);
+                add_context(&mut anomaly, history, &reads, read, total);
             }
             anomaly
         },
@@ -210,6 +310,7 @@ pub fn check(history: &History, invariant: &Invariant) -> Verdict {
 
     let overdrawn = reads
         .iter()
+        .filter(|_| rules.negative_balances == NegativeBalances::Forbid)
         .filter_map(|read| Some((read, read.balances.overdrawn_account()?)));
     verdict.add_violations(
         history,
@@ -223,6 +324,9 @@ pub fn check(history: &History, invariant: &Invariant) -> Verdict {
     );
 
     liveness::check(history, &mut verdict);
+    if rules.has_final_reads {
+        final_reads::check(history, rules, &reads, &mut verdict);
+    }
     if let Some(&index) = unreadable.first() {
         let text = format!("{} reads returned no object of balances", unreadable.len());
         let anomaly = Anomaly::new(AnomalyKind::Unreadable, text).with_operations([index]);
@@ -301,10 +405,7 @@ fn add_context(
 
 /// Describes an operation if it is a transfer that may have taken effect.
 fn describe_transfer(index: usize, operation: &Operation) -> Option<String> {
-    let Value::Json(json) = &operation.input else {
-        return None;
-    };
-    let Transfer { from, to, amount } = serde_json::from_str(json).ok()?;
+    let Transfer { from, to, amount } = Transfer::of(operation)?;
     let outcome = match operation.outcome {
         Outcome::Ok => "",
         Outcome::Info | Outcome::Pending => ", indeterminate",
@@ -358,13 +459,16 @@ fn check_exercised(history: &History, reads: &[Read], verdict: &mut Verdict) {
 }
 
 /// Registers the metrics that [`check`] sets. `bank.concurrent-count` is the number of successful
-/// transfers that overlapped another operation.
+/// transfers that overlapped another operation, and `bank.reconciled-count` that of the final reads
+/// that were compared with the transfers.
 pub fn register_metrics(catalog: &mut MetricCatalog) {
     let counts = [
         "anomalies.unexpected",
         "anomalies.wrong-total",
         "anomalies.negative-balance",
+        "anomalies.wrong-balances",
         "concurrent-count",
+        "reconciled-count",
     ];
     catalog.add_all(MetricKind::Count, "bank", &counts);
 }

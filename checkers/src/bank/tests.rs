@@ -1,8 +1,11 @@
 use itertools::iproduct;
+use rand::{RngExt as _, SeedableRng as _};
+use rand_xoshiro::Xoshiro256PlusPlus;
 use serde_json::json;
+use swelkie_testing::test_size;
 
 use super::*;
-use crate::testing::{HistoryBuilder, Span, fail, info, ok};
+use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
 
 const INITIAL: &str = r#"{"0":2,"1":1,"2":0}"#;
 
@@ -15,8 +18,27 @@ fn transfer(builder: &mut HistoryBuilder, span: Span, from: u8, to: u8) {
     builder.operation(0, TRANSFER, Value::Json(input.into()), span, Value::Nothing);
 }
 
+fn final_read(builder: &mut HistoryBuilder, node: usize, span: Span, balances: &str) {
+    builder.operation(
+        node,
+        READ,
+        Value::Nothing,
+        span,
+        Value::Json(balances.into()),
+    );
+    builder.operations.last_mut().unwrap().0.phase = Phase::Final;
+}
+
+fn rules(has_final_reads: bool) -> Rules {
+    Rules {
+        initial: Initial::Balances(Balances::parse(INITIAL).unwrap()),
+        negative_balances: NegativeBalances::Forbid,
+        has_final_reads,
+    }
+}
+
 fn verdict(builder: &HistoryBuilder) -> Verdict {
-    check(&builder.build(), &Balances::parse(INITIAL).unwrap().into())
+    check(&builder.build(), &rules(false))
 }
 
 /// Returns every state that a serial bank can reach from [`INITIAL`]. It computes no total.
@@ -64,6 +86,8 @@ fn accepts_exactly_the_states_of_a_serial_bank() {
         read(&mut builder, ok(0, 1), INITIAL);
         read(&mut builder, ok(2, 3), &json!(balances).to_string());
         read(&mut builder, ok(4, 5), INITIAL);
+        transfer(&mut builder, info(0, 1), 0, 1);
+        transfer(&mut builder, info(0, 1), 1, 2);
         assert_eq!(verdict(&builder).validity, expected, "{balances:?}");
     }
 }
@@ -125,5 +149,93 @@ fn transfers_must_be_visible_and_should_overlap() {
         let verdict = verdict(&builder);
         assert_eq!(verdict.validity, validity, "{span:?}");
         assert_eq!(verdict.warnings.len(), warnings, "{span:?}");
+    }
+}
+
+#[test]
+fn final_balances_are_those_of_some_subset_of_the_indeterminate_transfers() {
+    let rules = Rules {
+        negative_balances: NegativeBalances::Allow,
+        ..rules(true)
+    };
+    let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
+    let mut results = BTreeSet::new();
+    for _ in 0..test_size(1000, 20_000) {
+        let mut builder = HistoryBuilder::new(1);
+        let mut possible = BTreeSet::from([[2, 1, 0]]);
+        for _ in 0..rng.random_range(0..8) {
+            let (from, to) = (rng.random_range(0..3), rng.random_range(0..3));
+            let amount = rng.random_range(-1..4);
+            let span = [ok(0, 1), fail(0, 1), info(0, 1), pending(0)][rng.random_range(0..4)];
+            let input = json!({"amount": amount, "from": from, "to": to}).to_string();
+            builder.operation(0, TRANSFER, Value::Json(input.into()), span, Value::Nothing);
+
+            let applied = possible.clone().into_iter().map(|mut state| {
+                state[from] -= amount;
+                state[to] += amount;
+                state
+            });
+            match span.outcome {
+                Outcome::Ok => possible = applied.collect(),
+                Outcome::Info | Outcome::Pending => possible.extend(applied),
+                Outcome::Fail => {}
+            }
+        }
+
+        let (first, second) = (rng.random_range(-1..5), rng.random_range(-2..4));
+        let state = [first, second, 3 - first - second];
+        let balances = json!({"0": state[0], "1": state[1], "2": state[2]}).to_string();
+        final_read(&mut builder, 0, ok(10, 11), &balances);
+
+        let verdict = check(&builder.build(), &rules);
+        let is_accepted = verdict.validity != Validity::Invalid;
+        assert_eq!(is_accepted, possible.contains(&state), "{builder:#?}");
+        results.insert(is_accepted);
+    }
+    assert_eq!(results.len(), 2);
+}
+
+#[test]
+fn bounds_apply_if_there_are_too_many_subsets() {
+    let rules = Rules {
+        negative_balances: NegativeBalances::Allow,
+        ..rules(true)
+    };
+    let mut builder = HistoryBuilder::new(1);
+    for (amount, (from, to)) in iproduct!(100..200, [(0, 1), (1, 2), (2, 0)]) {
+        let input = json!({"amount": amount, "from": from, "to": to}).to_string();
+        let input = Value::Json(input.into());
+        builder.operation(0, TRANSFER, input, pending(0), Value::Nothing);
+    }
+    for (moved, is_possible) in [(301, true), (15_000, false)] {
+        let mut builder = builder.clone();
+        let balances = json!({"0": 2 - moved, "1": 1 + moved}).to_string();
+        final_read(&mut builder, 0, ok(10, 11), &balances);
+        let validity = check(&builder.build(), &rules).validity;
+        assert_eq!(validity == Validity::Valid, is_possible, "{moved}");
+    }
+}
+
+#[test]
+fn final_reads_must_agree_and_one_must_succeed() {
+    let moved = r#"{"0":3}"#;
+    for (reads, kinds, warnings) in [
+        ([Some(moved), Some(r#"{"0":3,"1":0}"#)], "", ""),
+        ([Some(moved), Some(INITIAL)], "wrong-balances", ""),
+        ([None, Some(moved)], "", "unread-nodes"),
+        ([None, None], "no-final-read", ""),
+    ] {
+        let mut builder = HistoryBuilder::new(2);
+        transfer(&mut builder, info(0, 1), 1, 0);
+        for (node, balances) in reads.into_iter().enumerate() {
+            let span = if balances.is_some() { ok } else { fail };
+            final_read(&mut builder, node, span(10, 11), balances.unwrap_or(""));
+        }
+
+        let verdict = check(&builder.build(), &rules(true));
+        let mut found = verdict.anomalies.iter().map(|anomaly| &anomaly.kind);
+        assert_eq!(found.join(" "), kinds, "{reads:?}");
+        let mut found = verdict.warnings.iter().map(|warning| warning.kind);
+        assert_eq!(found.join(" "), warnings, "{reads:?}");
     }
 }

@@ -10,6 +10,7 @@
 //! | `no-operations` | items were acknowledged, but none of them was dequeued | unknown |
 //!
 //! An indeterminate dequeue may take effect at any later time, so it can have removed any one item.
+//! Jepsen would report such an item as lost, so the verdict names it in a warning.
 //!
 //! The drain is complete if the last dequeue of each [checked](crate::NodeRecord::checked) node
 //! followed all enqueues, and found the queue empty. Earlier empty results prove nothing, because a
@@ -125,7 +126,29 @@ pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
         let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).with_class(Class::Shortfall);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
+    if verdict.validity == Validity::Valid && !missing.is_empty() {
+        let text = format!(
+            "{} never dequeued ({}), and may be lost, unless indeterminate dequeues removed {}; to \
+             tell, dequeue only in the final drain (--drain-only)",
+            counted(
+                missing.len() as u64,
+                "acknowledged item was",
+                "acknowledged items were"
+            ),
+            list_items(history, &missing),
+            if missing.len() == 1 { "it" } else { "them" },
+        );
+        verdict.warn("missing-items", text);
+    }
     verdict
+}
+
+fn list_items(history: &History, items: &[&Item]) -> String {
+    let names: Vec<String> = items
+        .iter()
+        .map(|item| short(history.values.text(item.id)))
+        .collect();
+    list(&names, MAX_EXAMPLES)
 }
 
 /// Returns an item for each value of the history, or the reason why it cannot be checked.
@@ -287,15 +310,11 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
     let mut context = String::new();
     if excuses > 0 {
         // The history does not show which of the missing items are the lost ones.
-        let names: Vec<String> = missing
-            .iter()
-            .map(|item| short(history.values.text(item.id)))
-            .collect();
         let _ = write!(
             context,
             ". It is one of {} missing items ({}), of which {} can have removed only {excuses}",
             missing.len(),
-            list(&names, MAX_EXAMPLES),
+            list_items(history, missing),
             counted(
                 excuses as u64,
                 "indeterminate dequeue",

@@ -36,6 +36,7 @@
 mod audience;
 mod evidence;
 mod findings;
+mod fresh;
 mod ledger;
 mod pooled;
 mod rules;
@@ -53,6 +54,7 @@ use findings::FinalReadCounts;
 use scan::ReadScan;
 
 pub use audience::Audiences;
+pub use fresh::check_fresh;
 pub(crate) use ledger::{Ledger, Read, Reads};
 pub use pooled::check_pooled;
 pub use rules::{Duplicates, Rules};
@@ -145,11 +147,15 @@ const KINDS: [AnomalyKind; 6] = [
     AnomalyKind::Duplicate,
 ];
 
-/// Registers the metrics that [`check`] sets.
+/// Registers the metrics that [`check`] and [`check_fresh`] set.
 pub fn register_metrics(catalog: &mut MetricCatalog, rules: &Rules) {
     for kind in &KINDS {
         catalog.add(MetricKind::Count, rules.anomaly_metric(kind));
     }
+    catalog.add(
+        MetricKind::Count,
+        rules.anomaly_metric(&AnomalyKind::StaleRead),
+    );
     set_full::register_metrics(catalog, rules.prefix);
     visibility::register_metrics(catalog, rules.prefix);
 }

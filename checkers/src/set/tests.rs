@@ -1,10 +1,16 @@
 //! Handwritten histories that satisfy or violate each property.
 
+use std::collections::BTreeSet;
+
+use rand::{RngExt as _, SeedableRng as _};
+use rand_xoshiro::Xoshiro256PlusPlus;
+use swelkie_testing::test_size;
+
 use super::*;
 use crate::Validity;
 use crate::history::Phase::{Final, Main, Recovery};
 use crate::testing::{HistoryBuilder, fail, info, ok, pending};
-use crate::{Anomaly, Metric};
+use crate::{Anomaly, Metric, Outcome};
 
 const RULES: Rules = Rules::G_SET;
 
@@ -379,4 +385,43 @@ fn maelstrom_misses_duplicates() {
     add_final_reads(&mut builder, &[&[0, 0]]);
     assert_eq!(maelstrom_validity(&builder), Validity::Valid);
     only_anomaly(&builder, "duplicate");
+}
+
+#[test]
+fn fresh_reads_match_their_definition() {
+    let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
+    let mut results = BTreeSet::new();
+    for _ in 0..test_size(1000, 20_000) {
+        let mut builder = HistoryBuilder::new(2);
+        // Each entry is a value, and a time at which an operation showed that it exists.
+        let mut known = Vec::new();
+        for value in 0..3 {
+            let span = [ok, info][rng.random_range(0..2)](0, rng.random_range(1..12));
+            builder.add(0, value, span);
+            if span.outcome == Outcome::Ok {
+                known.push((value, span.completed));
+            }
+        }
+
+        let mut reads = Vec::new();
+        for _ in 0..4 {
+            let invoked = rng.random_range(0..12);
+            let span = ok(invoked, invoked + rng.random_range(1..5));
+            let list: Vec<ValueId> = (0..3).filter(|_| rng.random_bool(0.8)).collect();
+            builder.read(rng.random_range(0..2), Main, span, &list);
+            known.extend(list.iter().map(|&value| (value, span.completed)));
+            reads.push((invoked, list));
+        }
+
+        let is_stale = itertools::iproduct!(&known, &reads)
+            .any(|((value, since), (began, list))| *since < Some(*began) && !list.contains(value));
+        let verdict = check_fresh(&builder.build(), &RULES, &Audiences::default());
+        assert_eq!(
+            verdict.validity == Validity::Invalid,
+            is_stale,
+            "{builder:#?}"
+        );
+        results.insert(verdict.validity);
+    }
+    assert!(results.contains(&Validity::Valid) && results.contains(&Validity::Invalid));
 }

@@ -1,5 +1,7 @@
 //! The first stage of the check: versions, dependencies, and the anomalies that they show.
 
+use std::collections::BTreeMap;
+
 use super::evidence::Anomalies;
 use super::graph::Graph;
 use super::log::{DataType, TransactionId, TransactionLog};
@@ -7,6 +9,7 @@ use super::models::{self, Model};
 use super::versions::Versions;
 use super::{cycles, dependencies, explain, lists, registers, visibility};
 use crate::kinds::AnomalyKind;
+use crate::value_table::ValueId;
 use crate::verdict::Findings;
 
 /// The dependencies of a log, and the anomalies found so far.
@@ -68,6 +71,43 @@ impl Analysis<'_> {
                 .reads_of(reader)
                 .any(|read| self.is_foreign_read(reader, read))
         })
+    }
+
+    /// Counts the reads of the `committed` transactions that began after another node had committed
+    /// a write of their key. Returns 0 if any read returned a value that another node wrote.
+    pub(super) fn count_misses_if_unreplicated(
+        &self,
+        committed: &[TransactionId],
+        node_of: impl Fn(TransactionId) -> usize,
+    ) -> usize {
+        let log = self.log;
+
+        // For each key, the position of the first commit on each node.
+        let mut first_commits: BTreeMap<ValueId, BTreeMap<usize, u32>> = BTreeMap::new();
+        let mut misses = 0;
+        for &id in committed {
+            let node = node_of(id);
+            let transaction = log.transaction(id);
+            for read in log.reads_of(id) {
+                let key = log.steps[read].key;
+                let values = log.values(read).iter();
+                let mut writers = values
+                    .filter_map(|&value| self.versions[self.versions.find(key, value)?].writer);
+                if writers.any(|writer| node_of(writer) != node) {
+                    return 0;
+                }
+
+                let mut commits = first_commits.get(&key).into_iter().flatten();
+                misses += usize::from(
+                    commits.any(|(&other, &commit)| other != node && commit < transaction.invoked),
+                );
+            }
+            for write in log.writes_of(id) {
+                let commits = first_commits.entry(log.steps[write].key).or_default();
+                commits.entry(node).or_insert(transaction.completed);
+            }
+        }
+        misses
     }
 
     fn is_foreign_read(&self, reader: TransactionId, read: usize) -> bool {

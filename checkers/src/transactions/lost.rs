@@ -11,8 +11,8 @@
 //!    example, a stale read alone proves nothing.
 //! 4. The last read has an append that began after that commit. Otherwise, the read may only be stale.
 //!
-//! If the first three hold and another append of the same transaction was read, the transaction was
-//! applied in part.
+//! If the first three hold and another append of the same transaction was still there afterward, the
+//! transaction was applied in part. An earlier read proves less: the whole transaction may be lost.
 
 use itertools::Itertools as _;
 use rustc_hash::FxHashMap;
@@ -44,7 +44,7 @@ pub(super) fn find(analysis: &Analysis, models: &[Model]) -> Anomalies {
             continue;
         };
 
-        let applied = reads.applied_append(log, &analysis.versions, append.writer);
+        let applied = reads.applied_append(log, &analysis.versions, append);
         let is_lost = versions_read(log, &analysis.versions, append.last_read)
             .filter_map(|version| analysis.versions[version].writer)
             .any(|later| log.transaction(append.writer).completed < log.transaction(later).invoked);
@@ -140,51 +140,62 @@ struct AppliedAppend {
 
 /// An index of the reads of a log.
 struct Reads {
-    /// For each version, the first transaction other than its writer that read it.
-    readers: Vec<Option<TransactionId>>,
-    /// The step of the read that began last, by key.
-    last: FxHashMap<ValueId, usize>,
-    /// The same, by key and process.
+    /// For each version, `true` if a transaction other than its writer read it.
+    is_read: Vec<bool>,
+    /// The steps of the reads of each key, in invocation order.
+    by_key: FxHashMap<ValueId, Vec<usize>>,
+    /// The step of the read that began last, by key and process.
     last_by_process: FxHashMap<(ValueId, u64), usize>,
 }
 
 impl Reads {
-    /// Indexes the first reader of each version, and the last read of each key. Relies on the
-    /// transactions being in invocation order.
+    /// Indexes the reads. Relies on the transactions being in invocation order.
     fn new(log: &TransactionLog, versions: &Versions) -> Reads {
         let mut reads = Reads {
-            readers: vec![None; versions.len()],
-            last: FxHashMap::default(),
+            is_read: vec![false; versions.len()],
+            by_key: FxHashMap::default(),
             last_by_process: FxHashMap::default(),
         };
         for (reader, transaction) in (0..).zip(&log.transactions) {
             for step in log.reads_of(reader) {
                 let key = log.steps[step].key;
-                reads.last.insert(key, step);
+                reads.by_key.entry(key).or_default().push(step);
                 reads
                     .last_by_process
                     .insert((key, transaction.process), step);
 
                 for version in versions_read(log, versions, step) {
-                    if versions[version].writer != Some(reader) {
-                        reads.readers[version.get()].get_or_insert(reader);
-                    }
+                    reads.is_read[version.get()] |= versions[version].writer != Some(reader);
                 }
             }
         }
         reads
     }
 
-    /// Returns the first append of `writer` that another transaction read.
+    /// Returns the step of the read of `key` that began last.
+    fn last(&self, key: ValueId) -> Option<usize> {
+        self.by_key.get(&key)?.last().copied()
+    }
+
+    /// Returns another append of the same transaction that outlasted the `lost` one. It is in the
+    /// last read of its key, which is no older than the first read that should have had `lost`.
     fn applied_append(
         &self,
         log: &TransactionLog,
         versions: &Versions,
-        writer: TransactionId,
+        lost: &UnreadAppend,
     ) -> Option<AppliedAppend> {
-        appends(log, versions, writer).find_map(|(step, version)| {
-            let reader = self.readers[version.get()]?;
-            Some(AppliedAppend { step, reader })
+        let reads = &self.by_key[&lost.key];
+        let first_miss =
+            reads[reads.partition_point(|&read| !begins_after(log, read, lost.writer))];
+        let missed_by = log.transaction_of(first_miss);
+
+        appends(log, versions, lost.writer).find_map(|(step, version)| {
+            let last_read = self.last(log.steps[step].key)?;
+            let reader = log.transaction_of(last_read);
+            let is_later = reader == missed_by || begins_after(log, last_read, missed_by);
+            (is_later && versions_read(log, versions, last_read).contains(&version))
+                .then_some(AppliedAppend { step, reader })
         })
     }
 }
@@ -226,8 +237,8 @@ fn unread_appends(log: &TransactionLog, versions: &Versions, reads: &Reads) -> V
         }
         for (step, version) in appends(log, versions, writer) {
             let key = log.steps[step].key;
-            if reads.readers[version.get()].is_none()
-                && let Some(&last_read) = reads.last.get(&key)
+            if !reads.is_read[version.get()]
+                && let Some(last_read) = reads.last(key)
                 && begins_after(log, last_read, writer)
             {
                 unread.push(UnreadAppend {

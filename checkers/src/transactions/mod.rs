@@ -57,6 +57,10 @@ use report::Reporter;
 pub use log::DataType;
 pub use models::{Model, UnknownModel};
 
+/// The number of reads that must miss the writes of other nodes to cause a warning. A few may
+/// simply have come too early.
+const MIN_MISSES: usize = 5;
+
 /// Checks that the `txn` operations of a history satisfy each of `models`.
 ///
 /// The verdict is invalid if one of the models is violated. Anomalies that all of them allow are
@@ -96,6 +100,7 @@ fn check_with_budget(
     if verdict.validity != Validity::Invalid {
         warn_if_incomplete(&open_models.incomplete, &mut verdict);
         warn_if_untested(&analysis, &committed, &mut verdict);
+        warn_if_unreplicated(history, &analysis, &committed, &mut verdict);
     }
     if !committed.is_empty() {
         verdict.remark = summary(&analysis, models, &open_models, verdict.validity);
@@ -219,6 +224,28 @@ fn warn_if_untested(analysis: &Analysis, committed: &[TransactionId], verdict: &
          way"
     );
     verdict.warn("no-read-dependencies", text);
+}
+
+fn warn_if_unreplicated(
+    history: &History,
+    analysis: &Analysis,
+    committed: &[TransactionId],
+    verdict: &mut Verdict,
+) {
+    // Without any such read, there is a warning already.
+    if !analysis.has_foreign_read(committed) {
+        return;
+    }
+
+    let node_of = |id| history.operations[analysis.log.transaction(id).operation].node;
+    let misses = analysis.count_misses_if_unreplicated(committed, node_of);
+    if misses >= MIN_MISSES {
+        let text = format!(
+            "no transaction read a value that was written on another node, although {misses} reads \
+             followed such a write of their key; nodes that never communicate behave the same way"
+        );
+        verdict.warn("no-replication", text);
+    }
 }
 
 /// Returns a phrase for the headline: the models that hold, or the weakest that are violated.

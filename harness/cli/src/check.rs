@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result};
 use clap::{Args, ValueEnum};
 use swelkie::{ExitStatus, ModelName, RunSpec};
 use swelkie_analysis::histories::{self, InitialValue};
+use swelkie_checkers::bank::NegativeBalances;
 use swelkie_checkers::set::Duplicates;
 use swelkie_protocol::text::list;
 use swelkie_report::{html, summary};
@@ -40,13 +41,17 @@ pub(crate) struct CheckArguments {
     /// The history file, or - for stdin
     file: PathBuf,
     /// Check transactions against these models: serializable, snapshot-isolation, read-committed,
-    /// … [default: as in the stored run, or strict-serializable]
+    /// …; linearizable forbids stale reads of counters and sets [default: as in the stored run, or
+    /// strict-serializable for transactions]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = parse::model)]
     consistency_models: Vec<ModelName>,
     /// Forbid or allow a value that one read lists twice, or that is dequeued twice [default: as in
     /// the stored run, or forbid; queue: allow]
     #[arg(long, value_name = "RULE")]
-    duplicates: Option<DuplicateRule>,
+    duplicates: Option<Rule>,
+    /// Forbid or allow a balance below zero in bank [default: as in the stored run, or forbid]
+    #[arg(long, value_name = "RULE")]
+    negative_balances: Option<Rule>,
     /// Start every register with this JSON or EDN value instead of null, or a bank with these balances
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
     initial_value: Option<InitialValue>,
@@ -58,12 +63,12 @@ pub(crate) struct CheckArguments {
     json: bool,
 }
 
-/// The treatment of a value that is returned twice.
+/// The treatment of a result that only some systems rule out.
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum DuplicateRule {
-    /// Report duplicates as an anomaly
+enum Rule {
+    /// Report it as an anomaly
     Forbid,
-    /// Accept duplicates
+    /// Accept it
     Allow,
 }
 
@@ -88,11 +93,14 @@ impl CheckArguments {
         if !self.consistency_models.is_empty() {
             spec.consistency_models = Some(self.consistency_models.clone());
         }
-        match self.duplicates {
-            Some(DuplicateRule::Forbid) => spec.duplicates = Some(Duplicates::Forbid),
-            Some(DuplicateRule::Allow) => spec.duplicates = Some(Duplicates::Allow),
-            None => {}
-        }
+        spec.duplicates = self.duplicates.map(|rule| match rule {
+            Rule::Forbid => Duplicates::Forbid,
+            Rule::Allow => Duplicates::Allow,
+        });
+        spec.negative_balances = self.negative_balances.map(|rule| match rule {
+            Rule::Forbid => NegativeBalances::Forbid,
+            Rule::Allow => NegativeBalances::Allow,
+        });
         for (key, reason) in spec.unused_options() {
             terminal::warn(&format!("{key} has no effect, because {reason}"));
         }
@@ -101,6 +109,7 @@ impl CheckArguments {
             spec = spec.or(&RunSpec {
                 consistency_models: run.spec.consistency_models.clone(),
                 duplicates: run.spec.duplicates,
+                negative_balances: run.spec.negative_balances,
                 ..RunSpec::default()
             });
         }

@@ -723,6 +723,8 @@ fn option_without_effect_causes_a_warning() {
         ("unique-values", "", "-w txn-rw-register", "-w lin-kv"),
         ("no-cas", "", "-w kafka", "-w lin-kv"),
         ("duplicates", "allow", "-w kafka", "-w queue"),
+        ("drain-only", "", "-w kafka", "-w queue"),
+        ("negative-balances", "allow", "-w g-counter", "-w bank"),
         ("agreement", "1", "-w lin-kv", "-w g-set"),
         ("agreement", "1", "-w g-set --recovery-fixed", "-w g-set"),
         ("concurrency", "3", "-w none", "-w echo"),

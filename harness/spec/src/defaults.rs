@@ -14,7 +14,7 @@ use swelkie_workloads::topology::Shape;
 use swelkie_workloads::{KeyConfig, Properties};
 
 use crate::options::RunSpec;
-use crate::values::{Concurrency, Keep, LatencyDistribution, TopologyChoice};
+use crate::values::{Concurrency, Keep, LatencyDistribution, ModelName, TopologyChoice};
 
 const DEFAULT_NODE_COUNT: usize = 5;
 
@@ -229,6 +229,13 @@ impl RunSpec {
             unique_values: self.unique_values == Some(true),
             no_cas: self.no_cas == Some(true),
             duplicates: self.duplicates,
+            fresh_reads: self
+                .consistency_models
+                .iter()
+                .flatten()
+                .any(|model| *model == ModelName::Linearizable),
+            negative_balances: self.negative_balances.unwrap_or_default(),
+            drain_only: self.drain_only == Some(true),
         }
     }
 

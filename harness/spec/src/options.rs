@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use swelkie_checkers::availability::Availability;
+use swelkie_checkers::bank::NegativeBalances;
 use swelkie_checkers::set::Duplicates;
 use swelkie_engine::Rate;
 use swelkie_faults::FaultKind;
@@ -15,9 +16,9 @@ use swelkie_protocol::{Priority, Seed, Sensitivity};
 use crate::syntax::{
     ALPHA, ARGUMENT, AVAILABILITY, COMMAND, CONCURRENCY, COUNT, DATE, DISTRIBUTION, DUPLICATES,
     FAULT_KIND, FAULTS, Form, GROUP_SIZE, InvalidValue, KEEP, LATENCY, LONG_COUNT, List, MILLIS,
-    MODEL, NAME, NODE_COUNT, NODE_PATH, NODES_FILE, PATH, POSITIVE_SECONDS, PRIORITY, RATE, ROLE,
-    SECONDS, SEED, SENSITIVITY, SIZE, SWITCH, Shorthand, Syntax as _, TEXT, TOPOLOGY, TRACE,
-    VARIABLE, Written,
+    MODEL, NAME, NEGATIVE_BALANCES, NODE_COUNT, NODE_PATH, NODES_FILE, PATH, POSITIVE_SECONDS,
+    PRIORITY, RATE, ROLE, SECONDS, SEED, SENSITIVITY, SIZE, SWITCH, Shorthand, Syntax as _, TEXT,
+    TOPOLOGY, TRACE, VARIABLE, Written,
 };
 use crate::values::{
     Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, NodePath, Role,
@@ -273,6 +274,9 @@ options! {
     /// Send only reads and writes in lin-kv, for registers without compare-and-set
     NoCas("no-cas") => no_cas: bool = SWITCH;
 
+    /// Generate no dequeues before the final drain of queue, so that no timeout can excuse a lost item
+    DrainOnly("drain-only") => drain_only: bool = SWITCH;
+
     /// Draw each value's priority from urgent, normal and bulk; values then are objects such as
     /// {"id":17,"priority":"urgent"}
     Priorities("priorities") => priorities: Vec<Priority> = List(PRIORITY, Shorthand::Commas);
@@ -368,8 +372,13 @@ options! {
     #[default = "forbid; queue: allow"]
     Duplicates("duplicates") => duplicates: Duplicates = DUPLICATES;
 
-    /// Check transactions against these models: serializable, snapshot-isolation, read-committed, …
-    #[default = "strict-serializable"]
+    /// Forbid or allow a balance below zero in bank
+    #[default = "forbid"]
+    NegativeBalances("negative-balances") => negative_balances: NegativeBalances = NEGATIVE_BALANCES;
+
+    /// Check transactions against these models: serializable, snapshot-isolation, read-committed, …;
+    /// linearizable forbids stale reads of counters and sets
+    #[default = "strict-serializable for transactions"]
     ConsistencyModels("consistency-models") => consistency_models: Vec<ModelName> = List(MODEL, Shorthand::Commas);
 
     /// Allow this long for recovery after faults; at least ten latencies

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use swelkie_checkers::availability::Availability;
+use swelkie_checkers::bank::NegativeBalances;
 use swelkie_checkers::set::Duplicates;
 use swelkie_engine::Rate;
 use swelkie_faults::{FaultKind, ScheduleSpec};
@@ -313,6 +314,10 @@ pub(crate) const FAULTS: Scalar<Faults> = Scalar {
 
 pub(crate) const DUPLICATES: Choice<Duplicates> =
     Choice(&[("forbid", Duplicates::Forbid), ("allow", Duplicates::Allow)]);
+pub(crate) const NEGATIVE_BALANCES: Choice<NegativeBalances> = Choice(&[
+    ("forbid", NegativeBalances::Forbid),
+    ("allow", NegativeBalances::Allow),
+]);
 pub(crate) const KEEP: Choice<Keep> = Choice(&[
     ("failed", Keep::Failed),
     ("all", Keep::All),

@@ -60,6 +60,11 @@ impl RunSpec {
                 matches!(schema, Schema::Set(_) | Schema::Queue),
                 "the workload has neither a set nor a queue",
             ),
+            Key::DrainOnly => (
+                matches!(schema, Schema::Queue) || self.drain_only != Some(true),
+                "the workload has no queue",
+            ),
+            Key::NegativeBalances => (matches!(schema, Schema::Bank), "the workload is not a bank"),
             Key::Agreement if self.recovery_fixed == Some(true) => {
                 (false, "--recovery-fixed reads only once")
             }

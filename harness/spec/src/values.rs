@@ -204,7 +204,7 @@ impl fmt::Display for LatencyDistribution {
 /// A consistency model to check.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum ModelName {
-    /// The model that `lin-kv` always checks.
+    /// The model that `lin-kv` always checks. For counters and sets, it forbids stale reads.
     Linearizable,
     /// An isolation level.
     Transactional(Model),

@@ -222,7 +222,7 @@ pub enum UsageError {
     ClientWithWorkload(String),
     /// Linearizability was requested of the named workload, which does not check it.
     #[error(
-        "--consistency-models linearizable applies to lin-kv, not to {0}\n\
+        "--consistency-models linearizable applies to lin-kv, counters and sets, not to {0}\n\
          help: the equivalent for transactions is strict-serializable"
     )]
     LinearizabilityUnsupported(String),

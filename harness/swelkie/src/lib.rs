@@ -106,6 +106,7 @@ pub use run::{Watcher, run};
 pub use stored::{UnregisteredNode, check_registered, stored_harness, stored_spec};
 
 pub use swelkie_checkers::availability::Availability;
+pub use swelkie_checkers::bank::NegativeBalances;
 pub use swelkie_checkers::set::Duplicates;
 pub use swelkie_checkers::transactions::Model;
 pub use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};

@@ -46,6 +46,9 @@ const CRASH_ONE_IN: u32 = 100;
 /// One in this many of the other operations is an `assign`.
 const ASSIGN_ONE_IN: u32 = 32;
 
+/// The number of replies without a commit that cause a warning. A single one may just be stale.
+const MIN_FORGOTTEN: u64 = 2;
+
 pub(crate) const SEND: &str = "send";
 pub(crate) const POLL: &str = "poll";
 pub(crate) const ASSIGN: &str = "assign";
@@ -377,6 +380,44 @@ fn failed_commits(history: &History) -> Option<String> {
     ))
 }
 
+/// Describes a history in which nodes were asked for acknowledged commits, and never reported one.
+///
+/// Offset 0 proves nothing either way, because many programs report it for a key without a commit.
+fn forgotten_commits(history: &History) -> Option<String> {
+    // For each key with a commit above 0, the position of the first among the completions.
+    let mut committed: BTreeMap<String, usize> = BTreeMap::new();
+    let mut unanswered = 0;
+    for (rank, (_, operation)) in history.completed().enumerate() {
+        if operation.f == POLL && operation.cause.is_none() {
+            for log in polled_offsets(&operation.output) {
+                if log.highest > 0 {
+                    committed.entry(log.key).or_insert(rank);
+                }
+            }
+        }
+
+        // Only an `assign` of a list of keys asks the node. It resumes after the reported offset.
+        if operation.f == ASSIGN
+            && parse::<Vec<String>>(&operation.input).is_some()
+            && let Some(resumed) = parse::<Offsets>(&operation.output)
+        {
+            if resumed.values().any(|&next| next > 1) {
+                return None;
+            }
+            let mut commits = resumed.keys().filter_map(|key| committed.get(key));
+            unanswered += u64::from(commits.any(|&rank| rank < operation.prior_completions));
+        }
+    }
+
+    (unanswered >= MIN_FORGOTTEN).then(|| {
+        format!(
+            "list_committed_offsets never returned a committed offset, although {unanswered} \
+             requests named a key with an acknowledged commit; the clients read from the start \
+             instead"
+        )
+    })
+}
+
 impl Workload for Kafka {
     fn name(&self) -> &'static str {
         "kafka"
@@ -384,7 +425,7 @@ impl Workload for Kafka {
 
     fn properties(&self) -> Properties {
         Properties {
-            final_state: Some(FinalState::Scan),
+            final_state: Some(FinalState::Shared),
             search: SearchHints {
                 orders_operations: true,
                 max_operations: 3000,
@@ -393,6 +434,7 @@ impl Workload for Kafka {
                     max_writes_per_key: &[16, 128, 1024],
                     max_txn_length: &[],
                 },
+                ..SearchHints::default()
             },
             ..Properties::default()
         }
@@ -641,6 +683,9 @@ impl Workload for Kafka {
         let mut verdict = logs::check(history);
         if let Some(text) = failed_commits(history) {
             verdict.warn(NEVER_SUCCEEDED, text);
+        }
+        if let Some(text) = forgotten_commits(history) {
+            verdict.warn("forgotten-commits", text);
         }
         verdict
     }

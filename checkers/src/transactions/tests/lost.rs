@@ -70,11 +70,25 @@ fn partial_commit_cites_both_appends() {
     let anomaly = &verdict.anomalies[0];
     assert_eq!(
         anomaly.text.lines().next().unwrap(),
-        "T0 was applied in part: T1 read its append of 1 to key \"x\", but its append of 1 to key \
+        "T0 was applied in part: T2 read its append of 1 to key \"x\", but its append of 1 to key \
          \"y\" is missing. No other transaction read it, although T2 began after T0 had committed, \
          and read the key as [2]"
     );
-    assert_eq!(anomaly.operations, [0, 1, 2]);
+    assert_eq!(anomaly.operations, [0, 2]);
+}
+
+#[test]
+fn transaction_that_is_lost_as_a_whole_was_not_applied_in_part() {
+    for transactions in [
+        "x+1 y+1 | x=1 | x= y=",
+        "x+1 y+1 | x=1 | y=",
+        "x+1 y+1 | x=1 | x+2 y+2 | y=2 | x=2",
+    ] {
+        let verdict = verdict(transactions, "strict-serializable");
+        assert_eq!(verdict.validity, Validity::Invalid, "{transactions}");
+        let mut kinds = verdict.anomalies.iter().map(|anomaly| &anomaly.kind);
+        assert!(!kinds.contains(&PartialCommit), "{transactions}");
+    }
 }
 
 #[test]

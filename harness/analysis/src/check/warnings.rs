@@ -307,7 +307,7 @@ fn untested_recoveries(run: &FinishedRun, source: Source) -> impl Iterator<Item 
 /// Returns a warning if Maelstrom's single final read might have come before the nodes converged.
 fn late_convergence(run: &FinishedRun) -> Option<Warning> {
     // Maelstrom's other workloads have no final reads, or repeat them too.
-    if run.workload.properties().final_state != Some(FinalState::Snapshot) {
+    if run.workload.properties().final_state != Some(FinalState::PerNode) {
         return None;
     }
     let observation = match run.late_convergence? {

@@ -147,7 +147,7 @@ fn implied_validity(
 
     // A node that does not answer matters here only if its final state is then unknown.
     if stalls::is_stall(anomaly) {
-        let needs_final_reads = run.workload.properties().final_state == Some(FinalState::Snapshot);
+        let needs_final_reads = run.workload.properties().final_state == Some(FinalState::PerNode);
         return needs_final_reads.then_some(Validity::Unknown);
     }
 

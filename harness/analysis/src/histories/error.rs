@@ -29,6 +29,16 @@ pub enum Error {
     },
 }
 
+impl Error {
+    /// Returns the line at which reading stopped, or 0 if it did not start.
+    pub(super) fn line(&self) -> usize {
+        match self {
+            Error::Io(_) => 0,
+            Error::Malformed { line, .. } | Error::ValueOmitted { line } => *line,
+        }
+    }
+}
+
 /// The reason why an event is rejected. [`Error::Malformed`] adds its line number.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EventError {
@@ -49,6 +59,12 @@ pub(super) enum EventError {
         f: &'static str,
         earlier: &'static str,
     },
+    #[error(
+        "the key is missing; expected a `key` field or the value [key, value], as in earlier events"
+    )]
+    MissingKey,
+    #[error("the key is {found}; expected {invoked}, as in its invocation")]
+    WrongKey { found: String, invoked: String },
     #[error("process {process} completes {f}, but has invoked nothing")]
     NotInvoked { process: u64, f: &'static str },
     #[error("process {process} completes {f}, but has invoked {invoked}")]

@@ -64,6 +64,20 @@ impl<'a> Event<'a> {
         decoder(fields).map_err(|source| EventError::InvalidValue { f, source })
     }
 
+    /// Removes the key of an independent object from the `key` field, or else from a value
+    /// `[key, value]`. Returns it as canonical JSON.
+    pub(super) fn take_key(&mut self) -> Option<String> {
+        let key = match self.key.take() {
+            Some(key) if key != "null" => key,
+            _ => {
+                let [key, value]: [&RawValue; 2] = serde_json::from_str(self.value?).ok()?;
+                self.value = Some(value.get());
+                key.get()
+            }
+        };
+        Some(canonicalize(key).ok()?.into_owned())
+    }
+
     /// Returns the number in a client id such as `c4`.
     pub(super) fn client(&self) -> Option<u32> {
         name(self.client)?.strip_prefix('c')?.parse().ok()

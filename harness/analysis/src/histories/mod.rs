@@ -12,6 +12,7 @@
 mod edn;
 mod error;
 mod event;
+mod independent;
 mod initial;
 mod lags;
 mod reader;

@@ -27,6 +27,24 @@ pub fn read(input: &mut dyn Read, workload: &dyn Workload) -> Result<History, Er
     Ok(history)
 }
 
+/// Passes each event of a history to `on_event`, and adds the line to its error.
+pub(super) fn read_events(
+    bytes: &[u8],
+    mut on_event: impl FnMut(Event) -> Result<(), EventError>,
+) -> Result<(), Error> {
+    let mut source = Source::new(bytes)?;
+    while let Some(event) = source.next_event()? {
+        if event.value_omitted == Some("true") {
+            let line = source.line();
+            return Err(Error::ValueOmitted { line });
+        }
+        if let Err(error) = on_event(event) {
+            return Err(source.error(error.to_string()));
+        }
+    }
+    Ok(())
+}
+
 /// A history, and what its events stated or left out.
 #[derive(Default)]
 pub(super) struct Recording {
@@ -90,25 +108,22 @@ impl Recording {
     ) -> Result<Recording, Error> {
         let mut bytes = Vec::new();
         input.read_to_end(&mut bytes)?;
-        let mut source = Source::new(&bytes)?;
+        Recording::parse(&bytes, workload, initial, known_nodes)
+    }
 
+    /// Like [`Recording::read`], for a history in memory.
+    pub(super) fn parse(
+        bytes: &[u8],
+        workload: &dyn Workload,
+        initial: Option<&InitialValue>,
+        known_nodes: &[String],
+    ) -> Result<Recording, Error> {
         let mut reader = Reader::new(workload, initial);
         for name in known_nodes {
             reader.recording.node(name);
         }
-        while let Some(event) = source.next_event()? {
-            if event.value_omitted == Some("true") {
-                let line = source.line();
-                return Err(Error::ValueOmitted { line });
-            }
-            if let Err(error) = reader.on_event(&event) {
-                return Err(source.error(error.to_string()));
-            }
-        }
-
-        let mut recording = reader.recording;
-        recording.history.untimed = recording.clock.missing || recording.clock.decreased;
-        Ok(recording)
+        read_events(bytes, |event| reader.on_event(&event))?;
+        Ok(reader.finish())
     }
 
     /// Returns `true` if the events of `operation` name no node.
@@ -160,7 +175,7 @@ fn add_node(history: &mut History, name: String) -> usize {
     history.nodes.len() - 1
 }
 
-struct Reader<'a> {
+pub(super) struct Reader<'a> {
     workload: &'a dyn Workload,
     /// The names of the workload's operations.
     functions: Vec<&'static str>,
@@ -176,7 +191,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn new(workload: &'a dyn Workload, initial: Option<&InitialValue>) -> Reader<'a> {
+    pub(super) fn new(workload: &'a dyn Workload, initial: Option<&InitialValue>) -> Reader<'a> {
         Reader {
             workload,
             functions: workload.schema().operations(),
@@ -188,8 +203,14 @@ impl<'a> Reader<'a> {
         }
     }
 
+    pub(super) fn finish(self) -> Recording {
+        let mut recording = self.recording;
+        recording.history.untimed = recording.clock.missing || recording.clock.decreased;
+        recording
+    }
+
     /// Applies an invocation, a completion or a nemesis event to the recording.
-    fn on_event(&mut self, event: &Event) -> Result<(), EventError> {
+    pub(super) fn on_event(&mut self, event: &Event) -> Result<(), EventError> {
         let Ok(process) = event.process.map(str::parse).transpose() else {
             return self.on_nemesis_event(event);
         };
@@ -219,9 +240,14 @@ impl<'a> Reader<'a> {
             return Err(unexpected("process", event.process, expected));
         }
 
+        self.note_fault();
+        Ok(())
+    }
+
+    /// Records that the nemesis has acted.
+    pub(super) fn note_fault(&mut self) {
         let completions = self.recording.history.completions.len();
         self.recording.first_fault.get_or_insert(completions);
-        Ok(())
     }
 
     /// Returns the process of an event, which is 0 in a history without processes.

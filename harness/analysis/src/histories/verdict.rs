@@ -5,9 +5,11 @@ use std::io::Read;
 use swelkie_checkers::{
     Anomaly, AnomalyKind, Metric, Operation, Outcome, Phase, Validity, Verdict, coverage, stats,
 };
+use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{FinalReads, ImportedHistory, Workload, progress};
 
 use super::error::Error;
+use super::independent;
 use super::initial::InitialValue;
 use super::reader::Recording;
 use crate::check::headline;
@@ -32,12 +34,24 @@ pub fn check_from(
 ) -> Result<Verdict, Error> {
     // Registers start with null by default.
     let initial = initial.filter(|value| value.json() != "null");
-    match Recording::read(input, workload, initial, &[]) {
-        Ok(recording) => Ok(check_recording(recording, workload, initial)),
-        Err(error @ Error::ValueOmitted { .. }) => {
-            Ok(Verdict::unknown("value-omitted", error.to_string()))
-        }
-        Err(error) => Err(error),
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes)?;
+
+    // A value such as `[1, 2]` has a key only if the history makes no sense otherwise.
+    let error = match Recording::parse(&bytes, workload, initial, &[]) {
+        Ok(recording) => return Ok(check_recording(recording, workload, initial)),
+        // Registers have keys of their own.
+        Err(error) if matches!(workload.schema(), Schema::Registers) => error,
+        Err(error) => match independent::read(&bytes, workload, initial) {
+            Ok(recordings) => return Ok(independent::check(recordings, workload, initial)),
+            // The reading that got further is the intended one.
+            Err(keyed) if keyed.line() > error.line() => keyed,
+            Err(_) => error,
+        },
+    };
+    match error {
+        Error::ValueOmitted { .. } => Ok(Verdict::unknown("value-omitted", error.to_string())),
+        _ => Err(error),
     }
 }
 

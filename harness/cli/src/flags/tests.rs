@@ -13,8 +13,8 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use swelkie::{
     Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Key, Latency,
-    LatencyDistribution, LatencyShape, Model, ModelName, NodePath, Priority, Rate, Role, RunSpec,
-    Seed, Sensitivity, Shape, TopologyChoice, TraceFormat, Variable,
+    LatencyDistribution, LatencyShape, Model, ModelName, NegativeBalances, NodePath, Priority,
+    Rate, Role, RunSpec, Seed, Sensitivity, Shape, TopologyChoice, TraceFormat, Variable,
 };
 
 use crate::{Cli, Command};
@@ -132,14 +132,14 @@ prop_compose! {
         topology in maybe(topology()),
         (key_count, max_txn_length) in (maybe(1..usize::MAX), maybe(1..99_usize)),
         max_writes_per_key in maybe(1..u64::MAX),
-        (unique_values, no_cas) in (switch(), switch()),
+        (unique_values, no_cas, drain_only) in (switch(), switch(), switch()),
         priorities in list(select(vec![Priority::Urgent, Priority::Normal, Priority::Bulk])),
         sensitivities in list(select(vec![Sensitivity::Team, Sensitivity::Level(7), Sensitivity::Everyone])),
         (team_size, branching) in (maybe(1..u32::MAX), maybe(1..9_u32)),
     ) -> RunSpec {
         RunSpec {
             time_limit, rpc_timeout, rate, concurrency, client, topology, key_count, max_txn_length,
-            max_writes_per_key, unique_values, no_cas, priorities, sensitivities, team_size, branching,
+            max_writes_per_key, unique_values, no_cas, drain_only, priorities, sensitivities, team_size, branching,
             ..RunSpec::default()
         }
     }
@@ -179,6 +179,7 @@ prop_compose! {
         (checker_timeout, recovery, agreement) in (maybe(duration()), maybe(duration()), maybe(duration())),
         (strict, recovery_fixed, no_store, no_messages) in (switch(), switch(), switch(), switch()),
         duplicates in maybe(select(vec![Duplicates::Allow, Duplicates::Forbid])),
+        negative_balances in maybe(select(vec![NegativeBalances::Allow, NegativeBalances::Forbid])),
         consistency_models in list(select(vec![
             ModelName::Linearizable,
             ModelName::Transactional(Model::STRICT_SERIALIZABLE),
@@ -189,7 +190,7 @@ prop_compose! {
     ) -> RunSpec {
         RunSpec {
             availability, assert, checker, store, checker_timeout, recovery, agreement, strict,
-            recovery_fixed, no_store, no_messages, duplicates, consistency_models, trace,
+            recovery_fixed, no_store, no_messages, duplicates, negative_balances, consistency_models, trace,
             queue_limit, line_limit, journal_limit, storm_limit, spawn_limit,
             ..RunSpec::default()
         }

@@ -7,6 +7,7 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use flate2::read::GzDecoder;
+use itertools::iproduct;
 use proptest::prelude::*;
 use serde_json::Value;
 use swelkie::FaultKind;
@@ -15,6 +16,7 @@ use swelkie_checkers::Validity::{Invalid, Unknown, Valid};
 use swelkie_checkers::Verdict;
 use swelkie_checkers::transactions::Model;
 use swelkie_engine::Rate;
+use swelkie_workloads::Workload;
 use swelkie_workloads::registry::{self, Options};
 
 use crate::common::{Run, program, swelkie, text};
@@ -313,6 +315,11 @@ fn checks_jepsen_banks() {
         ("{0 100, 7 0}", "{0 100, 7 3}", "wrong-total"),
         ("{0 100, 7 0}", "{0 103, 7 -3}", "negative-balance"),
         ("{0 100, 7 nil}", "{0 97, 7 3}", "unexpected"),
+        ("{0 100, 7 0}", "{0 97, nil 3}", "unexpected"),
+        ("{0 100, 7 0}", "{0 97, 8 3}", "unexpected"),
+        ("{0 100, 7 0}", "{0 97, 7 3} :final? true", ""),
+        ("{0 100, 7 0}", "{0 94, 7 6} :final? true", "wrong-balances"),
+        ("{0 100, 7 0}", "{0 94, 7 6}", ""),
         ("{0 80, 7 0}", "{0 77, 7 3}", "undecided"),
         ("{0 80, 7 0}", "{0 80, 7 3}", "wrong-total undecided"),
     ] {
@@ -329,6 +336,131 @@ fn checks_jepsen_banks() {
     ] {
         let output = check("bank", &["--initial-value", initial], &history);
         assert_eq!(output.status.code(), Some(status), "{initial}");
+    }
+
+    let overdrawn = edn(&bank_operations("{0 0, 7 100}", "{0 -3, 7 103}"));
+    for (rule, status) in [("allow", 0), ("forbid", 1)] {
+        let output = check("bank", &["--negative-balances", rule], &overdrawn);
+        assert_eq!(output.status.code(), Some(status), "{rule}");
+    }
+}
+
+#[test]
+fn each_independent_key_is_checked_alone() {
+    // The operations of one key, in which `$` is a correct or a wrong result.
+    #[rustfmt::skip]
+    let cases = [
+        ("unique-ids", "generate nil -> ok 1; generate nil -> ok $", "2", "1"),
+        ("broadcast", "broadcast 1 -> ok 1; read nil -> ok $", "[1]", "[]"),
+        ("g-set", "add 1 -> ok 1; add 2 -> info nil; read nil -> ok $", "#{1}", "#{2}"),
+        ("g-counter", "read nil -> ok nil; add 2 -> ok 2; read nil -> ok $", "2", "nil"),
+        ("kafka", "send [[:send 9 1]] -> ok [[:send 9 [0 1]]]; poll [[:poll]] -> ok [[:poll {9 [[0 $]]}]]", "1", "2"),
+        ("txn-list-append", "txn [[:append 1 1]] -> ok [[:append 1 1]]; txn [[:r 1 nil]] -> ok [[:r 1 $]]", "[1]", "[]"),
+        ("bank", &bank_operations("{0 100}", "{0 $, 7 3}"), "97", "98"),
+        ("queue", "enqueue 1 -> ok 1; drain nil -> ok $", "[1]", "[]"),
+    ];
+    let layouts: [fn(&str, &str) -> String; 2] = [
+        |key, value| format!("[{key} {value}]"),
+        |key, value| format!("{value} :key {key}"),
+    ];
+    for ((workload, operations, correct, wrong), with_key) in iproduct!(cases, layouts) {
+        let events_of = |key: &str, result: &str| -> String {
+            let events = edn(&operations.replace('$', result));
+            let events = events.lines().map(|event| {
+                let (start, value) = event.split_once(":value ").unwrap();
+                let value = with_key(key, value.strip_suffix('}').unwrap());
+                format!("{start}:value {value}}}\n")
+            });
+            events.collect()
+        };
+
+        let valid = events_of("3", correct) + &edn("fault") + &events_of(":a", correct);
+        assert_eq!(verdict(workload, &valid).validity, Valid, "{valid}");
+
+        let invalid = valid + &events_of("5", wrong);
+        let verdict = verdict(workload, &invalid);
+        assert_eq!(verdict.validity, Invalid, "{invalid}");
+        assert_eq!(
+            verdict.remark.unwrap(),
+            "of 3 independent keys, key 5 failed"
+        );
+        assert!(verdict.anomalies[0].text.starts_with("key 5: "));
+    }
+}
+
+#[test]
+fn key_without_reads_is_named_but_proves_nothing() {
+    let unread = "add [1 1] -> ok nil; read [1 nil] -> fail nil";
+    assert_eq!(verdict("g-set", &edn(unread)).validity, Unknown);
+
+    let history = format!("add [0 1] -> ok nil; read [0 nil] -> ok [0 [1]]; {unread}");
+    let verdict = verdict("g-set", &edn(&history));
+    assert_eq!(verdict.validity, Valid);
+    assert!(verdict.warnings[0].text.contains("key 1"), "{verdict:?}");
+}
+
+#[test]
+fn linearizable_counters_and_sets_have_no_stale_reads() {
+    #[rustfmt::skip]
+    let cases = [
+        (1, "g-counter", "add 1 -> ok 1; read nil -> ok 0; read nil -> ok 1"),
+        (0, "g-counter", "read nil -> ok nil; add 1 -> ok 1; read nil -> ok 1; add 1 -> ok 1"),
+        (2, "g-counter", "read nil -> ok 0; add 1 -> ok 1"),
+        (1, "pn-counter", "add -1 -> ok -1; read nil -> ok 0; read nil -> ok -1"),
+        (1, "g-set", "add 1 -> ok 1; read nil -> ok []; read nil -> ok [1]"),
+        (0, "g-set", "add 1 -> ok 1; add 2 -> info 2; read nil -> ok [1]; read nil -> ok [1 2]"),
+    ];
+    for (status, workload, operations) in cases {
+        let arguments = ["--consistency-models", "linearizable"];
+        let output = check(workload, &arguments, &edn(operations));
+        assert_eq!(output.status.code(), Some(status), "{operations}");
+    }
+}
+
+/// Returns the kinds of the warnings about a valid history.
+fn warning_kinds(workload: &dyn Workload, operations: &str) -> Vec<&'static str> {
+    let verdict = histories::check(&mut edn(operations).as_bytes(), workload).unwrap();
+    assert_eq!(verdict.validity, Valid, "{verdict:?}");
+    verdict.warnings.iter().map(|each| each.kind).collect()
+}
+
+#[test]
+fn warns_about_items_that_timeouts_excuse() {
+    let queue = registry::build("queue", &Options::default()).unwrap();
+    for (drained, expected) in [("[1]", &["missing-items"][..]), ("[1 2]", &[])] {
+        let operations = format!(
+            "enqueue 1 -> ok 1; enqueue 2 -> ok 2; dequeue nil -> info nil; \
+             drain nil -> ok {drained}"
+        );
+        assert_eq!(warning_kinds(&*queue, &operations), expected);
+    }
+}
+
+#[test]
+fn warns_if_commits_are_never_reported() {
+    let kafka = registry::build("kafka", &Options::default()).unwrap();
+    for (resumed, expected) in [(0, true), (1, true), (6, false)] {
+        let operations = format!(
+            "send [[:send 9 1]] -> ok [[:send 9 [5 1]]]; poll [[:poll]] -> ok [[:poll {{9 [[5 1]]}}]]; \
+             assign [\"9\"] -> ok {{9 0}}; assign [\"9\"] -> ok {{9 {resumed}}}"
+        );
+        let kinds = warning_kinds(&*kafka, &operations);
+        assert_eq!(kinds == ["forgotten-commits"], expected, "{resumed}");
+    }
+}
+
+#[test]
+fn warns_if_nodes_never_see_each_others_writes() {
+    let mut options = Options::default();
+    options.transactions.models = vec![Model::from_name("read-committed").unwrap()];
+    let workload = registry::build("txn-rw-register", &options).unwrap();
+
+    let write = "txn [[:w 1 1]] -> ok [[:w 1 1]] :node a";
+    let read = |node, value| format!("; txn [[:r 1 nil]] -> ok [[:r 1 {value}]] :node {node}");
+    for (last, expected) in [("nil", &["no-replication"][..]), ("1", &[])] {
+        let misses = read("b", "nil").repeat(5);
+        let operations = [write, &read("a", "1"), &misses, &read("b", last)].concat();
+        assert_eq!(warning_kinds(&*workload, &operations), expected);
     }
 }
 
@@ -504,8 +636,10 @@ fn malformed_input_names_its_line() {
         (2, "kafka", edn("poll [[:poll]] -> ok [[:poll {9 [1]}]]")),
         (1, "kafka", edn("assign 9 -> ok 9")),
         (2, "broadcast", edn("read nil -> ok 1")),
-        (1, "g-set", edn("read [0 nil] -> ok [0 #{}]")),
-        (1, "g-set", edn("add 1 :key 0 -> ok 1")),
+        (3, "g-set", edn("add 1 -> ok 1; read [0 nil] -> ok [0 #{}]")),
+        (3, "g-set", edn("add 1 :key 0 -> ok 1; read nil -> ok [1]")),
+        (2, "g-counter", edn("read [0 nil] -> ok [1 0]")),
+        (4, "g-counter", edn("add [0 1] -> ok nil; read [0 nil] -> ok [0 :one]")),
         (1, "pn-counter", edn("add 1.5 -> ok 1.5")),
     ];
     for (expected, workload, history) in cases {
@@ -583,7 +717,7 @@ fn warns_if_no_read_returned_a_value() {
 }
 
 #[test]
-fn linearizable_is_accepted_only_with_lin_kv() {
+fn linearizable_is_rejected_for_transactions() {
     let directory = tempfile::tempdir().unwrap();
     let stale = edn("write 1 -> ok 1; read nil -> ok nil");
     std::fs::write(directory.path().join("h"), stale).unwrap();

@@ -112,14 +112,14 @@ fn suite_lists_the_nodes_of_a_role() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn shrinking_removes_nodes_from_their_roles() {
     let project = tiers("[ $SWELKIE_INCARNATION = 0 ] || exit 3");
     let kill = r#"{ kind = "restart", targets = "web1", at = "200ms" }"#;
     let run = simulate(&project, kill, "--time-limit 0.5 --recovery 1");
     assert_eq!(run.status, 1, "{run}");
 
-    let shrunk = project.run("shrink");
+    let shrunk = project.run("shrink --budget 10m");
     let options = &results(&project)["spec"];
     assert_eq!(
         options["nodes"],

@@ -163,8 +163,8 @@ fn check_workload(spec: &RunSpec) -> Result<(), UsageError> {
 /// # Errors
 /// Returns an error if `linearizable` is requested of a workload that does not check it.
 pub fn check_models(models: &[ModelName], workload: &str) -> Result<(), UsageError> {
-    if models.contains(&ModelName::Linearizable) && !registry::properties(workload).is_linearizable
-    {
+    let mut supported = registry::names_where(|each| each.schema().supports_linearizable());
+    if models.contains(&ModelName::Linearizable) && !supported.any(|name| name == workload) {
         return Err(UsageError::LinearizabilityUnsupported(workload.to_owned()));
     }
     Ok(())

@@ -3,6 +3,7 @@
 mod archive;
 mod interruption;
 mod links;
+mod mutations;
 mod patience;
 mod recovery;
 mod storms;

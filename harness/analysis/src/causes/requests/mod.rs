@@ -119,6 +119,9 @@ impl RequestReader<'_> {
 
     fn on_send(&mut self, time: Nanos, id: u64, sent: &SentMessage) {
         if !self.is_server(&sent.src) {
+            if RpcMessage::parse(sent).is_some_and(|request| request.kind == "init") {
+                self.services.on_start(&sent.dest);
+            }
             return;
         }
         // Any message from a node to a client counts as a reply.
@@ -165,16 +168,22 @@ mod tests {
 
     use super::*;
 
+    const INIT: &str = r#""type":"init""#;
+
     /// Analyzes requests to `lin-kv` that are answered at once. Each is a node, the fields of its
-    /// request, and the fields of the reply.
+    /// request, and the fields of the reply. An [`INIT`] goes to the node instead.
     fn analyze(exchanges: &[(&str, String, String)]) -> RequestAnalysis {
         let mut journal = String::new();
         for (index, (node, request, reply)) in exchanges.iter().enumerate() {
+            let (client, server) = match request.as_str() {
+                INIT => ("c0", *node),
+                _ => (*node, "lin-kv"),
+            };
             let request = format!(r#"{{{request},"key":0,"msg_id":{index}}}"#);
             let reply = format!(r#"{{{reply},"in_reply_to":{index}}}"#);
             for (id, src, dest, body) in [
-                (2 * index, *node, "lin-kv", request),
-                (2 * index + 1, "lin-kv", *node, reply),
+                (2 * index, client, server, request),
+                (2 * index + 1, server, client, reply),
             ] {
                 let route = format!(r#""src":"{src}","dest":"{dest}""#);
                 let send = format!(r#""event":"send","id":{id},{route},"body":{body}"#);
@@ -214,6 +223,23 @@ mod tests {
                 is_lost,
                 "{between}"
             );
+        }
+    }
+
+    #[test]
+    fn write_does_not_depend_on_a_read_that_an_earlier_request_has_used() {
+        let cas = r#""type":"cas","from":1,"to":2"#;
+        let used_by_cas = ("n1", cas.to_owned(), r#""type":"cas_ok""#.to_owned());
+        let restart = ("n1", INIT.to_owned(), r#""type":"init_ok""#.to_owned());
+        for between in [used_by_cas, restart] {
+            let analysis = analyze(&[
+                write("n0", "1"),
+                read("n1", "1"),
+                between.clone(),
+                write("n0", "3"),
+                write("n1", "0"),
+            ]);
+            assert!(analysis.services.lost_updates.is_empty(), "{between:?}");
         }
     }
 

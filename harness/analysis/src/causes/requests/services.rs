@@ -83,11 +83,18 @@ pub(super) struct ServiceTracker {
     /// The key of each read whose reply has not been delivered.
     reads: FxHashMap<RequestId, String>,
     writes: FxHashMap<RequestId, PendingWrite>,
-    /// The number of reads minus the number of writes, by node and location.
+    /// The number of reads minus that of writes and `cas`, by node and location, since it started.
     reads_minus_writes: FxHashMap<(String, Location), i64>,
 }
 
 impl ServiceTracker {
+    /// Records that a new incarnation of `node` starts, which knows none of the earlier reads.
+    pub(super) fn on_start(&mut self, node: &str) {
+        self.reads.retain(|request, _| request.sender != node);
+        self.reads_minus_writes
+            .retain(|(reader, _), _| reader != node);
+    }
+
     /// Records that a service received a request.
     pub(super) fn on_request_delivered(&mut self, time: Nanos, message: RpcMessage) {
         let Some(key) = message.key else {
@@ -99,6 +106,13 @@ impl ServiceTracker {
             }
             // Only the reply shows whether a cas took effect.
             ("cas", Some(value)) => {
+                // A cas uses up a read, but need not follow one: it may create the key.
+                let sender = message.request.sender.clone();
+                let location = Location::new(&message.server, &key);
+                if let Some(unmatched @ 1..) = self.reads_minus_writes.get_mut(&(sender, location))
+                {
+                    *unmatched -= 1;
+                }
                 self.writes
                     .insert(message.request, PendingWrite { key, value });
             }

@@ -115,7 +115,7 @@ impl Operations {
             && !cluster
                 .fleet
                 .has_served_since(operation.node, Time(operation.invoked))
-            && self.workload.properties().final_state == Some(FinalState::Snapshot)
+            && self.workload.properties().final_state == Some(FinalState::PerNode)
             && self.workload.is_read_only(&pending.invocation)
     }
 

@@ -13,7 +13,7 @@ use crate::search::swarm::Draw;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hazard {
-    /// A crash of a node that does not use its data directory.
+    /// A crash of a node that uses neither its data directory nor a service.
     DisklessCrash,
     /// A duplicated message, which Maelstrom never produces.
     Duplication,

@@ -166,10 +166,8 @@ impl<'a> Hunter<'a> {
     /// Returns the hazards that apply to the node.
     ///
     /// A failure is attributed to the first hazard without which it disappears, even if by chance.
-    /// Faults of services come first, because a node that keeps its state there is diskless, and
-    /// all failures that are attributed to its crashes become one finding.
     fn hazards(&self) -> &'static [Hazard] {
-        if self.swarm.profile.is_diskless {
+        if self.swarm.profile.stores_nothing() {
             &[
                 Hazard::ServiceFault,
                 Hazard::DisklessCrash,

@@ -258,7 +258,7 @@ impl Hunt {
             self.fail_fast,
             observer,
         );
-        if !swarm.profile.is_diskless || self.spec.nemesis.is_some() {
+        if !swarm.profile.stores_nothing() || self.spec.nemesis.is_some() {
             let runs = self.execute(&self.tests, &hunter, observer);
             return hunter.finish(runs);
         }

@@ -146,6 +146,11 @@ impl Default for Profile {
 }
 
 impl Profile {
+    /// Returns `true` if a crash loses all that a node knows, as it has no state in a service either.
+    pub(super) fn stores_nothing(&self) -> bool {
+        self.is_diskless && self.services.is_empty()
+    }
+
     /// The time scale of a node that shows no timers and no failover.
     pub(super) const DEFAULT_TIME_SCALE: Duration = Duration::from_millis(200);
 

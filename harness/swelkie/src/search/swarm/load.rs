@@ -51,6 +51,9 @@ const MIN_TIMEOUT_SCALES: f64 = 5.0;
 const LONG_TIMEOUT_SCALES: f64 = 15.0;
 const LONG_TIMEOUT_CHANCE: f64 = 0.35;
 
+/// The probability that a run of a queue dequeues only in its final drain.
+const DRAIN_ONLY_CHANCE: f64 = 0.4;
+
 /// The kind of a run. Each kind reaches bugs that the others rarely do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shape {
@@ -311,6 +314,11 @@ impl Swarm<'_> {
         // With only a few clients, all of them would soon be waiting.
         if is_longer && clients_per_node >= 8 && rng.random_bool(LONG_TIMEOUT_CHANCE) {
             options.rpc_timeout = Some(long_timeout);
+        }
+
+        // The fault that loses an item tends to time out a read too, which would excuse the loss.
+        if self.hints().has_destructive_reads && rng.random_bool(DRAIN_ONLY_CHANCE) {
+            options.drain_only = Some(true);
         }
 
         let key_counts: &[usize] = match shape {

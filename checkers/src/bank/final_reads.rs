@@ -1,0 +1,284 @@
+//! Checks that the final balances follow from the transfers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use itertools::Itertools as _;
+use serde_json::value::RawValue;
+use swelkie_protocol::text::{counted, excerpt, list};
+
+use super::{BALANCES_CHARS, Balances, Read, Rules, TRANSFER, Transfer};
+use crate::excuses::Class;
+use crate::history::{History, Outcome, Phase};
+use crate::kinds::AnomalyKind;
+use crate::liveness;
+use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
+
+/// The number of partial sums after which the search for indeterminate transfers gives up. It is
+/// enough for any 13 transfers, and for many more if they are small.
+const SEARCH_BUDGET: usize = 1 << 14;
+
+/// An amount for each account. Uses `i128` so that sums cannot overflow.
+type Amounts = BTreeMap<String, i128>;
+
+/// Checks that the final `reads` agree, and that the transfers can have led to them.
+pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &mut Verdict) {
+    let mut final_reads: Vec<&Read> = reads
+        .iter()
+        .filter(|read| read.operation.phase == Phase::Final)
+        .filter(|read| history.nodes[read.operation.node].checked)
+        .collect();
+    report_unread_nodes(history, &final_reads, verdict);
+
+    // A wrong total is reported already, and proves more.
+    final_reads.retain(|read| read.balances.total() == rules.initial.total());
+
+    let initial = rules.initial.balances();
+    let initial = initial.or_else(|| read_before_transfers(history, rules, reads));
+    let mut wrong = Findings::default();
+    if let Some(initial) = initial {
+        verdict
+            .metrics
+            .count("bank.reconciled-count", final_reads.len());
+        let ledger = Ledger::new(history, initial);
+        for (_, equal_reads) in &final_reads.iter().chunk_by(|read| &read.balances) {
+            let equal_reads: Vec<_> = equal_reads.collect();
+            if !ledger.may_lead_to(&equal_reads[0].balances) {
+                for read in equal_reads {
+                    wrong.push(anomaly(history, read, &ledger.describe()));
+                }
+            }
+        }
+    } else if !final_reads.is_empty() {
+        verdict.warn(
+            "unknown-balances",
+            "the final reads were not compared with the transfers, because the initial balances \
+             are unknown; pass them with --initial-value",
+        );
+    }
+
+    if wrong.count == 0
+        && let Some((first, others)) = final_reads.split_first()
+    {
+        for read in others {
+            if read.balances.amounts() != first.balances.amounts() {
+                let problem = format!(
+                    "but that of {} returned {}",
+                    history.describe_origin(first.index),
+                    excerpt(first.json, BALANCES_CHARS)
+                );
+                wrong.push(anomaly(history, read, &problem).with_operations([first.index]));
+            }
+        }
+    }
+
+    let metric = "bank.anomalies.wrong-balances";
+    verdict.add_violations(history, AnomalyKind::WrongBalances, wrong, metric, |each| {
+        each
+    });
+}
+
+fn anomaly(history: &History, read: &Read, problem: &str) -> Anomaly {
+    read.anomaly(history, AnomalyKind::WrongBalances, problem)
+        .with_class(Class::Convergence)
+}
+
+/// Names the checked nodes without a final read. Followers may refuse, so one read is enough.
+fn report_unread_nodes(history: &History, final_reads: &[&Read], verdict: &mut Verdict) {
+    if final_reads.is_empty() {
+        let mut text =
+            "no final read succeeded, so the final balances cannot be checked".to_owned();
+        let mut operations = history.operations.iter();
+        if let Some(last) = operations.rfind(|read| read.phase == Phase::Final)
+            && last.outcome != Outcome::Ok
+        {
+            let _ = write!(
+                text,
+                "; the last ended with {}",
+                liveness::describe_error(last)
+            );
+        }
+        let anomaly = Anomaly::new(AnomalyKind::NoFinalRead, text).with_class(Class::Silence);
+        verdict.add_anomaly(Validity::Unknown, anomaly);
+        return;
+    }
+
+    let unread: Vec<&str> = history
+        .checked_nodes()
+        .filter(|&node| final_reads.iter().all(|read| read.operation.node != node))
+        .map(|node| history.nodes[node].name.as_str())
+        .collect();
+    if !unread.is_empty() {
+        let text = format!(
+            "the final balances of {} were not checked: no final read succeeded there",
+            list(&unread, MAX_EXAMPLES)
+        );
+        verdict.warn("unread-nodes", text);
+    }
+}
+
+/// Returns the result of a read that completed before any transfer can have taken effect.
+fn read_before_transfers<'a>(
+    history: &History,
+    rules: &Rules,
+    reads: &'a [Read],
+) -> Option<&'a Balances> {
+    let first_transfer = history
+        .operations
+        .iter()
+        .find(|operation| operation.f == TRANSFER && operation.outcome != Outcome::Fail);
+    let completions = first_transfer.map_or(usize::MAX, |transfer| transfer.prior_completions);
+    reads
+        .iter()
+        .take_while(|read| read.rank < completions)
+        .map(|read| &read.balances)
+        .find(|balances| balances.total() == rules.initial.total())
+}
+
+/// The effects of the transfers of a history.
+struct Ledger {
+    /// The balances after exactly the acknowledged transfers.
+    expected: Amounts,
+    acknowledged: u64,
+    indeterminate: Vec<Flow<String>>,
+}
+
+/// A transfer of a non-negative amount.
+struct Flow<Account> {
+    from: Account,
+    to: Account,
+    amount: i128,
+}
+
+impl Flow<String> {
+    fn new(from: &RawValue, to: &RawValue, amount: i64) -> Flow<String> {
+        let (from, to) = if amount < 0 { (to, from) } else { (from, to) };
+        Flow {
+            from: super::account_name(from),
+            to: super::account_name(to),
+            amount: amount.unsigned_abs().into(),
+        }
+    }
+}
+
+impl Ledger {
+    fn new(history: &History, initial: &Balances) -> Ledger {
+        let mut ledger = Ledger {
+            expected: initial.amounts(),
+            acknowledged: 0,
+            indeterminate: Vec::new(),
+        };
+        for operation in &history.operations {
+            let Some(Transfer { from, to, amount }) = Transfer::of(operation) else {
+                continue;
+            };
+            let flow = Flow::new(from, to, amount);
+            match operation.outcome {
+                Outcome::Ok => {
+                    ledger.acknowledged += 1;
+                    *ledger.expected.entry(flow.from).or_default() -= flow.amount;
+                    *ledger.expected.entry(flow.to).or_default() += flow.amount;
+                }
+                Outcome::Info | Outcome::Pending => ledger.indeterminate.push(flow),
+                Outcome::Fail => {}
+            }
+        }
+        ledger
+    }
+
+    /// Returns `false` only if no subset of the indeterminate transfers leads to `balances`.
+    fn may_lead_to(&self, balances: &Balances) -> bool {
+        let mut differences = balances.amounts();
+        for (account, expected) in &self.expected {
+            *differences.entry(account.clone()).or_default() -= expected;
+        }
+        differences.retain(|_, difference| *difference != 0);
+
+        let flows = self.indeterminate.iter();
+        let accounts: Vec<&String> = flows
+            .flat_map(|flow| [&flow.from, &flow.to])
+            .chain(differences.keys())
+            .sorted()
+            .dedup()
+            .collect();
+        let index = |account| accounts.partition_point(|&other| other < account);
+
+        let flows = self.indeterminate.iter().map(|flow| Flow {
+            from: index(&flow.from),
+            to: index(&flow.to),
+            amount: flow.amount,
+        });
+        let target = accounts
+            .iter()
+            .map(|&account| differences.get(account).copied().unwrap_or(0));
+        may_sum_to(flows.collect(), target.collect())
+    }
+
+    /// Returns a clause with the expected balances.
+    fn describe(&self) -> String {
+        let expected = serde_json::to_string(&self.expected).expect("the keys are strings");
+        let mut text = format!(
+            "but {} would leave {}",
+            counted(
+                self.acknowledged,
+                "acknowledged transfer",
+                "acknowledged transfers"
+            ),
+            excerpt(&expected, BALANCES_CHARS)
+        );
+        match self.indeterminate.len() {
+            0 => {}
+            1 => text += ", and the indeterminate one does not explain the difference",
+            count => {
+                let _ = write!(
+                    text,
+                    ", and no subset of the {count} indeterminate ones explains the difference"
+                );
+            }
+        }
+        text
+    }
+}
+
+/// Returns `false` only if no subset of `flows` changes each account by its entry in `target`.
+///
+/// This is the subset sum problem for vectors, solved by dynamic programming. A partial sum is
+/// dropped if some account needs more than the remaining flows can move. If the budget runs out,
+/// these bounds are all that was checked.
+fn may_sum_to(mut flows: Vec<Flow<usize>>, target: Vec<i128>) -> bool {
+    // The bounds of an account become exact after its last flow, so finish one account at a time.
+    flows.sort_by_key(|flow| (flow.from.min(flow.to), flow.from.max(flow.to)));
+
+    let mut max_debit = vec![0; target.len()];
+    let mut max_credit = vec![0; target.len()];
+    for flow in &flows {
+        max_debit[flow.from] += flow.amount;
+        max_credit[flow.to] += flow.amount;
+    }
+
+    // Each entry is what remains of the target after some subset of the flows so far.
+    let mut remainders = BTreeSet::from([target]);
+    let mut flows = flows.into_iter();
+    let mut steps = 0;
+    loop {
+        remainders.retain(|remainder| {
+            itertools::izip!(remainder, &max_debit, &max_credit)
+                .all(|(change, &debit, &credit)| (-debit..=credit).contains(change))
+        });
+        if remainders.is_empty() {
+            return false;
+        }
+
+        steps += remainders.len();
+        let Some(flow) = flows.next().filter(|_| steps <= SEARCH_BUDGET) else {
+            return true;
+        };
+        max_debit[flow.from] -= flow.amount;
+        max_credit[flow.to] -= flow.amount;
+        for mut remainder in remainders.clone() {
+            remainder[flow.from] += flow.amount;
+            remainder[flow.to] -= flow.amount;
+            remainders.insert(remainder);
+        }
+    }
+}
