@@ -7,7 +7,7 @@
 //! | `negative-balance` | a read has a balance below zero, and [`NegativeBalances`] forbids that | invalid |
 //! | `wrong-balances` | the final reads differ, or the transfers cannot have led to them | invalid |
 //! | `no-final-read` | no node returned a final read | unknown |
-//! | `no-operations` | transfers succeeded, but all reads are equal | unknown |
+//! | `no-operations` | transfers succeeded, but no read shows a change | unknown |
 //!
 //! As in `jepsen.tests.bank`, a read may be stale, and may omit an empty account. Snapshot isolation
 //! is therefore enough to pass. Unlike there, the final reads must include every acknowledged
@@ -332,7 +332,7 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
         let anomaly = Anomaly::new(AnomalyKind::Unreadable, text).with_operations([index]);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
-    check_exercised(history, &reads, &mut verdict);
+    check_exercised(history, rules, &reads, &mut verdict);
     verdict
 }
 
@@ -419,7 +419,7 @@ fn describe_transfer(index: usize, operation: &Operation) -> Option<String> {
 }
 
 /// Reports a history whose reads could not have revealed a lack of isolation.
-fn check_exercised(history: &History, reads: &[Read], verdict: &mut Verdict) {
+fn check_exercised(history: &History, rules: &Rules, reads: &[Read], verdict: &mut Verdict) {
     let operations = &history.operations;
     let ranks = history.completion_ranks();
 
@@ -445,7 +445,11 @@ fn check_exercised(history: &History, reads: &[Read], verdict: &mut Verdict) {
     if verdict.validity != Validity::Valid || transfers == 0 || reads.is_empty() {
         return;
     }
-    if reads.iter().map(|read| &read.balances).all_equal() {
+    let states = reads.iter().map(|read| &read.balances);
+    let mut states = states
+        .chain(rules.initial.balances())
+        .map(Balances::amounts);
+    if states.all_equal() {
         let text = "all reads returned the same balances, so no transfer was seen to take effect";
         let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).with_class(Class::Shortfall);
         verdict.add_anomaly(Validity::Unknown, anomaly);

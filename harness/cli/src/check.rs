@@ -40,9 +40,8 @@ pub(crate) struct CheckArguments {
     workload: String,
     /// The history file, or - for stdin
     file: PathBuf,
-    /// Check transactions against these models: serializable, snapshot-isolation, read-committed,
-    /// …; linearizable forbids stale reads of counters and sets [default: as in the stored run, or
-    /// strict-serializable for transactions]
+    /// Require serializable, snapshot-isolation, read-committed, … of transactions, or linearizable
+    /// reads of counters and sets [default: as in the stored run, or strict-serializable]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = parse::model)]
     consistency_models: Vec<ModelName>,
     /// Forbid or allow a value that one read lists twice, or that is dequeued twice [default: as in

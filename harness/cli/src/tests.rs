@@ -728,6 +728,7 @@ fn option_without_effect_causes_a_warning() {
         ("agreement", "1", "-w lin-kv", "-w g-set"),
         ("agreement", "1", "-w g-set --recovery-fixed", "-w g-set"),
         ("concurrency", "3", "-w none", "-w echo"),
+        ("rate", "3", "-w none", "-w echo"),
         (
             "latency-dist",
             "exponential",

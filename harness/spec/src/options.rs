@@ -376,9 +376,9 @@ options! {
     #[default = "forbid"]
     NegativeBalances("negative-balances") => negative_balances: NegativeBalances = NEGATIVE_BALANCES;
 
-    /// Check transactions against these models: serializable, snapshot-isolation, read-committed, …;
-    /// linearizable forbids stale reads of counters and sets
-    #[default = "strict-serializable for transactions"]
+    /// Require serializable, snapshot-isolation, read-committed, … of transactions, or linearizable
+    /// reads of counters and sets
+    #[default = "strict-serializable"]
     ConsistencyModels("consistency-models") => consistency_models: Vec<ModelName> = List(MODEL, Shorthand::Commas);
 
     /// Allow this long for recovery after faults; at least ten latencies

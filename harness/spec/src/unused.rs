@@ -69,9 +69,13 @@ impl RunSpec {
                 (false, "--recovery-fixed reads only once")
             }
             Key::Agreement => (self.has_final_reads(), "the workload has no final reads"),
-            Key::Concurrency | Key::ClientLatency => {
+            Key::Rate | Key::Concurrency | Key::ClientLatency => {
                 (self.has_operations(), "the run has no clients")
             }
+            Key::Restart => (
+                self.builtin.is_none() || !self.sim(),
+                "a simulated built-in node never exits",
+            ),
             Key::LatencyDist => {
                 let latency = self.latency();
                 let scales_with_mean = matches!(

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""A counter for one client per node, which keeps its sum in lin-kv and never talks to its peers."""
+"""A counter for one client per node, which keeps its sum in lin-kv and never talks to its peers.
+
+With the argument `reset`, it has a bug: `init` sets the sum to 0, also after a restart.
+"""
 
 import itertools
 import json
@@ -33,7 +36,9 @@ while line := sys.stdin.readline():
     request = json.loads(line)
     me, body = request["dest"], request["body"]
     reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
-    if body["type"] == "add":
+    if body["type"] == "init" and "reset" in sys.argv:
+        call(me, type="write", value=0)
+    elif body["type"] == "add":
         add(me, body["delta"])
     elif body["type"] == "read":
         reply["value"] = read(me)

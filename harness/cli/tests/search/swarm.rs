@@ -216,6 +216,23 @@ fn diskless_node_is_crashed_only_once() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn node_that_resets_its_state_in_a_service_is_not_told_that_it_stores_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/nodes/service_counter.py"
+    );
+    let flags = format!(
+        "-w g-counter --node-count 1 --concurrency 1 --rate 5 --nemesis kill --stress-count 1 \
+         --bin {node} -- reset"
+    );
+    let results = hunt(directory.path(), &flags);
+    assert_eq!(causes(&results), ["wrong-sum"]);
+    assert_eq!(only_finding(&results)["notes"], json!([]));
+}
+
+#[test]
 fn partition_of_nodes_that_use_only_services_warns_only_if_it_was_named() {
     let directory = tempfile::tempdir().unwrap();
     for (nemesis, has_warning) in [("", false), (" --nemesis partition", true)] {

@@ -63,6 +63,14 @@ fn seed_determines_the_run() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn some_runs_of_a_queue_dequeue_only_in_the_drain() {
+    let plans = plans_of(&program("queue").build(), 200, 20);
+    let drain_only = count(&plans, |plan| plan.spec().drain_only == Some(true));
+    assert!((1..20).contains(&drain_only), "{drain_only}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn runs_vary_and_cover_every_kind() {
     let plans = plans(200, 150);
     let subsets: BTreeSet<_> = plans.iter().map(kinds).collect();
