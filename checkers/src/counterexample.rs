@@ -21,7 +21,8 @@ pub(crate) fn value_text(json: &str) -> String {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum Counterexample {
-    /// Operations on one register that are not linearizable.
+    /// Operations on one register, or on one key of a [model](crate::model), that are not
+    /// linearizable.
     Register(Register),
     /// Transactions that violate an isolation level.
     Transactions(Transactions),
@@ -80,6 +81,8 @@ impl Origin {
 }
 
 /// An excerpt of the history of a register, with one operation that no linearization explains.
+///
+/// The state of a [model](crate::model) counts as the value of a register.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Register {
     /// The key, or `None` in a history of a single register.
@@ -147,6 +150,13 @@ pub enum Action {
         /// The expected value.
         from: String,
     },
+    /// An operation of a [model](crate::model).
+    Step {
+        /// The function, its argument and its result, for display.
+        label: String,
+        /// The state after the operation, if it is part of [`Register::order`].
+        state: Option<String>,
+    },
 }
 
 /// The reason why an operation on a register cannot be linearized.
@@ -175,6 +185,11 @@ pub enum Reason {
         /// operation's node.
         #[serde(default)]
         only_node: bool,
+    },
+    /// No order that a [model](crate::model) allows gets past the completion of the operation.
+    Refused {
+        /// The concurrent operations that cannot follow [`Register::order`] either.
+        others: Vec<usize>,
     },
 }
 

@@ -14,6 +14,7 @@
 //! the size of each read.
 
 use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
 
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
@@ -151,6 +152,22 @@ impl Operation {
     pub(crate) fn is_affected(&self) -> bool {
         self.cause.as_ref().is_some_and(|cause| cause.affected)
     }
+}
+
+/// Returns a copy of `name` that lives as long as the process, as the names of operations must.
+/// All runs share one copy of each name.
+#[must_use]
+pub fn intern_name(name: &str) -> &'static str {
+    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(interned) = names.get(name) {
+        return interned;
+    }
+
+    let interned = String::from(name).leak();
+    names.insert(interned);
+    interned
 }
 
 /// The facts about a node that checkers need.

@@ -123,6 +123,8 @@ named_kinds! {
         Indefinite = "error-13",
         /// the node replied with error 20.
         KeyDoesNotExist = "key-does-not-exist",
+        /// the node replied with error 21.
+        KeyAlreadyExists = "key-already-exists",
         /// the node replied with error 22.
         PreconditionFailed = "precondition-failed",
     }
@@ -282,7 +284,7 @@ named_kinds! {
         NothingChecked = "nothing-checked",
         /// a scheduled fault never started.
         FaultNeverFired = "fault-never-fired",
-        /// a user's checker ended without a verdict.
+        /// a user's checker or model ended without a verdict.
         CheckerFailed = "checker-failed",
         /// a user's checker rejected the run without naming a kind.
         CheckerRejected = "checker-rejected",
@@ -472,6 +474,7 @@ mod tests {
             (ErrorCode::Timeout, CauseKind::Timeout),
             (ErrorCode::NotSupported, CauseKind::NotSupported),
             (ErrorCode::KeyDoesNotExist, CauseKind::KeyDoesNotExist),
+            (ErrorCode::KeyAlreadyExists, CauseKind::KeyAlreadyExists),
             (ErrorCode::PreconditionFailed, CauseKind::PreconditionFailed),
         ] {
             assert_eq!(CauseKind::from(code.name()), kind);

@@ -22,6 +22,7 @@
 //! | [`bank`] | every read has the same total, and the final balances follow from the transfers |
 //! | [`queue`] | every acknowledged item is dequeued, and no other |
 //! | [`linearizable`] | register operations are linearizable |
+//! | [`model`] | the operations of any API are linearizable, given its sequential specification |
 //! | [`echo`] | replies equal requests |
 //! | [`liveness`] | every node responds to clients until the end of the run |
 //! | [`availability`] | enough operations succeed |
@@ -34,29 +35,9 @@
 //!
 //! # Examples
 //! ```
-//! use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Validity, Value, echo};
+//! use swelkie_checkers::{History, Validity, echo};
 //!
-//! let operation = Operation {
-//!     process: 0,
-//!     client: 1,
-//!     node: 0,
-//!     incarnation: 0,
-//!     phase: Phase::Main,
-//!     f: "echo",
-//!     input: Value::Json(r#""ping""#.into()),
-//!     invoked: 0,
-//!     prior_completions: 0,
-//!     completed: Some(1_000_000),
-//!     outcome: Outcome::Ok,
-//!     output: Value::Json(r#""pong""#.into()),
-//!     cause: None,
-//! };
-//! let history = History {
-//!     nodes: vec![NodeRecord { name: "n0".into(), checked: true, last_served: 0 }],
-//!     operations: vec![operation],
-//!     completions: vec![0],
-//!     ..History::default()
-//! };
+//! let history = History::builder().invoke(0, "echo", "ping").ok(0, "pong").build();
 //!
 //! let verdict = echo::check(&history);
 //! assert_eq!(verdict.validity, Validity::Invalid);
@@ -68,12 +49,14 @@
 pub mod assertion;
 pub mod availability;
 pub mod bank;
+mod builder;
 mod canonical;
 pub mod catalog;
 pub mod counter;
 pub mod counterexample;
 pub mod coverage;
 mod crash;
+mod diagram;
 pub mod echo;
 pub mod excuses;
 mod history;
@@ -83,6 +66,7 @@ pub mod linearizable;
 pub mod liveness;
 pub mod logs;
 mod metrics;
+pub mod model;
 pub mod node_assertions;
 pub mod queue;
 pub mod set;
@@ -97,11 +81,13 @@ mod verdict;
 mod violation_kind;
 pub mod visibility;
 
+pub use builder::HistoryBuilder;
 pub use canonical::{canonical, canonicalize};
 pub use crash::Crash;
 pub use excuses::Class;
 pub use history::{
     Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
+    intern_name,
 };
 pub use kinds::{AnomalyKind, CauseKind, CycleKind, CycleOrder, OtherKind, Phenomenon};
 pub use metrics::{Metric, Metrics};

@@ -296,7 +296,8 @@ impl Decoder {
             (Schema::Logs, kafka::SEND) => self.send_input(fields),
             (Schema::Logs, kafka::POLL) => poll_input(fields),
             (Schema::Logs, kafka::ASSIGN) => assignment(fields),
-            (Schema::Logs | Schema::Unchecked, _) => Ok(Value::Nothing),
+            (Schema::Logs, _) => Ok(Value::Nothing),
+            (Schema::Unchecked, _) => Ok(payload(fields, "msg_id", f)),
             (Schema::Transactions(data), _) => self.transaction_input(data, fields),
             (Schema::Bank, bank::TRANSFER) => transfer(fields),
             (Schema::Queue, queue::ENQUEUE) if fields.is_null() => Err(fields.expected("an item")),
@@ -327,7 +328,8 @@ impl Decoder {
             (Schema::Logs, kafka::SEND) => send_output(operation, fields),
             (Schema::Logs, kafka::POLL) => poll_output(fields),
             (Schema::Logs, kafka::ASSIGN) if !fields.is_null() => assignment(fields),
-            (Schema::Logs | Schema::Unchecked, _) => Ok(Value::Nothing),
+            (Schema::Logs, _) => Ok(Value::Nothing),
+            (Schema::Unchecked, f) => Ok(payload(fields, "in_reply_to", &format!("{f}_ok"))),
             (Schema::Transactions(data), _) => self.transaction_output(data, operation, fields),
             (Schema::Bank, bank::READ) => balances(fields),
             (Schema::Bank, _) => Ok(Value::Nothing),
@@ -556,6 +558,24 @@ fn echoed(request: &str, result: &str) -> Value {
         return json(payload.get());
     }
     json(result)
+}
+
+/// Returns the value of an operation that only the user's model understands.
+///
+/// The value of a client program is the body of a message, which has a `type` and an `id_field`. The
+/// ids and the `usual_type` are removed, so that equal operations have equal values.
+fn payload(fields: Fields, id_field: &str, usual_type: &str) -> Value {
+    let value = fields.optional();
+    let mut body: BTreeMap<String, &RawValue> = serde_json::from_str(value).unwrap_or_default();
+    if !body.contains_key("type") || body.remove(id_field).is_none() {
+        return json(value);
+    }
+
+    body.remove("msg_id");
+    if body["type"].get() == format!(r#""{usual_type}""#) {
+        body.remove("type");
+    }
+    json(&serde_json::to_string(&body).expect("the fields are JSON"))
 }
 
 /// Returns a log's key without quotes. `9` and `"9"` are one key, as JSON objects have string keys.

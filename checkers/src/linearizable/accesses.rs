@@ -2,7 +2,8 @@
 
 use serde_json::value::RawValue;
 
-use super::register::{Access, Call, INITIAL, Position};
+use super::register::{Access, Call, INITIAL};
+use crate::diagram::{completion_position, invocation_position};
 use crate::history::{History, Operation, Outcome, Value};
 use crate::index::Index;
 use crate::kinds::CauseKind;
@@ -226,16 +227,6 @@ fn to_call(operation: &Operation, access: Access, completion_rank: Option<Index>
         begin: invocation_position(operation),
         end,
     }
-}
-
-/// Invocations have even positions and completions odd ones. Position 0 is the initial value.
-fn invocation_position(operation: &Operation) -> Position {
-    2 * operation.prior_completions as Position + 2
-}
-
-/// Returns the position of the completion with index `rank` in [`History::completions`].
-fn completion_position(rank: usize) -> Position {
-    2 * rank as Position + 3
 }
 
 /// Splits `[7,3]` or `[7,[3,4]]` into the key and the argument. In a history of a single register

@@ -14,6 +14,7 @@ use super::register::{Access, Call, INITIAL, Position, Value};
 use super::violation::{Reduction, Rejections, Violation};
 use super::{session_guarantees, timeline};
 use crate::counterexample::Counterexample;
+use crate::diagram::{Row, draw};
 use crate::history::{History, Operation};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::Anomaly;
@@ -22,8 +23,6 @@ use crate::verdict::Anomaly;
 const MAX_LISTED_VALUES: usize = 4;
 /// The maximum number of operations in a diagram.
 const MAX_DRAWN_OPERATIONS: usize = 16;
-/// The width of one event in a diagram, in columns.
-const EVENT_WIDTH: usize = 3;
 
 /// Returns the anomaly for a violation. Its operations are a counterexample on their own, and the
 /// first one is the operation that the text blames.
@@ -88,14 +87,6 @@ pub(super) fn undecided(
         time: stuck_at.and_then(|entry| history.operations[entry.operation()].completed),
         ..Anomaly::new(AnomalyKind::Undecided, text).with_value(key)
     }
-}
-
-/// One operation in the diagram.
-struct Row {
-    /// The index in [`History::operations`].
-    operation: usize,
-    label: String,
-    call: Call,
 }
 
 struct Explainer<'a> {
@@ -343,7 +334,7 @@ impl<'a> Explainer<'a> {
             rows.sort_by_key(|row| row.operation);
         }
 
-        let drawing = draw(&rows, reduction.blamed().operation());
+        let drawing = draw(&rows, Some(reduction.blamed().operation()));
         if hidden_count == 0 {
             return drawing;
         }
@@ -367,7 +358,8 @@ impl<'a> Explainer<'a> {
         Row {
             operation,
             label: format!("c{client} ({node}) {label}"),
-            call,
+            begin: call.begin,
+            end: call.end,
         }
     }
 
@@ -380,44 +372,4 @@ impl<'a> Explainer<'a> {
             Access::FailedCas(from) => format!("cas {} rejected", self.value(from)),
         }
     }
-}
-
-/// Draws each row on a new line, with a column for each invocation and completion in order. Marks
-/// the row of the operation `blamed` if it is not the last one.
-fn draw(rows: &[Row], blamed: usize) -> String {
-    let begins = rows.iter().map(|row| row.call.begin);
-    let ends = rows.iter().filter_map(|row| row.call.end);
-    let positions: Vec<Position> = begins.chain(ends).sorted_unstable().dedup().collect();
-    let label_width = rows
-        .iter()
-        .map(|row| row.label.chars().count())
-        .max()
-        .unwrap_or(0);
-
-    let mut text = String::new();
-    for (index, row) in rows.iter().enumerate() {
-        let indent = column(&positions, row.call.begin);
-        // An indeterminate call has no column for its end, so its track runs past the last event.
-        // The opening `|` takes one column.
-        let length = column(&positions, row.call.deadline()) - indent - 1;
-        let track = match row.call.end {
-            Some(_) => format!("|{}|", "-".repeat(length)),
-            None => format!("|{}", "·".repeat(length)),
-        };
-
-        let _ = write!(
-            text,
-            "\n  {:label_width$}  {:indent$}{track}",
-            row.label, ""
-        );
-        if row.operation == blamed && index + 1 < rows.len() {
-            text.push_str(" ✗");
-        }
-    }
-    text
-}
-
-/// Returns the column of `position` in a diagram of the sorted `positions`.
-fn column(positions: &[Position], position: Position) -> usize {
-    positions.partition_point(|&other| other < position) * EVENT_WIDTH
 }

@@ -1,16 +1,12 @@
 //! The sequential specification of a register, and the calls of a concurrent history.
 
+pub(super) use crate::diagram::Position;
+
 /// The value of a register, as an id that the caller assigns.
 pub(super) type Value = u32;
 
 /// The initial value of a register.
 pub(super) const INITIAL: Value = 0;
-
-/// The position of an event in a history. Later events have greater positions.
-///
-/// Positions are used instead of timestamps, because the order of two events matters even if their
-/// timestamps are equal.
-pub(super) type Position = u32;
 
 /// An operation on a register, including its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

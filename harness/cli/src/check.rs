@@ -3,11 +3,13 @@
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use clap::{Args, ValueEnum};
-use swelkie::{ExitStatus, ModelName, RunSpec};
+use swelkie::{ExitStatus, Harness, ModelName, RunSpec};
 use swelkie_analysis::histories::{self, InitialValue};
+use swelkie_checkers::Verdict;
 use swelkie_checkers::bank::NegativeBalances;
 use swelkie_checkers::set::Duplicates;
 use swelkie_protocol::text::list;
@@ -27,6 +29,7 @@ Examples:
   swelkie check -w lin-kv history.jsonl                      read JSON lines, a JSON array or EDN
   swelkie check -w kafka store/latest/history.jsonl          recheck a stored run
   swelkie check -w lin-kv history.edn --report report.html   draw the counterexamples
+  swelkie check --model ./queue.py history.jsonl             check any API against your model
   zcat history.jsonl.gz | swelkie check -w txn-list-append - read from stdin
 
 Each line is an event, such as {\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"value\":[7,null]}.
@@ -37,7 +40,15 @@ An invoke is followed by an ok, fail or info event of the same process.";
 pub(crate) struct CheckArguments {
     /// Check the history against this workload
     #[arg(short = 'w', long, value_name = "NAME", value_parser = workload_parser())]
-    workload: String,
+    #[arg(required_unless_present = "model")]
+    workload: Option<String>,
+    /// Check that the history is linearizable under this program's sequential specification
+    #[arg(long, value_name = "PROGRAM")]
+    #[arg(conflicts_with_all = ["workload", "consistency_models", "duplicates", "negative_balances", "initial_value"])]
+    model: Option<PathBuf>,
+    /// Wait this long for each answer of --model [default: 1m]
+    #[arg(long, value_name = "TIME", conflicts_with = "workload", value_parser = parse::positive_seconds)]
+    checker_timeout: Option<Duration>,
     /// The history file, or - for stdin
     file: PathBuf,
     /// Require serializable, snapshot-isolation, read-committed, … of transactions, or linearizable
@@ -79,14 +90,17 @@ impl CheckArguments {
         }
         let directory = self.file.with_file_name(".");
         let report = Archive::open(&directory).ok()?.report;
-        (report.spec.workload() == self.workload).then_some(report)
+        let workload = self.workload.as_deref();
+        workload
+            .is_none_or(|name| name == report.spec.workload())
+            .then_some(report)
     }
 
     /// Returns the workload's options. Flags take precedence over a stored run's options.
-    fn options(&self, run: Option<&Report>) -> Result<Options> {
-        swelkie::check_models(&self.consistency_models, &self.workload)?;
+    fn options(&self, workload: &str, run: Option<&Report>) -> Result<Options> {
+        swelkie::check_models(&self.consistency_models, workload)?;
         let mut spec = RunSpec {
-            workload: Some(self.workload.clone()),
+            workload: Some(workload.to_owned()),
             ..RunSpec::default()
         };
         if !self.consistency_models.is_empty() {
@@ -140,14 +154,49 @@ impl CheckArguments {
 }
 
 /// Checks the history and returns the exit status: 0 valid, 1 invalid, 2 unknown.
-pub(crate) fn run(arguments: &CheckArguments) -> Result<ExitStatus> {
+pub(crate) fn run(arguments: &CheckArguments, harness: &Harness) -> Result<ExitStatus> {
     let stored_run = arguments.stored_run();
-    let options = arguments
-        .options(stored_run.as_ref())
-        .map_err(usage_error)?;
-    let workload = registry::build(&arguments.workload, &options).map_err(usage_error)?;
+    let (subject, verdict) = match arguments.workload.as_deref() {
+        Some(workload) => (
+            workload,
+            check_workload(arguments, workload, stored_run.as_ref())?,
+        ),
+        None => ("model", check_model(arguments, harness)?),
+    };
+
+    let text = if arguments.json {
+        serde_json::to_string_pretty(&verdict)? + "\n"
+    } else {
+        let width = terminal::stdout_width().unwrap_or(terminal::DEFAULT_WIDTH);
+        let color = terminal::color_on_stdout();
+        summary::history_summary(subject, &verdict, color, width)
+    };
+    print(&text)?;
+
+    if let Some(path) = &arguments.report {
+        let report = html::render_history(
+            subject,
+            &arguments.history_name(),
+            &verdict,
+            stored_run.as_ref(),
+        );
+        write_report(path, &report)?;
+    }
+    Ok(verdict.validity.into())
+}
+
+fn check_workload(
+    arguments: &CheckArguments,
+    name: &str,
+    stored_run: Option<&Report>,
+) -> Result<Verdict> {
+    let options = arguments.options(name, stored_run).map_err(usage_error)?;
+    let workload = registry::build(name, &options).map_err(usage_error)?;
     if !workload.schema().is_checked() {
-        bail_usage!("the workload {} has no history checker", workload.name());
+        bail_usage!(
+            "the workload {} has no history checker\nhelp: pass --model instead",
+            workload.name()
+        );
     }
     let initial_value = arguments.initial_value.as_ref();
     if initial_value.is_some() && !workload.schema().has_initial_value() {
@@ -165,25 +214,29 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<ExitStatus> {
         bail_usage!("invalid --initial-value: expected {shape}");
     }
 
-    let name = arguments.history_name();
     let mut history = arguments.open_history()?;
     let checked = histories::check_from(&mut *history, &*workload, initial_value);
-    let verdict = checked.with_context(|| name.clone()).map_err(usage_error)?;
+    checked
+        .with_context(|| arguments.history_name())
+        .map_err(usage_error)
+}
 
-    let text = if arguments.json {
-        serde_json::to_string_pretty(&verdict)? + "\n"
-    } else {
-        let width = terminal::stdout_width().unwrap_or(terminal::DEFAULT_WIDTH);
-        let color = terminal::color_on_stdout();
-        summary::history_summary(workload.name(), &verdict, color, width)
+fn check_model(arguments: &CheckArguments, harness: &Harness) -> Result<Verdict> {
+    let spec = RunSpec {
+        model: arguments.model.clone(),
+        checker_timeout: arguments.checker_timeout,
+        ..RunSpec::default()
     };
-    print(&text)?;
+    let model = swelkie::model_program(&spec, harness).map_err(usage_error)?;
+    let model = model.expect("--model is required without --workload");
 
-    if let Some(path) = &arguments.report {
-        let report = html::render_history(workload.name(), &name, &verdict, stored_run.as_ref());
-        write_report(path, &report)?;
-    }
-    Ok(verdict.validity.into())
+    // A signal ends this process, upon which the supervisor kills the model.
+    let mut history = arguments.open_history()?;
+    histories::check_with_model(&mut *history, |history| {
+        model.run_model(history, &mut || None)
+    })
+    .with_context(|| arguments.history_name())
+    .map_err(usage_error)
 }
 
 fn write_report(path: &Path, report: &str) -> Result<()> {

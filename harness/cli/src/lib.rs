@@ -231,7 +231,7 @@ fn dispatch(command: Command, harness: &Harness) -> Result<ExitStatus> {
         Command::Suite(suite) => suite::run(&suite, harness),
         Command::Hunt(hunt) => hunt::run(&hunt, harness),
         Command::Shrink(shrink) => shrink::run(&shrink, harness),
-        Command::Check(check) => check::run(&check),
+        Command::Check(check) => check::run(&check, harness),
         Command::Compare(compare) => compare::run(&compare, harness),
         Command::Lab(lab) => lab::run(&lab, harness),
         Command::Merge(merge) => merge::run(&merge, harness),

@@ -1,165 +1,301 @@
-//! Runs a user's checker program on a run directory.
+//! Runs the programs with which a user checks a run: a checker, or a model.
 //!
-//! The program is started by a [supervisor](crate::supervisor), so neither it nor its descendants
-//! outlive the call. Its stdin is `/dev/null`, and only a bounded part of its output is kept.
+//! A program is started by a [supervisor](crate::supervisor), so neither it nor its descendants
+//! outlive the call. Only a bounded part of its output is kept.
 
-use std::fs::File;
+use std::ffi::OsString;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags};
+use rustix::io::Errno;
+use swelkie_checkers::History;
+use swelkie_checkers::model::program::{self, Connection};
 use swelkie_engine::{IncarnationId, ProcessId};
-use swelkie_store::checker::{CheckerEnd, CheckerOutput};
+use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 
 use crate::platform;
 use crate::programs::StderrLog;
 use crate::supervisor::{ProcessEvent, Spawn, Supervisor};
 
-/// The number of bytes of stdout that are kept.
+/// The number of bytes of a checker's stdout that are kept.
 const MAX_STDOUT_LEN: usize = 64 << 10;
+/// The maximum length of a line of a model, in bytes.
+const MAX_LINE_LEN: usize = 16 << 20;
 /// The number of reads that empty a pipe of the maximum capacity, 1 MiB.
 const MAX_FINAL_READS: usize = 16;
 /// The maximum time between checks for an interruption.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A program that checks a finished run.
+/// A program that checks a finished run, or answers the steps of a model.
+///
+/// It runs in the current directory. The methods poll `stop` while they wait for the program, and
+/// interrupt the program if `stop` returns a signal number. A failure to run the program is
+/// reported as [`CheckerEnd::NotRun`].
 #[derive(Clone, Debug)]
 pub struct Checker {
     /// The program as the user named it, for reports.
     pub name: String,
     /// The absolute path of the executable.
     pub program: PathBuf,
-    /// The wall time after which the program is killed.
+    /// The wall time for which to wait for the exit of a checker, or for each line of a model.
     pub timeout: Duration,
 }
 
 impl Checker {
-    /// Runs the program in the current directory, with the absolute path of `run_dir` as its only
-    /// argument.
-    ///
-    /// `stop` is polled while the program runs, and returns a signal number to interrupt it. A
-    /// failure to run the program is reported as [`CheckerEnd::NotRun`].
+    /// Runs the program with an empty stdin, and the absolute path of `run_dir` as its argument.
     #[must_use]
     pub fn run(&self, run_dir: &Path, stop: &mut dyn FnMut() -> Option<i32>) -> CheckerOutput {
         self.try_run(run_dir, stop)
             .unwrap_or_else(|error| CheckerOutput::not_run(&self.name, error.to_string()))
     }
 
-    /// Runs the program under its own supervisor. Returns an error only if the harness fails, and
-    /// not if the program does.
+    /// Checks `history` with the program as its [model](program).
+    #[must_use]
+    pub fn run_model(
+        &self,
+        history: &History,
+        stop: &mut dyn FnMut() -> Option<i32>,
+    ) -> ModelOutput {
+        self.try_run_model(history, stop)
+            .unwrap_or_else(|error| ModelOutput::not_run(&self.name, error.to_string()))
+    }
+
     fn try_run(
         &self,
         run_dir: &Path,
         stop: &mut dyn FnMut() -> Option<i32>,
     ) -> io::Result<CheckerOutput> {
-        let mut supervisor = Supervisor::start(None, None)?;
-        let (stdout_pipe, child_stdout) = OutputPipe::open()?;
-        let (stderr_pipe, child_stderr) = OutputPipe::open()?;
-        let stdin = File::open("/dev/null")?.into();
-        supervisor.spawn(
-            self.spawn_request(run_dir)?,
-            [stdin, child_stdout, child_stderr],
-        )?;
+        let args = vec![std::path::absolute(run_dir)?.into()];
+        let mut process = Process::start(self, args, MAX_STDOUT_LEN, stop)?;
+        process.stdin = None;
 
-        let mut capture = Capture {
-            stdout_pipe,
-            stderr_pipe,
-            stdout: Vec::new(),
-            stderr: StderrLog::in_memory(),
-        };
-        let end = self.wait(&mut supervisor, &mut capture, stop)?;
-
-        // Kill the descendants, and the program itself if it has timed out or was interrupted.
-        supervisor.shut_down()?;
-
-        // Read what is left in the pipes. The loop is bounded, because outside Linux, a descendant
-        // may have escaped and may keep writing.
-        for _ in 0..MAX_FINAL_READS {
-            if !capture.read()? {
-                break;
-            }
-        }
-        Ok(CheckerOutput {
-            name: self.name.clone(),
-            end,
-            stdout: String::from_utf8_lossy(&capture.stdout).into_owned(),
-            stderr_tail: capture.stderr.tail_excerpt(),
-        })
+        let end = process.wait(&[], |_| false)?;
+        process.finish(end.expect("only the program's end stops the wait"))
     }
 
-    fn spawn_request(&self, run_dir: &Path) -> io::Result<Spawn> {
-        Ok(Spawn {
+    fn try_run_model(
+        &self,
+        history: &History,
+        stop: &mut dyn FnMut() -> Option<i32>,
+    ) -> io::Result<ModelOutput> {
+        let mut connection = ModelConnection {
+            process: Process::start(self, Vec::new(), MAX_LINE_LEN, stop)?,
+            end: None,
+        };
+
+        match program::check(&mut connection, history) {
+            Ok(verdict) => {
+                connection.process.supervisor.shut_down()?;
+                let name = self.name.clone();
+                Ok(ModelOutput::Checked { name, verdict })
+            }
+            Err(error) => {
+                let end = error
+                    .malformed
+                    .map(CheckerEnd::Malformed)
+                    .or(connection.end);
+                let end = end.expect("a program that writes no line has ended");
+                Ok(ModelOutput::Failed {
+                    output: connection.process.finish(end)?,
+                    request: error.request,
+                })
+            }
+        }
+    }
+}
+
+/// A running model.
+struct ModelConnection<'a> {
+    process: Process<'a>,
+    /// The reason why the program writes no more lines.
+    end: Option<CheckerEnd>,
+}
+
+impl Connection for ModelConnection<'_> {
+    fn exchange(&mut self, request: Option<&str>) -> Option<Vec<u8>> {
+        // The lines that a program wrote before it ended still count.
+        if self.end.is_none() {
+            let input = request.map(|line| format!("{line}\n")).unwrap_or_default();
+            let has_line = |stdout: &[u8]| stdout.contains(&b'\n') || stdout.len() == MAX_LINE_LEN;
+            self.end = self
+                .process
+                .wait(input.as_bytes(), has_line)
+                .unwrap_or_else(|error| Some(CheckerEnd::NotRun(error.to_string())));
+        }
+
+        let stdout = &mut self.process.stdout;
+        let Some(len) = memchr::memchr(b'\n', stdout) else {
+            self.end.get_or_insert_with(|| {
+                CheckerEnd::Malformed(format!("wrote a line of over {} MiB", MAX_LINE_LEN >> 20))
+            });
+            return None;
+        };
+        let mut line: Vec<u8> = stdout.drain(..=len).collect();
+        line.pop();
+        Some(line)
+    }
+}
+
+/// A running program under its own supervisor. Its methods return an error only if the harness
+/// fails, and not if the program does.
+struct Process<'a> {
+    checker: &'a Checker,
+    stop: &'a mut dyn FnMut() -> Option<i32>,
+    supervisor: Supervisor,
+    /// The write end of stdin, until either end is closed.
+    stdin: Option<OwnedFd>,
+    stdout_pipe: OutputPipe,
+    stderr_pipe: OutputPipe,
+    /// The output that has not been consumed. Any beyond `stdout_limit` bytes is discarded.
+    stdout: Vec<u8>,
+    stdout_limit: usize,
+    stderr: StderrLog,
+}
+
+impl<'a> Process<'a> {
+    fn start(
+        checker: &'a Checker,
+        args: Vec<OsString>,
+        stdout_limit: usize,
+        stop: &'a mut dyn FnMut() -> Option<i32>,
+    ) -> io::Result<Process<'a>> {
+        let mut supervisor = Supervisor::start(None, None)?;
+        let (child_stdin, stdin) = platform::pipe()?;
+        platform::set_nonblocking(&stdin)?;
+        let (stdout_pipe, child_stdout) = OutputPipe::open()?;
+        let (stderr_pipe, child_stderr) = OutputPipe::open()?;
+
+        let spawn = Spawn {
             incarnation_id: IncarnationId {
                 process: ProcessId(0),
                 incarnation: 0,
             },
             boot: 0,
             name: "checker".to_owned(),
-            program: self.program.clone().into(),
-            args: vec![std::path::absolute(run_dir)?.into()],
+            program: checker.program.clone().into(),
+            args,
             env: Vec::new(),
             cwd: std::env::current_dir()?,
+        };
+        supervisor.spawn(spawn, [child_stdin, child_stdout, child_stderr])?;
+
+        Ok(Process {
+            checker,
+            stop,
+            supervisor,
+            stdin: Some(stdin),
+            stdout_pipe,
+            stderr_pipe,
+            stdout: Vec::new(),
+            stdout_limit,
+            stderr: StderrLog::in_memory(),
         })
     }
 
-    /// Reads the program's output until it exits, times out or is interrupted.
+    /// Writes `input`, and reads until the program's stdout `is_complete`. Returns the program's end
+    /// if it exits, times out or is interrupted first.
     fn wait(
-        &self,
-        supervisor: &mut Supervisor,
-        capture: &mut Capture,
-        stop: &mut dyn FnMut() -> Option<i32>,
-    ) -> io::Result<CheckerEnd> {
+        &mut self,
+        mut input: &[u8],
+        is_complete: impl Fn(&[u8]) -> bool,
+    ) -> io::Result<Option<CheckerEnd>> {
+        let timeout = self.checker.timeout;
         let start = platform::uptime();
         loop {
-            match supervisor.poll_event()? {
-                Some(ProcessEvent::Exited { exit, .. }) => return Ok(CheckerEnd::Exited(exit)),
+            input = &input[self.write(input)?..];
+            if is_complete(&self.stdout) {
+                return Ok(None);
+            }
+
+            match self.supervisor.poll_event()? {
+                Some(ProcessEvent::Exited { exit, .. }) => {
+                    self.read_rest()?;
+                    return Ok(Some(CheckerEnd::Exited(exit)));
+                }
                 Some(ProcessEvent::SpawnFailed { error, .. }) => {
-                    return Ok(CheckerEnd::NotRun(error));
+                    return Ok(Some(CheckerEnd::NotRun(error)));
                 }
                 Some(ProcessEvent::Spawned { .. }) | None => {}
             }
-            if let Some(signal) = stop() {
-                return Ok(CheckerEnd::Interrupted { signal });
+            if let Some(signal) = (self.stop)() {
+                return Ok(Some(CheckerEnd::Interrupted { signal }));
             }
-            if platform::uptime() - start >= self.timeout {
-                return Ok(CheckerEnd::TimedOut(self.timeout));
+            if platform::uptime() - start >= timeout {
+                return Ok(Some(CheckerEnd::TimedOut(timeout)));
             }
 
-            supervisor.wait(capture.poll_fds(), Some(POLL_INTERVAL))?;
-            capture.read()?;
+            let outputs = [&self.stdout_pipe.fd, &self.stderr_pipe.fd];
+            let mut fds: Vec<PollFd> = outputs
+                .into_iter()
+                .flatten()
+                .map(|fd| PollFd::new(fd, PollFlags::IN))
+                .collect();
+            if let Some(stdin) = &self.stdin
+                && !input.is_empty()
+            {
+                fds.push(PollFd::new(stdin, PollFlags::OUT));
+            }
+            self.supervisor.wait(fds, Some(POLL_INTERVAL))?;
+            self.read()?;
         }
     }
-}
 
-/// The output pipes of the program, and the part of its output that is kept.
-struct Capture {
-    stdout_pipe: OutputPipe,
-    stderr_pipe: OutputPipe,
-    stdout: Vec<u8>,
-    stderr: StderrLog,
-}
+    /// Writes as much of `input` as fits into stdin, and returns the number of bytes.
+    fn write(&mut self, input: &[u8]) -> io::Result<usize> {
+        let Some(stdin) = &self.stdin else {
+            return Ok(0);
+        };
+        if input.is_empty() {
+            return Ok(0);
+        }
 
-impl Capture {
-    /// Returns a poll entry for each pipe that is still open.
-    fn poll_fds(&self) -> Vec<PollFd<'_>> {
-        [&self.stdout_pipe.fd, &self.stderr_pipe.fd]
-            .into_iter()
-            .flatten()
-            .map(|fd| PollFd::new(fd, PollFlags::IN))
-            .collect()
+        match rustix::io::write(stdin, input) {
+            Ok(len) => Ok(len),
+            Err(Errno::AGAIN | Errno::INTR) => Ok(0),
+            // The exit or the silence that follows says more than the closed pipe.
+            Err(Errno::PIPE) => {
+                self.stdin = None;
+                Ok(0)
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Reads one chunk from each pipe. Returns `true` if there was any output.
     fn read(&mut self) -> io::Result<bool> {
         let stdout = self.stdout_pipe.read()?;
-        let room = MAX_STDOUT_LEN - self.stdout.len();
-        self.stdout.extend(stdout.iter().take(room));
+        let room = self.stdout_limit - self.stdout.len();
+        self.stdout
+            .extend_from_slice(&stdout[..stdout.len().min(room)]);
 
         let stderr = self.stderr_pipe.read()?;
         self.stderr.write(stderr)?;
         Ok(!stdout.is_empty() || !stderr.is_empty())
+    }
+
+    /// Reads what is left in the pipes. The loop is bounded, because a descendant may keep writing.
+    fn read_rest(&mut self) -> io::Result<()> {
+        for _ in 0..MAX_FINAL_READS {
+            if !self.read()? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Kills the program, if it is still running, and its descendants. Returns its output.
+    fn finish(mut self, end: CheckerEnd) -> io::Result<CheckerOutput> {
+        self.supervisor.shut_down()?;
+        self.read_rest()?;
+        Ok(CheckerOutput {
+            name: self.checker.name.clone(),
+            end,
+            stdout: String::from_utf8_lossy(&self.stdout).into_owned(),
+            stderr_tail: self.stderr.tail_excerpt(),
+        })
     }
 }
 

@@ -217,9 +217,12 @@ fn check_run(run: &Run) -> Validity {
     assert_json_lines(&run.messages);
 
     let requirements = check::Requirements::default();
-    let result = check::check_run(&run.outcome, &requirements, None, |verdict| {
-        run.analyze(verdict)
-    });
+    let result = check::check_run(
+        &run.outcome,
+        &requirements,
+        &check::OwnChecks::default(),
+        |verdict| run.analyze(verdict),
+    );
     assert_explained(&result.verdict);
 
     let causes = result.causes.iter().filter_map(|cause| cause.text.as_ref());

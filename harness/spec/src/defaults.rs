@@ -334,7 +334,13 @@ impl RunSpec {
         self.assert.as_deref().unwrap_or_default()
     }
 
-    /// Returns the wall time after which the checker program is killed.
+    /// Returns `true` if a checker or a model of the user needs the run's records.
+    #[must_use]
+    pub fn has_own_checks(&self) -> bool {
+        self.checker.is_some() || self.model.is_some()
+    }
+
+    /// Returns the wall time for which to wait for a checker, or for an answer of a model.
     #[must_use]
     pub fn checker_timeout(&self) -> Duration {
         self.checker_timeout.unwrap_or(Duration::from_secs(60))

@@ -78,7 +78,7 @@ impl RunSpec {
         initial_data.map(|data| &mut data.path).chain(&mut self.cwd)
     }
 
-    /// Returns the programs of the nodes, the checker and the clients.
+    /// Returns the programs of the nodes, the checker, the model and the clients.
     pub fn programs_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         self.bin
             .iter_mut()
@@ -86,6 +86,7 @@ impl RunSpec {
             .flatten()
             .map(|program| &mut program.path)
             .chain(&mut self.checker)
+            .chain(&mut self.model)
             .chain(&mut self.client)
     }
 }

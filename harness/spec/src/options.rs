@@ -361,7 +361,10 @@ options! {
     /// (valid), 1 (invalid) or 2 (unknown)
     Checker("checker") => checker: PathBuf = PATH;
 
-    /// Wait this long for --checker
+    /// Also check that the history is linearizable under this program's sequential specification
+    Model("model") => model: PathBuf = PATH;
+
+    /// Wait this long for --checker, and for each answer of --model
     #[default = "1m"]
     CheckerTimeout("checker-timeout") => checker_timeout: Duration = POSITIVE_SECONDS;
 

@@ -88,7 +88,7 @@ impl RunSpec {
                 )
             }
             Key::NemesisInterval => (!self.nemesis().is_empty(), "--nemesis names no faults"),
-            Key::CheckerTimeout => (self.checker.is_some(), "there is no --checker"),
+            Key::CheckerTimeout => (self.has_own_checks(), "there is no --checker or --model"),
             Key::Store => (!self.no_store(), "--no-store writes nothing"),
             _ => return None,
         };

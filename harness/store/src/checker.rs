@@ -1,7 +1,8 @@
-//! The result of a user's checker program (`--checker`), as a driver records it.
+//! The results of a user's checker (`--checker`) and model (`--model`), as a driver records them.
 
 use std::time::Duration;
 
+use swelkie_checkers::Verdict;
 use swelkie_engine::Exit;
 
 /// The result of running a checker program.
@@ -31,6 +32,8 @@ pub enum CheckerEnd {
     },
     /// The program could not be run, for this reason.
     NotRun(String),
+    /// The program was killed for a line that breaks its protocol. The text is an escaped predicate.
+    Malformed(String),
 }
 
 impl CheckerOutput {
@@ -42,6 +45,36 @@ impl CheckerOutput {
             end: CheckerEnd::NotRun(reason),
             stdout: String::new(),
             stderr_tail: String::new(),
+        }
+    }
+}
+
+/// The result of checking a history with a model program.
+#[derive(Clone, Debug)]
+pub enum ModelOutput {
+    /// The program answered every request.
+    Checked {
+        /// The program as the user named it.
+        name: String,
+        /// The verdict on the history.
+        verdict: Verdict,
+    },
+    /// The program left the history unchecked.
+    Failed {
+        /// The program's name, end and stderr.
+        output: CheckerOutput,
+        /// An escaped excerpt of the request that the program had to answer, if there was one.
+        request: Option<String>,
+    },
+}
+
+impl ModelOutput {
+    /// Creates the result of a model that could not be run.
+    #[must_use]
+    pub fn not_run(name: &str, reason: String) -> ModelOutput {
+        ModelOutput::Failed {
+            output: CheckerOutput::not_run(name, reason),
+            request: None,
         }
     }
 }

@@ -217,7 +217,7 @@ pub enum UsageError {
     /// A client program was combined with the named workload, which has its own clients.
     #[error(
         "--client cannot be used with -w {0}, which generates its own operations\n\
-         help: omit -w, and check the history with --checker"
+         help: omit -w, and check the history with --model or --checker"
     )]
     ClientWithWorkload(String),
     /// Linearizability was requested of the named workload, which does not check it.

@@ -101,7 +101,7 @@ mod tests;
 pub use environment::Environment;
 pub use error::{RunError, UsageError};
 pub use harness::{Harness, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
-pub use plan::{Plan, ValueLabels, check_models, node_command};
+pub use plan::{Plan, ValueLabels, check_models, model_program, node_command};
 pub use run::{Watcher, run};
 pub use stored::{UnregisteredNode, check_registered, stored_harness, stored_spec};
 

@@ -81,6 +81,7 @@ pub(crate) fn local_programs(spec: &RunSpec, project: &Path) -> Vec<PathBuf> {
     nodes
         .chain(spec.client.as_deref())
         .chain(spec.checker.as_deref())
+        .chain(spec.model.as_deref())
         .chain(wrapper)
         .filter(|path| path.is_relative() && project.join(path).is_file())
         .map(Path::to_owned)

@@ -170,6 +170,7 @@ fn assert_timeline(calls: &[Call], anomaly: &Anomaly) {
             assert_ne!(calls[newer].operation.result(), observed, "{context}");
             assert!(writes.all(|write| precedes(write, newer)), "{context}");
         }
+        Reason::Refused { .. } => panic!("only a model refuses an operation"),
         Reason::Unwritten => assert_eq!(writes.next(), None, "{context}"),
         Reason::Conflict { overwritten, .. } if overwritten => {
             let mut acknowledged = writes.filter(|&write| calls[write].end.is_some());
@@ -183,7 +184,7 @@ fn assert_timeline(calls: &[Call], anomaly: &Anomaly) {
 }
 
 /// Returns the history of `calls`, whose keys `key` gives by index.
-fn history(calls: &[Call], key: impl Fn(usize) -> u32) -> History {
+pub(super) fn history(calls: &[Call], key: impl Fn(usize) -> u32) -> History {
     let json = |value: u32| match value {
         0 => "null".to_owned(),
         value => value.to_string(),

@@ -2,6 +2,7 @@
 
 mod claims;
 mod histories;
+mod model;
 mod searches;
 
 use proptest::prelude::*;

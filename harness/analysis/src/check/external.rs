@@ -1,4 +1,6 @@
-//! Interprets the exit status and output of a user's checker program (`--checker`).
+//! Interprets the results of a user's checker (`--checker`) and model (`--model`).
+//!
+//! The exit status and output of a checker mean the following:
 //!
 //! | result | validity | anomaly |
 //! |---|---|---|
@@ -7,12 +9,12 @@
 //! | exit 2 | unknown | named by the first line, or `checker-undecided` |
 //! | anything else | unknown | `checker-failed` |
 
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
+use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
 use swelkie_engine::Exit;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::{excerpt, strip_colors};
 use swelkie_protocol::units::exact_duration;
-use swelkie_store::checker::{CheckerEnd, CheckerOutput};
+use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 
 use super::stderr;
 
@@ -35,11 +37,48 @@ pub(super) fn subject(output: &CheckerOutput) -> String {
 
 /// Returns the checker's verdict and its anomaly, or `None` if the checker accepted the run.
 pub(super) fn finding(output: &CheckerOutput, nodes: &[NodeId]) -> Option<(Validity, Anomaly)> {
-    let finding = interpret(output, nodes)?;
-    let mut text = format!("{} {}", subject(output), finding.action);
-    let tail = stderr::expand_tabs(output.stderr_tail.trim());
-    stderr::append(&mut text, "\nits stderr ends with:", &tail);
-    Some((finding.validity, Anomaly::new(finding.kind, text)))
+    let finding = match output.end {
+        CheckerEnd::Exited(exit) => {
+            interpret_exit(exit, strip_colors(&output.stdout).trim(), nodes)?
+        }
+        _ => Finding::cut_short(&output.end, "finish"),
+    };
+    Some((
+        finding.validity,
+        finding.into_anomaly(&subject(output), output),
+    ))
+}
+
+/// Returns the verdict of a model, which is unknown if the program failed.
+pub(crate) fn model_verdict(output: &ModelOutput) -> Verdict {
+    let subject = |name: &str| format!("the model {}", excerpt(name, 200));
+    let (output, request) = match output {
+        ModelOutput::Checked { name, verdict } => {
+            let remark = verdict.remark.as_ref();
+            return Verdict {
+                remark: remark.map(|remark| format!("{remark} under {}", subject(name))),
+                ..verdict.clone()
+            };
+        }
+        ModelOutput::Failed { output, request } => (output, request),
+    };
+
+    let task = match request {
+        Some(_) => "answer",
+        None => "write its initial state",
+    };
+    let mut finding = Finding::cut_short(&output.end, task);
+    if let Some(request) = request {
+        finding.action += &format!("\nthe request: {request}");
+    }
+    if matches!(output.end, CheckerEnd::TimedOut(_)) {
+        finding.action += "\nhelp: a model must end each line with a newline, and flush stdout";
+    }
+
+    let mut verdict = Verdict::valid();
+    let anomaly = finding.into_anomaly(&subject(&output.name), output);
+    verdict.add_anomaly(Validity::Unknown, anomaly);
+    verdict
 }
 
 /// The meaning of a checker's result.
@@ -61,6 +100,30 @@ impl Finding {
 
     fn failed(action: String) -> Finding {
         Finding::unknown(AnomalyKind::CheckerFailed, action)
+    }
+
+    /// Describes the `end` of a program that still had to do `task`, such as `finish`.
+    fn cut_short(end: &CheckerEnd, task: &str) -> Finding {
+        match end {
+            CheckerEnd::Exited(exit) => Finding::failed(format!("{exit}, and did not {task}")),
+            CheckerEnd::TimedOut(timeout) => Finding::failed(format!(
+                "did not {task} within {} (--checker-timeout)",
+                exact_duration(*timeout)
+            )),
+            CheckerEnd::Interrupted { .. } => {
+                Finding::unknown(AnomalyKind::Interrupted, "was interrupted".to_owned())
+            }
+            CheckerEnd::NotRun(reason) => Finding::failed(format!("could not be run: {reason}")),
+            CheckerEnd::Malformed(action) => Finding::failed(action.clone()),
+        }
+    }
+
+    /// Returns the anomaly for the program that `subject` names, with the end of its stderr.
+    fn into_anomaly(self, subject: &str, output: &CheckerOutput) -> Anomaly {
+        let mut text = format!("{subject} {}", self.action);
+        let tail = stderr::expand_tabs(output.stderr_tail.trim());
+        stderr::append(&mut text, "\nits stderr ends with:", &tail);
+        Anomaly::new(self.kind, text)
     }
 
     /// Refines the finding with the checker's `stdout`, which has the form `title: details`.
@@ -90,24 +153,6 @@ impl Finding {
             kind,
             action,
         }
-    }
-}
-
-/// Returns the meaning of the checker's result, or `None` if the checker accepted the run.
-fn interpret(output: &CheckerOutput, nodes: &[NodeId]) -> Option<Finding> {
-    match &output.end {
-        CheckerEnd::Exited(exit) => {
-            interpret_exit(*exit, strip_colors(&output.stdout).trim(), nodes)
-        }
-        CheckerEnd::TimedOut(timeout) => Some(Finding::failed(format!(
-            "did not finish within {} (--checker-timeout)",
-            exact_duration(*timeout)
-        ))),
-        CheckerEnd::Interrupted { .. } => Some(Finding::unknown(
-            AnomalyKind::Interrupted,
-            "was interrupted".to_owned(),
-        )),
-        CheckerEnd::NotRun(reason) => Some(Finding::failed(format!("could not be run: {reason}"))),
     }
 }
 

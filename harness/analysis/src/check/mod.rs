@@ -6,7 +6,7 @@
 
 mod circumstances;
 mod exits;
-mod external;
+pub(crate) mod external;
 pub(crate) mod headline;
 mod majorities;
 mod membership;
@@ -37,7 +37,7 @@ use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity, Verdict};
 use swelkie_engine::{EndReason, FinishedRun, LoggedPanic};
 use swelkie_store::ExitStatus;
-use swelkie_store::checker::{CheckerEnd, CheckerOutput};
+use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 use swelkie_store::report::{Cause, LinkReport, ValueSource, ViolationReport, WorkloadVerdict};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::FinalReads;
@@ -66,6 +66,31 @@ pub struct Requirements {
     pub has_real_sockets: bool,
     /// The origin of the operations. `--rate` has no effect on those of a schedule.
     pub operation_source: Source,
+}
+
+/// The results of the programs with which the user checks a run. They can only worsen its verdict.
+#[derive(Clone, Debug, Default)]
+pub struct OwnChecks {
+    /// The result of `--checker`.
+    pub checker: Option<CheckerOutput>,
+    /// The result of `--model`.
+    pub model: Option<ModelOutput>,
+}
+
+impl OwnChecks {
+    /// Returns the signal that interrupted one of the programs, if any did.
+    #[must_use]
+    pub fn interruption(&self) -> Option<i32> {
+        let failed_model = match &self.model {
+            Some(ModelOutput::Failed { output, .. }) => Some(output),
+            _ => None,
+        };
+        let mut outputs = self.checker.iter().chain(failed_model);
+        outputs.find_map(|output| match output.end {
+            CheckerEnd::Interrupted { signal } => Some(signal),
+            _ => None,
+        })
+    }
 }
 
 /// The result of [`check_run`].
@@ -111,17 +136,20 @@ pub struct JournalAnalysis {
 /// Checks a finished run.
 ///
 /// `analyze` is called once with the preliminary verdict, so that it can limit its work to the
-/// anomalies that need an explanation. `checker` is the result of the user's checker program, which
-/// can only make the verdict worse.
+/// anomalies that need an explanation.
 #[must_use]
 pub fn check_run(
     run: &FinishedRun,
     requirements: &Requirements,
-    checker: Option<&CheckerOutput>,
+    own_checks: &OwnChecks,
     analyze: impl FnOnce(&Verdict) -> JournalAnalysis,
 ) -> CheckResult {
     let circumstances = circumstances::of_run(run);
     let (mut verdict, workload_verdict) = preliminary_verdict(run, requirements, &circumstances);
+    let model_remark = own_checks
+        .model
+        .as_ref()
+        .and_then(|model| add_model_verdict(model, &mut verdict));
 
     let mut analysis = analyze(&verdict);
     if let Some(propagation) = &analysis.propagation {
@@ -140,11 +168,12 @@ pub fn check_run(
     progress::remove_repetitions(run, &mut verdict);
     termination::list_premature(&mut verdict);
 
-    if checker.is_none() {
+    let checker = own_checks.checker.as_ref();
+    if checker.is_none() && own_checks.model.is_none() {
         require_some_check(run, &mut verdict);
     }
     let causes = conclude(run, checker, &analysis, &mut verdict);
-    describe_if_valid(run, checker, &mut verdict);
+    describe_if_valid(run, checker, model_remark, &mut verdict);
 
     let mut warnings = warnings::of_run(run, requirements, &verdict);
     warnings.extend(sockets::warnings(run, &verdict));
@@ -160,7 +189,7 @@ pub fn check_run(
     CheckResult {
         workload_verdict,
         headline: headline::of_causes(run.workload.name(), &verdict, &causes),
-        exit_status: exit_status(run, checker, verdict.validity),
+        exit_status: exit_status(run, own_checks, verdict.validity),
         violations: violations::non_fatal(run),
         warnings,
         causes,
@@ -194,6 +223,28 @@ fn preliminary_verdict(
 
     metrics::set(run, &mut verdict.metrics);
     (verdict, workload_verdict)
+}
+
+/// Adds the findings of the user's model to `verdict`. Returns what the model has shown, if it
+/// accepted the history.
+fn add_model_verdict(model: &ModelOutput, verdict: &mut Verdict) -> Option<String> {
+    let mut found = external::model_verdict(model);
+    let remark = found.remark.take();
+
+    // A run that has gone wrong explains by itself why there was little to check.
+    let mut kinds = found.anomalies.iter().map(|anomaly| &anomaly.kind);
+    if verdict.validity != Validity::Valid && kinds.any(AnomalyKind::is_unexercised) {
+        return None;
+    }
+
+    // The first anomaly represents the run, so it must be one that determines the verdict.
+    let others = std::mem::replace(verdict, Verdict::valid());
+    *verdict = if found.validity < others.validity {
+        found.merge(others)
+    } else {
+        others.merge(found)
+    };
+    remark
 }
 
 /// Checks the assertions of the nodes. One that first fails while its node shuts down is about the
@@ -295,7 +346,7 @@ fn require_some_check(run: &FinishedRun, verdict: &mut Verdict) {
     let was_checked = run.workload.schema().is_checked() || verdict.metrics.count_of(EVALUATED) > 0;
     if !was_checked && verdict.validity == Validity::Valid {
         let text = "the workload has no checks of its own, and no node evaluated an `always` or \
-                    `agree` assertion\nhelp: report assertions on stderr, or pass --checker";
+                    `agree` assertion\nhelp: report assertions on stderr, or pass --checker or --model";
         verdict.add_anomaly(
             Validity::Unknown,
             Anomaly::new(AnomalyKind::NothingChecked, text),
@@ -360,7 +411,12 @@ fn conclude(
 }
 
 /// If `verdict` is valid, replaces its remark with a statement of what was checked.
-fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict: &mut Verdict) {
+fn describe_if_valid(
+    run: &FinishedRun,
+    checker: Option<&CheckerOutput>,
+    model_remark: Option<String>,
+    verdict: &mut Verdict,
+) {
     let nodes = &run.history.nodes;
     let up = nodes.iter().filter(|node| node.checked).count();
     let frontends = run.frontends.iter();
@@ -381,15 +437,15 @@ fn describe_if_valid(run: &FinishedRun, checker: Option<&CheckerOutput>, verdict
 
     if verdict.validity == Validity::Valid
         && let Some(remark) = &mut verdict.remark
-        && let Some(checker) = checker
     {
-        let _ = write!(remark, "; {} accepted the run", external::subject(checker));
-    }
-    if verdict.validity == Validity::Valid
-        && let Some(remark) = &mut verdict.remark
-        && let Some(rounds) = rounds::describe(run)
-    {
-        let _ = write!(remark, "; {rounds}");
+        let accepted =
+            checker.map(|checker| format!("{} accepted the run", external::subject(checker)));
+        for clause in [model_remark, accepted, rounds::describe(run)]
+            .iter()
+            .flatten()
+        {
+            let _ = write!(remark, "; {clause}");
+        }
     }
 }
 
@@ -410,12 +466,8 @@ fn suits_maelstrom(run: &FinishedRun) -> bool {
     !run.sockets.needs_hosts() && !run.client_programs
 }
 
-fn exit_status(
-    run: &FinishedRun,
-    checker: Option<&CheckerOutput>,
-    validity: Validity,
-) -> ExitStatus {
-    if let Some(&CheckerEnd::Interrupted { signal }) = checker.map(|checker| &checker.end) {
+fn exit_status(run: &FinishedRun, own_checks: &OwnChecks, validity: Validity) -> ExitStatus {
+    if let Some(signal) = own_checks.interruption() {
         return ExitStatus::interrupted(signal);
     }
     match run.end_reason {

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use swelkie_checkers::Verdict;
 use swelkie_protocol::text::short;
 use swelkie_workloads::recorded::DecodeError;
 
@@ -35,6 +36,14 @@ impl Error {
         match self {
             Error::Io(_) => 0,
             Error::Malformed { line, .. } | Error::ValueOmitted { line } => *line,
+        }
+    }
+
+    /// Returns an unknown verdict if the history is incomplete rather than malformed.
+    pub(super) fn into_verdict(self) -> Result<Verdict, Error> {
+        match self {
+            Error::ValueOmitted { .. } => Ok(Verdict::unknown("value-omitted", self.to_string())),
+            _ => Err(self),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use rustc_hash::FxHashMap;
-use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, intern_name};
 use swelkie_protocol::text::{alternatives, short};
 use swelkie_workloads::recorded::Decoder;
 use swelkie_workloads::{Workload, progress};
@@ -177,7 +177,7 @@ fn add_node(history: &mut History, name: String) -> usize {
 
 pub(super) struct Reader<'a> {
     workload: &'a dyn Workload,
-    /// The names of the workload's operations.
+    /// The names of the workload's operations. A workload without any accepts every name.
     functions: Vec<&'static str>,
     /// `true` for the transactional workloads. Elle's histories of those may omit `f`, and its
     /// sequential ones `process` too.
@@ -233,8 +233,9 @@ impl<'a> Reader<'a> {
     /// Handles an event whose process is not a number.
     fn on_nemesis_event(&mut self, event: &Event) -> Result<(), EventError> {
         // Some tests give their nemesis another name.
+        let is_operation = !self.functions.is_empty() && self.function(event).is_ok();
         let is_nemesis = name(event.process).as_deref() == Some("nemesis")
-            || (name(event.kind).as_deref() == Some("info") && self.function(event).is_err());
+            || (name(event.kind).as_deref() == Some("info") && !is_operation);
         if !is_nemesis {
             let expected = "a non-negative integer or \"nemesis\"";
             return Err(unexpected("process", event.process, expected));
@@ -272,6 +273,14 @@ impl<'a> Reader<'a> {
             None if self.is_transactional => Some("txn"),
             f => f,
         };
+        if self.functions.is_empty() {
+            // The names become part of the names of metrics, which are displayed unescaped.
+            let is_plain =
+                |f: &&str| !f.is_empty() && f.bytes().all(|byte| byte.is_ascii_graphic());
+            let plain = f.filter(is_plain).map(intern_name);
+            return plain.ok_or_else(|| unexpected("f", f, "a name in ASCII, without spaces"));
+        }
+
         let functions = self.functions.iter().copied();
         functions
             .clone()

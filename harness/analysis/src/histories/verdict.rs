@@ -49,10 +49,7 @@ pub fn check_from(
             Err(_) => error,
         },
     };
-    match error {
-        Error::ValueOmitted { .. } => Ok(Verdict::unknown("value-omitted", error.to_string())),
-        _ => Err(error),
-    }
+    error.into_verdict()
 }
 
 /// Checks a history that has been read. Registers start with `initial`, or else with null.
@@ -67,18 +64,25 @@ pub(super) fn check_recording(
         is_pooled: false,
     };
     let mut verdict = check.check_workload(initial);
-    if check.recording.clock.decreased {
+    add_facts(&check.recording, &mut verdict);
+    let history = &check.recording.history;
+    headline::describe_valid(workload, history, check.final_reads(), &mut verdict);
+    verdict
+}
+
+/// Adds the statistics and caveats of `recording` to its verdict, and removes what was made up.
+pub(super) fn add_facts(recording: &Recording, verdict: &mut Verdict) {
+    if recording.clock.decreased {
         verdict.warn(
             "unordered-times",
             "`time` decreases in places; events were checked in the order of the file",
         );
     }
-
-    let history = &check.recording.history;
-    verdict.metrics.0.extend(stats::metrics(history).0);
-    remove_placeholders(&check.recording, &mut verdict);
-    headline::describe_valid(workload, history, check.final_reads(), &mut verdict);
     verdict
+        .metrics
+        .0
+        .extend(stats::metrics(&recording.history).0);
+    remove_placeholders(recording, verdict);
 }
 
 fn is_ok(operation: &Operation) -> bool {

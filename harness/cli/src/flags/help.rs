@@ -124,7 +124,7 @@ fn help(key: Key) -> Help {
         Key::Seed => Help::short(FAULTS).number("N"),
         Key::Availability => Help::long(VERDICT).number("FRACTION"),
         Key::Assert => Help::short(VERDICT).value("CONDITION"),
-        Key::Checker => Help::long(VERDICT).value("PROGRAM"),
+        Key::Checker | Key::Model => Help::long(VERDICT).value("PROGRAM"),
         Key::CheckerTimeout => Help::long(VERDICT).number("TIME"),
         Key::Strict => Help::long(VERDICT),
         Key::Duplicates => Help::long(VERDICT).value("RULE"),

@@ -175,7 +175,7 @@ prop_compose! {
     fn verdict_and_limits()(
         availability in list(prop_oneof![Just(Availability::Total), Just(Availability::Majority), (0.0..1.0).prop_map(Availability::AtLeast)]),
         assert in list(TEXT),
-        (checker, store) in (maybe(path()), maybe(path())),
+        (checker, model, store) in (maybe(path()), maybe(path()), maybe(path())),
         (checker_timeout, recovery, agreement) in (maybe(duration()), maybe(duration()), maybe(duration())),
         (strict, recovery_fixed, no_store, no_messages) in (switch(), switch(), switch(), switch()),
         duplicates in maybe(select(vec![Duplicates::Allow, Duplicates::Forbid])),
@@ -189,7 +189,7 @@ prop_compose! {
         (storm_limit, spawn_limit) in (maybe(1..u64::MAX), maybe(1..99_usize)),
     ) -> RunSpec {
         RunSpec {
-            availability, assert, checker, store, checker_timeout, recovery, agreement, strict,
+            availability, assert, checker, model, store, checker_timeout, recovery, agreement, strict,
             recovery_fixed, no_store, no_messages, duplicates, negative_balances, consistency_models, trace,
             queue_limit, line_limit, journal_limit, storm_limit, spawn_limit,
             ..RunSpec::default()

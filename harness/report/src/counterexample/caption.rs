@@ -11,10 +11,12 @@ use swelkie_protocol::Time;
 use swelkie_protocol::text::alternatives;
 use swelkie_protocol::units::short_duration;
 
-use super::{Cluster, client_and_node, describe_origin, name};
+use super::{Cluster, abbreviate, client_and_node, describe_origin, name};
 
 /// The maximum number of possible values that an explanation lists.
 const MAX_POSSIBLE_VALUES: usize = 6;
+/// The maximum length of the label of a model's operation, and of a state within a sentence.
+const MAX_STEP_CHARS: usize = 60;
 
 /// Returns the operation that has `index` in the history.
 pub(super) fn find(register: &Register, index: usize) -> Option<&RegisterOperation> {
@@ -35,6 +37,7 @@ pub(super) fn label(operation: &RegisterOperation) -> String {
         Action::Cas { from, to } => format!("cas {}→{}", name(from), name(to)),
         Action::CasNotFound => "cas: not found".to_owned(),
         Action::RejectedCas { from } => format!("cas from {} rejected", name(from)),
+        Action::Step { label, .. } => abbreviate(label, MAX_STEP_CHARS),
     }
 }
 
@@ -65,10 +68,11 @@ fn violation_name(register: &Register, action: &Action) -> &'static str {
     let is_stale = match register.reason {
         Reason::Stale { .. } => true,
         Reason::Conflict { overwritten, .. } => overwritten,
-        Reason::Unwritten => false,
+        Reason::Unwritten | Reason::Refused { .. } => false,
     };
 
     match (&register.reason, action) {
+        (_, Action::Step { .. }) => "Non-linearizable operation",
         (_, Action::Read { .. }) if is_stale => "Stale read",
         (_, Action::CasNotFound) => "Cas that missed an existing key",
         _ if is_stale => "Cas from a stale value",
@@ -220,6 +224,7 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
         Action::Read { value } | Action::Write { value } => name(value),
         Action::CasNotFound => name("null"),
         Action::Cas { from, .. } | Action::RejectedCas { from } => name(from),
+        Action::Step { .. } => return explain_refusal(register, offender),
     };
     let rejected = matches!(offender.action, Action::RejectedCas { .. });
 
@@ -239,11 +244,42 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
                 (explain_possible_values(possible))
                 (assign_blame(sole_culprit(register, offender), &key))
             }
+            Reason::Refused { .. } => {}
         }
         @if let Some(failed) = &register.failed_write {
             " " code { (label(failed)) } " (" (describe_origin(&failed.origin)) ") would account "
             "for the value, but a failed operation must never take effect."
         }
+    }
+}
+
+/// Explains that no order that a model allows includes `offender` and its predecessors.
+fn explain_refusal(register: &Register, offender: &RegisterOperation) -> Markup {
+    let last = register.order.last();
+    let state = match last.and_then(|&index| find(register, index)) {
+        Some(operation) => value_after(operation),
+        None => register.initial.as_ref(),
+    };
+
+    html! {
+        "No order of the operations"
+        @if let Some(key) = &register.key { " on key " (name(key)) }
+        " explains " code.offender { (label(offender)) } " (" (describe_origin(&offender.origin)) ")."
+        @if let Some(state) = state {
+            " The longest order that the model allows ends in the state "
+            code { (abbreviate(state, MAX_STEP_CHARS)) } "."
+        }
+        " The bug may also be in an earlier operation, or in the model."
+    }
+}
+
+/// Returns the value that follows `operation` in the valid order, if the operation determines it.
+pub(super) fn value_after(operation: &RegisterOperation) -> Option<&String> {
+    match &operation.action {
+        Action::Read { value } | Action::Write { value } => Some(value),
+        Action::Cas { to, .. } => Some(to),
+        Action::Step { state, .. } => state.as_ref(),
+        Action::RejectedCas { .. } | Action::CasNotFound => None,
     }
 }
 

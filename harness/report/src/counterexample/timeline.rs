@@ -1,4 +1,4 @@
-//! Draws the operations on a register that are not linearizable.
+//! Draws the operations on a register, or on one key of a model, that are not linearizable.
 //!
 //! ```text
 //!                            ░░ partition n1 | n0 n2 ░░░░░░░░
@@ -16,7 +16,7 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use maud::{Markup, html};
-use swelkie_checkers::counterexample::{Action, Origin, Register, RegisterOperation};
+use swelkie_checkers::counterexample::{Origin, Reason, Register, RegisterOperation};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
@@ -45,6 +45,8 @@ const MIN_WIDTH: usize = 760;
 /// The maximum number of faults that are drawn, and the maximum length of their labels.
 const MAX_FAULTS: usize = 5;
 const MAX_FAULT_CHARS: usize = 36;
+/// The maximum length of a model's state.
+const MAX_STATE_CHARS: usize = 32;
 
 /// Renders the caption, the drawing and its legend. Returns `None` if the offender is not listed.
 pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
@@ -67,8 +69,8 @@ pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
         }
         (timeline.legend())
         p.remark {
-            "Time is not to scale. The key's other operations do not resolve the conflict, and are \
-             not shown."
+            "Time is not to scale. The " @if register.key.is_some() || !has_model(register) { "key's " }
+            "other operations do not resolve the conflict, and are not shown."
             (not_shown(register.omitted, "earlier operation", "earlier operations"))
             (not_shown(omitted_faults, "more fault", "more faults"))
         }
@@ -80,6 +82,11 @@ pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
         explanation,
         body,
     })
+}
+
+/// Returns `true` if the operations were checked against a user's model.
+fn has_model(register: &Register) -> bool {
+    matches!(register.reason, Reason::Refused { .. })
 }
 
 /// Returns a sentence that counts what the drawing omits, or nothing if `count` is zero.
@@ -363,8 +370,15 @@ impl<'a> Timeline<'a> {
         self.register.operations[index].origin.index == self.register.offender
     }
 
+    /// Returns `true` for the offender, and for any other operation that cannot follow the order.
+    fn is_refused(&self, index: usize) -> bool {
+        let id = self.register.operations[index].origin.index;
+        self.is_offender(index)
+            || matches!(&self.register.reason, Reason::Refused { others } if others.contains(&id))
+    }
+
     fn label(&self, index: usize) -> String {
-        let mark = if self.is_offender(index) { "✗ " } else { "" };
+        let mark = if self.is_refused(index) { "✗ " } else { "" };
         format!("{mark}{}", label(&self.register.operations[index]))
     }
 
@@ -386,11 +400,7 @@ impl<'a> Timeline<'a> {
     fn values(&self) -> Vec<ValueSpan> {
         let initial = self.register.initial.iter().map(|value| (0, value));
         let results = self.order.iter().filter_map(|&index| {
-            let value = match &self.register.operations[index].action {
-                Action::Read { value } | Action::Write { value } => value,
-                Action::Cas { to, .. } => to,
-                Action::RejectedCas { .. } | Action::CasNotFound => return None,
-            };
+            let value = caption::value_after(&self.register.operations[index])?;
             Some((self.x(Event::Point(index))?, value))
         });
 
@@ -401,7 +411,11 @@ impl<'a> Timeline<'a> {
             .into_iter()
             .map(|(left, value)| ValueSpan {
                 left,
-                text: name(value),
+                text: if has_model(self.register) {
+                    abbreviate(value, MAX_STATE_CHARS)
+                } else {
+                    name(value)
+                },
             })
             .collect()
     }
@@ -434,7 +448,12 @@ impl<'a> Timeline<'a> {
         let mut names: Vec<String> = (0..self.lanes.len())
             .map(|lane| client_and_node(self.lane_origin(lane)))
             .collect();
-        names.push("value".to_owned());
+        let last_lane = if has_model(self.register) {
+            "state"
+        } else {
+            "value"
+        };
+        names.push(last_lane.to_owned());
 
         let width = names.iter().map(|name| padded_width(name)).max();
         let offender_lane = self

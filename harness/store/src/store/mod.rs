@@ -167,6 +167,15 @@ impl Store {
         }
     }
 
+    /// Returns a reader of the history as recorded so far.
+    ///
+    /// # Errors
+    /// Returns an error if the history is not on disk or cannot be opened.
+    pub fn history(&self) -> io::Result<impl io::Read + use<>> {
+        let directory = self.directory().ok_or(io::ErrorKind::NotFound)?;
+        regular_file::open(&directory.join(HISTORY))
+    }
+
     /// Ends the run and creates its directory if necessary. The history, journal and node files are
     /// stored if `keep` is set, and deleted otherwise.
     ///

@@ -38,8 +38,8 @@ use crate::harness::container_command;
 pub(crate) use assertions::effective_assertions;
 pub(crate) use faults::{ResolvedFaults, read_schedule};
 pub use labels::ValueLabels;
-pub use programs::node_command;
 pub(crate) use programs::{Nodes, passed_variables};
+pub use programs::{model_program, node_command};
 pub use validate::check_models;
 
 /// A validated run, ready to be executed with [`Plan::run`].
@@ -58,6 +58,7 @@ pub(crate) struct Resolved {
     pub adapters: BTreeMap<usize, NodeCommand>,
     pub client: Option<NodeCommand>,
     pub checker: Option<Checker>,
+    pub model: Option<Checker>,
     pub faults: ResolvedFaults,
     pub requirements: Requirements,
     pub warnings: Vec<Warning>,
@@ -122,6 +123,7 @@ impl Plan {
             adapters,
             client,
             checker: programs::checker(spec, harness)?,
+            model: model_program(spec, harness)?,
             requirements: Requirements {
                 availability: spec.availability().to_vec(),
                 assertions,
@@ -348,8 +350,8 @@ fn network_config(network: &NetworkPlan) -> NetworkConfig {
 }
 
 fn journal_config(spec: &RunSpec) -> JournalConfig {
-    // A checker program reads the records even if the run is not stored.
-    let has_records = !spec.no_store() || spec.checker.is_some();
+    // A checker or model reads the records even if the run is not stored.
+    let has_records = !spec.no_store() || spec.has_own_checks();
     let logs_messages = spec.log_net_send() || spec.log_net_recv();
     // The trials of a search keep no records. They skip the event log, so that heavy logging does
     // not slow them down. A finding is run again to store it.

@@ -1,4 +1,4 @@
-//! Finds the programs of a run: the nodes, the clients and the checker.
+//! Finds the programs of a run: the nodes, the clients, the checker and the model.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -268,17 +268,34 @@ pub(super) fn client(spec: &RunSpec, harness: &Harness) -> Result<Option<NodeCom
 }
 
 pub(super) fn checker(spec: &RunSpec, harness: &Harness) -> Result<Option<Checker>, UsageError> {
-    let Some(name) = &spec.checker else {
+    own_check(Key::Checker, spec.checker.as_deref(), spec, harness)
+}
+
+/// Resolves the program of `--model`, if `spec` has one.
+///
+/// # Errors
+/// Returns an error if the program cannot be found or is not executable.
+pub fn model_program(spec: &RunSpec, harness: &Harness) -> Result<Option<Checker>, UsageError> {
+    own_check(Key::Model, spec.model.as_deref(), spec, harness)
+}
+
+fn own_check(
+    key: Key,
+    name: Option<&Path>,
+    spec: &RunSpec,
+    harness: &Harness,
+) -> Result<Option<Checker>, UsageError> {
+    let Some(name) = name else {
         return Ok(None);
     };
     Ok(Some(Checker {
         name: name.display().to_string(),
-        program: resolve_helper(Key::Checker, name, harness)?,
+        program: resolve_helper(key, name, harness)?,
         timeout: spec.checker_timeout(),
     }))
 }
 
-/// Resolves the program of `--checker`, `--client` or `--server`.
+/// Resolves the program of `--checker`, `--model`, `--client` or `--server`.
 fn resolve_helper(key: Key, name: &Path, harness: &Harness) -> Result<PathBuf, UsageError> {
     let current_dir = std::env::current_dir().map_err(UsageError::CurrentDir)?;
     let search_path = harness.environment.get("PATH");

@@ -38,8 +38,8 @@ impl<'a> RunFiles<'a> {
     ) -> io::Result<(RunFiles<'a>, Report)> {
         let spec = &resolved.spec;
 
-        // A checker program reads the records from disk, even if the run is not to be stored.
-        let scratch = if spec.no_store() && resolved.checker.is_some() {
+        // A checker or model reads the records from disk, even if the run is not to be stored.
+        let scratch = if spec.no_store() && spec.has_own_checks() {
             Some(tempfile::Builder::new().prefix("swelkie-").tempdir()?)
         } else {
             None
@@ -157,8 +157,8 @@ impl<'a> RunFiles<'a> {
 
 /// Creates the store of a run: on disk, buffered in memory, or disabled.
 fn open_store(resolved: &Resolved, path: &RunPath) -> io::Result<Store> {
-    // A checker program reads the records from disk, even if they are discarded afterward.
-    if resolved.checker.is_some() {
+    // A checker or model reads the records from disk, even if they are discarded afterward.
+    if resolved.spec.has_own_checks() {
         return Store::create(path);
     }
     if resolved.spec.no_store() {

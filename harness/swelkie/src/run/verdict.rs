@@ -1,17 +1,18 @@
-//! Checks a finished run, with the user's checker and with an analysis of the stored journal.
+//! Checks a finished run, with the user's checker and model, and with an analysis of the stored journal.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io::{self, BufRead, Read as _};
 
 use swelkie_analysis::causes::requests::RequestAnalysis;
-use swelkie_analysis::check::{CheckResult, JournalAnalysis, StormStats, check_run};
+use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, StormStats, check_run};
+use swelkie_analysis::histories::read_for_model;
 use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::Verdict;
 use swelkie_drivers::checker::Checker;
 use swelkie_engine::{EndReason, FaultRecord, FinishedRun};
 use swelkie_protocol::NodeId;
-use swelkie_store::checker::CheckerOutput;
+use swelkie_store::checker::{CheckerOutput, ModelOutput};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::Store;
 
@@ -36,19 +37,30 @@ pub(super) fn check(
     let stacks = std::mem::take(&mut execution.stacks);
     let outcome = &execution.outcome;
 
+    let mut own_checks = OwnChecks::default();
+    // A model judges any prefix of a history correctly, and may explain why a run ended early.
+    if let Some(model) = &resolved.model
+        && outcome.milestones.zero.is_some()
+        && !matches!(outcome.end_reason, EndReason::Interrupted { .. })
+    {
+        let output = timed("model program", || {
+            run_model(model, outcome, store, watcher)
+        });
+        own_checks.model = Some(output);
+    }
     // A checker cannot tell that a run ended early. Such a run is not valid in any case.
-    let checker_output = match &resolved.checker {
-        Some(checker) if outcome.end_reason == EndReason::Complete => {
-            Some(timed("checker program", || {
-                run_checker(checker, outcome, store, schedule, watcher)
-            }))
-        }
-        _ => None,
-    };
+    if let Some(checker) = &resolved.checker
+        && outcome.end_reason == EndReason::Complete
+        && own_checks.interruption().is_none()
+    {
+        own_checks.checker = Some(timed("checker program", || {
+            run_checker(checker, outcome, store, schedule, watcher)
+        }));
+    }
 
     timed("check", || {
         let requirements = &resolved.requirements;
-        check_run(outcome, requirements, checker_output.as_ref(), |verdict| {
+        check_run(outcome, requirements, &own_checks, |verdict| {
             let analysis = timed("journal analysis", || {
                 analyze_journal(resolved, outcome, verdict, store)
             });
@@ -69,18 +81,45 @@ fn run_checker(
     schedule: &str,
     watcher: &mut dyn Watcher,
 ) -> CheckerOutput {
-    // The checker reads only the stored files, so it must not judge a run whose files have gaps.
     let write_error = store.write_faults(schedule).err();
-    let problem = if let Some(error) = store.write_error().or(write_error.as_ref()) {
-        error.to_string()
-    } else if outcome.omitted > 0 {
-        "they exceeded --journal-limit".to_owned()
-    } else {
-        let directory = store.directory().expect("a checked run has a directory");
-        return checker.run(directory, &mut || watcher.stop());
+    if let Some(reason) = incomplete_records(outcome, store.write_error().or(write_error.as_ref()))
+    {
+        return CheckerOutput::not_run(&checker.name, reason);
+    }
+
+    let directory = store.directory().expect("a checked run has a directory");
+    checker.run(directory, &mut || watcher.stop())
+}
+
+/// Checks the stored history with the user's model. The history in memory lacks the requests and
+/// replies of client programs.
+fn run_model(
+    model: &Checker,
+    outcome: &FinishedRun,
+    store: &Store,
+    watcher: &mut dyn Watcher,
+) -> ModelOutput {
+    if let Some(reason) = incomplete_records(outcome, store.write_error()) {
+        return ModelOutput::not_run(&model.name, reason);
+    }
+
+    let nodes: Vec<String> = outcome.nodes.iter().map(NodeId::to_string).collect();
+    let file = store.history().map_err(Into::into);
+    match file.and_then(|mut file| read_for_model(&mut file, &nodes)) {
+        Ok(history) => model.run_model(&history, &mut || watcher.stop()),
+        Err(error) => ModelOutput::not_run(&model.name, format!("history.jsonl: {error}")),
+    }
+}
+
+/// Describes the gaps in the stored files, if there are any. The user's programs read only those
+/// files, so they must not judge such a run.
+fn incomplete_records(outcome: &FinishedRun, write_error: Option<&io::Error>) -> Option<String> {
+    let problem = match write_error {
+        Some(error) => error.to_string(),
+        None if outcome.omitted > 0 => "they exceeded --journal-limit".to_owned(),
+        None => return None,
     };
-    let reason = format!("the run's records are incomplete: {problem}");
-    CheckerOutput::not_run(&checker.name, reason)
+    Some(format!("the run's records are incomplete: {problem}"))
 }
 
 /// Analyzes the message journal for storms, unanswered requests and the propagation of values.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie_analysis::check::{CheckResult, JournalAnalysis, check_run};
+use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, Input};
@@ -43,7 +43,7 @@ fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str
     let checked = check_run(
         &engine.into_outcome(),
         &plan.resolved.requirements,
-        None,
+        &OwnChecks::default(),
         |_| JournalAnalysis::default(),
     );
     assert_eq!(checked.exit_status.code(), 143);

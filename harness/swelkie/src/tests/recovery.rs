@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use swelkie_analysis::check::{JournalAnalysis, Requirements, check_run};
+use swelkie_analysis::check::{JournalAnalysis, OwnChecks, Requirements, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, FinishedRun, Rate};
@@ -45,9 +45,12 @@ fn run_counter(
 }
 
 fn validity(outcome: &FinishedRun) -> Validity {
-    check_run(outcome, &Requirements::default(), None, |_| {
-        JournalAnalysis::default()
-    })
+    check_run(
+        outcome,
+        &Requirements::default(),
+        &OwnChecks::default(),
+        |_| JournalAnalysis::default(),
+    )
     .verdict
     .validity
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use swelkie_analysis::check::{JournalAnalysis, Requirements, check_run};
+use swelkie_analysis::check::{JournalAnalysis, OwnChecks, Requirements, check_run};
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{EndReason, Engine, FinishedRun};
@@ -115,9 +115,12 @@ fn endless_forwarding_is_a_storm() {
 #[test]
 fn storm_is_described_without_a_journal() {
     let outcome = run_storm(5, Latency::constant(Duration::from_millis(10)));
-    let checked = check_run(&outcome, &Requirements::default(), None, |_| {
-        JournalAnalysis::default()
-    });
+    let checked = check_run(
+        &outcome,
+        &Requirements::default(),
+        &OwnChecks::default(),
+        |_| JournalAnalysis::default(),
+    );
     assert_eq!(
         (checked.verdict.validity, checked.exit_status.code()),
         (Validity::Invalid, 1)
@@ -218,9 +221,12 @@ fn gossip_during_quorum_reads_is_no_storm() {
                 options.recovery_fixed = Some(fixed);
                 options.seed = Some(Seed(seed));
             });
-            let checked = check_run(&outcome, &Requirements::default(), None, |_| {
-                JournalAnalysis::default()
-            });
+            let checked = check_run(
+                &outcome,
+                &Requirements::default(),
+                &OwnChecks::default(),
+                |_| JournalAnalysis::default(),
+            );
             assert_eq!(checked.warnings, []);
             let verdict = checked.verdict;
             assert_eq!(
@@ -291,9 +297,12 @@ fn queued_storm_loses_the_last_values() {
             })
         };
         let outcome = run(make_node, Latency::constant(Duration::ZERO), |_| ());
-        let checked = check_run(&outcome, &Requirements::default(), None, |_| {
-            JournalAnalysis::default()
-        });
+        let checked = check_run(
+            &outcome,
+            &Requirements::default(),
+            &OwnChecks::default(),
+            |_| JournalAnalysis::default(),
+        );
         let kinds = checked
             .verdict
             .anomalies

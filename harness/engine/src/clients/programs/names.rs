@@ -1,7 +1,8 @@
 //! The names of the operations of client programs, which are the types of their requests.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+
+use swelkie_checkers::intern_name;
 
 /// The maximum number of request types in a run. Each type has its own metrics.
 const MAX_TYPES: usize = 100;
@@ -34,23 +35,8 @@ impl OperationNames {
             ));
         }
 
-        let name = intern(kind);
+        let name = intern_name(kind);
         self.0.insert(name);
         Ok(name)
     }
-}
-
-/// Returns a copy of `name` that lives as long as the process, as the names of operations must.
-/// All runs share one copy of each name.
-fn intern(name: &str) -> &'static str {
-    static NAMES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-
-    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(interned) = names.get(name) {
-        return interned;
-    }
-
-    let interned = String::from(name).leak();
-    names.insert(interned);
-    interned
 }

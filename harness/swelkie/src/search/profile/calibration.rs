@@ -134,6 +134,7 @@ impl<'a> Calibration<'a> {
             faults: delays.schedule(Vec::new()),
             nemesis: None,
             checker: None,
+            model: None,
             availability: None,
             explore: None,
             // A send that waits for the disk would look like the work of a timer.

@@ -1,0 +1,43 @@
+//! The histories of a user's model, whose operations may have any names and values.
+
+use std::io::Read;
+
+use swelkie_checkers::{History, Verdict};
+use swelkie_store::checker::ModelOutput;
+use swelkie_workloads::registry::{self, Options};
+
+use super::error::Error;
+use super::reader::Recording;
+use super::verdict::add_facts;
+use crate::check::external::model_verdict;
+
+/// Reads the history of a run with these `nodes`, for a model.
+///
+/// # Errors
+/// Returns an error for the first event that is malformed or does not fit the earlier ones.
+pub fn read_for_model(input: &mut dyn Read, nodes: &[String]) -> Result<History, Error> {
+    Ok(read(input, nodes)?.history)
+}
+
+/// Reads a history, and returns the verdict of the model program that `run_model` runs on it.
+///
+/// # Errors
+/// Returns an error for the first event that is malformed or does not fit the earlier ones.
+pub fn check_with_model(
+    input: &mut dyn Read,
+    run_model: impl FnOnce(&History) -> ModelOutput,
+) -> Result<Verdict, Error> {
+    let recording = match read(input, &[]) {
+        Ok(recording) => recording,
+        Err(error) => return error.into_verdict(),
+    };
+
+    let mut verdict = model_verdict(&run_model(&recording.history));
+    add_facts(&recording, &mut verdict);
+    Ok(verdict)
+}
+
+fn read(input: &mut dyn Read, nodes: &[String]) -> Result<Recording, Error> {
+    let workload = registry::build("none", &Options::default()).expect("`none` has no options");
+    Recording::read(input, &*workload, None, nodes)
+}
