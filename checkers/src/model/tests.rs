@@ -294,9 +294,9 @@ fn evidence_shows_the_order_and_what_cannot_follow() {
         verdict.anomalies[0].text,
         r#"process 1 answered dequeue [0] → 2 (operation 2), which no order of the operations on key "0" explains. The longest order that the model allows has 1 operation and ends in the state [1], which the operations marked ✗ cannot follow
   1. c0 (process 0) enqueue [0,1] → null               |--|
-     c3 (process 3) enqueue [0,5]                            |········
-   ✗ c1 (process 1) dequeue [0] → 2                          |--|
-   ✗ c2 (process 2) dequeue [0] → precondition-failed        |-----|"#
+     c3 (process 3) enqueue [0,5]                            |···········
+   ✗ c1 (process 1) dequeue [0] → 2                             |--|
+   ✗ c2 (process 2) dequeue [0] → precondition-failed           |-----|"#
     );
 }
 
@@ -416,18 +416,19 @@ fn many_indeterminate_writes_take_few_steps_and_apply_once() {
 
 #[test]
 fn concurrency_is_not_limited_to_a_word() {
-    // All reads are open at once, and one of them precedes the second write.
-    let mut history = History::builder();
-    history.invoke(0, "write", 1).ok(0, ());
-    for process in 1..=150 {
-        history.invoke(process, "read", ());
+    // The write is invoked last and completes last, but must precede all the reads.
+    for (value, expected) in [(1, Validity::Valid), (2, Validity::Invalid)] {
+        let mut history = History::builder();
+        for process in 1..=150 {
+            history.invoke(process, "read", ());
+        }
+        history.invoke(0, "write", value);
+        for process in 1..=150 {
+            history.ok(process, 1);
+        }
+        history.ok(0, ());
+        assert_eq!(check(&Registers, &history.build()).validity, expected);
     }
-    history.invoke(0, "write", 2).ok(0, ());
-    for process in 1..=150 {
-        history.ok(process, if process == 149 { 1 } else { 2 });
-    }
-    let verdict = check(&Registers, &history.build());
-    assert_eq!(verdict.validity, Validity::Valid);
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod hermetic;
 mod hierarchy;
 mod kafka;
 mod members;
+mod models;
 mod node_assertions;
 mod process_faults;
 mod progress;
