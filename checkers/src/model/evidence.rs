@@ -53,6 +53,11 @@ pub(super) fn violation<T>(history: &History, key: &Key<T>, end: &DeadEnd) -> An
         diagram(history, key, end),
     );
 
+    if !end.unused.is_empty() && !end.has_allowed_optional {
+        text += "\nnote: the model allowed no indeterminate operation in any state; it should allow \
+                 one wherever some result is possible";
+    }
+
     let others = register.operations.iter().map(|other| other.origin.index);
     let anomaly = Anomaly::new(AnomalyKind::NotLinearizable, text)
         .with_node(history, operation.node)

@@ -60,6 +60,8 @@ pub(super) struct DeadEnd {
     pub refused: Vec<usize>,
     /// The indeterminate calls that were invoked by then, and are not part of the order.
     pub unused: Vec<usize>,
+    /// `true` if the model allowed an indeterminate call at some point of the search.
+    pub has_allowed_optional: bool,
 }
 
 impl DeadEnd {
@@ -211,6 +213,8 @@ pub(super) struct Search<'a, S: Specification> {
     furthest: (Configuration, u32),
     /// `true` if the model has refused a call that completed.
     has_refused: bool,
+    /// `true` if the model has allowed an indeterminate call.
+    has_allowed_optional: bool,
     steps: u64,
     bytes: usize,
 }
@@ -233,6 +237,7 @@ impl<'a, S: Specification> Search<'a, S> {
             next_states: Vec::new(),
             furthest: (Configuration::default(), 0),
             has_refused: false,
+            has_allowed_optional: false,
             steps: 0,
             bytes: 0,
         };
@@ -331,6 +336,7 @@ impl<'a, S: Specification> Search<'a, S> {
             let Optional { call, twin, .. } = self.optional[index];
             let is_available = !used.contains(index) && twin.is_none_or(|twin| used.contains(twin));
             if is_available && self.step(frame.configuration.state, call)? {
+                self.has_allowed_optional = true;
                 used.toggle(index);
                 self.visit_next_states(&frame.configuration, &used, frame.visit, call);
                 used.toggle(index);
@@ -475,6 +481,7 @@ impl<'a, S: Specification> Search<'a, S> {
         let optional = self.optional.iter().enumerate();
         DeadEnd {
             omitted,
+            has_allowed_optional: self.has_allowed_optional,
             initial: self.describe_state(first_listed),
             order,
             refused: refused.map(|rank| self.required[rank].call).collect(),

@@ -451,6 +451,24 @@ fn hard_key_is_unknown_and_hides_no_violation() {
 }
 
 #[test]
+fn model_that_overlooks_indeterminate_operations_is_told_so() {
+    let mut history = History::builder();
+    history.invoke(1, "enqueue", [0, 1]).info(1);
+    dequeue(&mut history, 0, 1);
+
+    let mut connection = fake(QUEUES_GREETING, |request| match request.get("output") {
+        Some(_) => answer_as_queues(request),
+        None => Some(json!({"id": request["id"], "states": []}).to_string()),
+    });
+    let verdict = program::check(&mut connection, &history.build()).unwrap();
+    assert!(
+        verdict.anomalies[0]
+            .text
+            .contains("allowed no indeterminate")
+    );
+}
+
+#[test]
 fn program_must_follow_the_protocol() {
     let mut history = History::builder();
     enqueue(&mut history, 0, 1);
