@@ -58,7 +58,12 @@ pub(super) fn violation<T>(history: &History, key: &Key<T>, end: &DeadEnd) -> An
                  one wherever some result is possible";
     }
 
-    let others = register.operations.iter().map(|other| other.origin.index);
+    // Reports show the events since the first operation, and an indeterminate one may be very old.
+    let completed = register
+        .operations
+        .iter()
+        .filter(|other| other.end.is_some());
+    let others = completed.map(|other| other.origin.index);
     let anomaly = Anomaly::new(AnomalyKind::NotLinearizable, text)
         .with_node(history, operation.node)
         .with_time(operation.end_time())
@@ -167,7 +172,7 @@ fn diagram<T>(history: &History, key: &Key<T>, end: &DeadEnd) -> String {
     for (position, &(call, _)) in end.order.iter().enumerate().skip(skipped) {
         marked.push((format!("{}.", end.omitted + position + 1), call));
     }
-    marked.extend(unused.iter().map(|&call| (String::new(), call)));
+    marked.extend(unused.iter().map(|&call| ("?".to_owned(), call)));
     marked.extend(refused.iter().map(|&call| ("✗".to_owned(), call)));
 
     let width = marked.iter().map(|(mark, _)| mark.chars().count()).max();

@@ -145,7 +145,7 @@ fn search_keys<S: Specification>(
             let conclusion = search.run(limit)?;
             budget = budget.saturating_sub(search.steps());
 
-            let progress = progress.max(search.progress());
+            let progress = progress.max(search.linearized());
             match conclusion {
                 Conclusion::Linearizable => has_refused = has_refused || search.can_refuse()?,
                 Conclusion::NotLinearizable => {

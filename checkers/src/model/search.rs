@@ -8,17 +8,16 @@
 //! No configuration is explored twice. Indeterminate calls would multiply the configurations, but
 //! they are optional, so a configuration is also skipped if it is known with a subset of them.
 
-use std::hash::{Hash, Hasher};
-use std::rc::Rc;
+use std::hash::{BuildHasher as _, Hash, Hasher};
 
-use rustc_hash::{FxHashMap, FxHasher};
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHasher};
 
 use super::Specification;
 
 /// The bytes that a search may use for its configurations and states.
 const MEMORY_LIMIT: usize = 512 << 20;
-/// The bytes of a configuration or a state apart from its variable part, with the slack of tables.
-const ENTRY_SIZE: usize = 160;
+/// The bytes of a visit apart from its variable part, with the slack of tables.
+const VISIT_SIZE: usize = 200;
 /// The bytes of a state whose copying and hashing cost one step.
 const BYTES_PER_STEP: usize = 64;
 /// The number of states in which [`Search::can_refuse`] tries the calls.
@@ -118,7 +117,7 @@ struct Required {
     call: usize,
     /// The lowest frontier at which the call has been invoked.
     opens: usize,
-    /// The call's bit in [`Configuration::ahead`]. Calls that overlap have different slots.
+    /// The call's bit in [`Progress::ahead`]. Calls that overlap have different slots.
     slot: usize,
     /// The highest rank of a call that was invoked before this one completed.
     horizon: usize,
@@ -133,30 +132,30 @@ struct Optional {
     twin: Option<usize>,
 }
 
+/// The completed calls that are linearized.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-struct Configuration {
-    frontier: u32,
-    /// The index in [`Search::states`].
-    state: u32,
+struct Progress {
+    frontier: usize,
     /// The slots of the linearized calls beyond the frontier.
     ahead: Bits,
 }
 
-/// The way in which the search has reached a configuration.
+/// A configuration, and the way in which the search has reached it.
 struct Visit {
-    /// The previous visit and the call that led from it to this one, or `None` at the start.
-    parent: Option<(u32, u32)>,
+    progress: Progress,
+    /// The index in [`Search::states`].
     state: u32,
     /// The optional calls that are linearized.
     used: Bits,
-    /// The previous visit of the same configuration.
+    /// The previous visit and the call that led from it to this one, or `None` at the start.
+    parent: Option<(u32, u32)>,
+    /// The previous visit whose configuration has the same hash.
     earlier: Option<u32>,
 }
 
 /// A visit whose successors have not all been tried.
 struct Frame {
-    configuration: Configuration,
-    visit: u32,
+    visit: usize,
     /// The rank of the next call to try.
     next_rank: usize,
 }
@@ -179,19 +178,6 @@ impl Hasher for MeasuringHasher {
     }
 }
 
-/// A state with its hash, so that a growing table need not hash it again.
-#[derive(PartialEq, Eq)]
-struct Hashed<State> {
-    hash: u64,
-    state: State,
-}
-
-impl<State> Hash for Hashed<State> {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        hasher.write_u64(self.hash);
-    }
-}
-
 pub(super) struct Search<'a, S: Specification> {
     specification: &'a mut S,
     calls: &'a [Call<S::Operation>],
@@ -200,17 +186,17 @@ pub(super) struct Search<'a, S: Specification> {
     /// The indeterminate calls, in invocation order.
     optional: Vec<Optional>,
 
-    states: Vec<Rc<Hashed<S::State>>>,
-    state_ids: FxHashMap<Rc<Hashed<S::State>>, u32>,
+    /// The states of the visits. A read shares the entry of its predecessor.
+    states: Vec<S::State>,
     visits: Vec<Visit>,
-    /// The latest visit of each configuration.
-    memo: FxHashMap<Configuration, u32>,
+    /// The latest visit for each hash of a configuration.
+    memo: FxHashMap<u64, u32>,
     stack: Vec<Frame>,
     /// A buffer for the results of a step.
     next_states: Vec<S::State>,
 
-    /// The configuration with the highest frontier and then the most calls, and its first visit.
-    furthest: (Configuration, u32),
+    /// The first visit with the highest frontier, and then the most calls beyond it.
+    furthest: usize,
     /// `true` if the model has refused a call that completed.
     has_refused: bool,
     /// `true` if the model has allowed an indeterminate call.
@@ -230,19 +216,17 @@ impl<'a, S: Specification> Search<'a, S> {
             required,
             optional,
             states: Vec::new(),
-            state_ids: FxHashMap::default(),
             visits: Vec::with_capacity(calls.len() + 1),
-            memo: FxHashMap::with_capacity_and_hasher(calls.len() + 1, Default::default()),
+            memo: FxHashMap::with_capacity_and_hasher(calls.len() + 1, FxBuildHasher),
             stack: Vec::with_capacity(calls.len() + 1),
             next_states: Vec::new(),
-            furthest: (Configuration::default(), 0),
+            furthest: 0,
             has_refused: false,
             has_allowed_optional: false,
             steps: 0,
             bytes: 0,
         };
-        search.intern(initial);
-        search.visit(Configuration::default(), Bits::default(), None);
+        search.visit(&Progress::default(), initial, &Bits::default(), None);
         search
     }
 
@@ -252,14 +236,14 @@ impl<'a, S: Specification> Search<'a, S> {
     }
 
     /// Returns the number of completed calls in the valid order that gets furthest.
-    pub(super) fn progress(&self) -> usize {
-        let (configuration, _) = &self.furthest;
-        (configuration.frontier + configuration.ahead.len()) as usize
+    pub(super) fn linearized(&self) -> usize {
+        let progress = &self.visits[self.furthest].progress;
+        progress.frontier + progress.ahead.len() as usize
     }
 
     /// Searches until there is a result, or until about `limit` steps have been taken.
     pub(super) fn run(&mut self, limit: u64) -> Result<Conclusion, S::Error> {
-        while (self.furthest.0.frontier as usize) < self.required.len() {
+        while self.visits[self.furthest].progress.frontier < self.required.len() {
             let Some(frame) = self.stack.last() else {
                 return Ok(Conclusion::NotLinearizable);
             };
@@ -272,9 +256,8 @@ impl<'a, S: Specification> Search<'a, S> {
 
             // The call that must complete first is the most likely to be next, and an indeterminate
             // call the least.
-            let next = self
-                .candidates(&frame.configuration, frame.next_rank)
-                .next();
+            let progress = &self.visits[frame.visit].progress;
+            let next = self.candidates(progress, frame.next_rank).next();
             match next {
                 Some(rank) => self.try_required(rank)?,
                 None => self.try_optional()?,
@@ -283,16 +266,12 @@ impl<'a, S: Specification> Search<'a, S> {
         Ok(Conclusion::Linearizable)
     }
 
-    /// Returns the ranks from `start` on of the calls that real time allows after `configuration`.
-    fn candidates(
-        &self,
-        configuration: &Configuration,
-        start: usize,
-    ) -> impl Iterator<Item = usize> {
-        let frontier = configuration.frontier as usize;
+    /// Returns the ranks from `start` on of the calls that real time allows after `progress`.
+    fn candidates(&self, progress: &Progress, start: usize) -> impl Iterator<Item = usize> {
+        let frontier = progress.frontier;
         (start..self.required[frontier].horizon + 1).filter(move |&rank| {
             let call = &self.required[rank];
-            call.opens <= frontier && !configuration.ahead.contains(call.slot)
+            call.opens <= frontier && !progress.ahead.contains(call.slot)
         })
     }
 
@@ -301,23 +280,26 @@ impl<'a, S: Specification> Search<'a, S> {
         let frame = self.stack.last_mut().expect("the caller has seen a frame");
         frame.next_rank = rank + 1;
         let parent = frame.visit;
-        let mut configuration = frame.configuration.clone();
 
         let Required { call, slot, .. } = self.required[rank];
-        if !self.step(configuration.state, call)? {
+        if !self.step(self.visits[parent].state, call)? {
             self.has_refused = true;
             return Ok(());
         }
 
-        configuration.ahead.toggle(slot);
-        while let Some(next) = self.required.get(configuration.frontier as usize)
-            && configuration.ahead.contains(next.slot)
+        let mut progress = self.visits[parent].progress.clone();
+        progress.ahead.toggle(slot);
+        while let Some(next) = self.required.get(progress.frontier)
+            && progress.ahead.contains(next.slot)
         {
-            configuration.ahead.toggle(next.slot);
-            configuration.frontier += 1;
+            progress.ahead.toggle(next.slot);
+            progress.frontier += 1;
         }
-        let used = self.visits[parent as usize].used.clone();
-        self.visit_next_states(&configuration, &used, parent, call);
+
+        let used = self.visits[parent].used.clone();
+        while let Some(state) = self.next_states.pop() {
+            self.visit(&progress, state, &used, Some((parent as u32, call as u32)));
+        }
         Ok(())
     }
 
@@ -326,21 +308,29 @@ impl<'a, S: Specification> Search<'a, S> {
     /// All extensions are memoized before any is explored. Otherwise, the search would try every
     /// sequence of writes before it finds that the last one alone leads to the same state.
     fn try_optional(&mut self) -> Result<(), S::Error> {
-        let frame = self.stack.pop().expect("the caller has seen a frame");
-        let frontier = frame.configuration.frontier as usize;
-        let invoked = self.optional.partition_point(|call| call.opens <= frontier);
+        let parent = self.stack.pop().expect("the caller has seen a frame").visit;
+        let progress = self.visits[parent].progress.clone();
+        let mut used = self.visits[parent].used.clone();
+
+        // Even the calls that are skipped take some time.
+        let invoked = self
+            .optional
+            .partition_point(|call| call.opens <= progress.frontier);
         self.steps += invoked as u64 / 8;
 
-        let mut used = self.visits[frame.visit as usize].used.clone();
         for index in 0..invoked {
             let Optional { call, twin, .. } = self.optional[index];
             let is_available = !used.contains(index) && twin.is_none_or(|twin| used.contains(twin));
-            if is_available && self.step(frame.configuration.state, call)? {
-                self.has_allowed_optional = true;
-                used.toggle(index);
-                self.visit_next_states(&frame.configuration, &used, frame.visit, call);
-                used.toggle(index);
+            if !is_available || !self.step(self.visits[parent].state, call)? {
+                continue;
             }
+
+            self.has_allowed_optional = true;
+            used.toggle(index);
+            while let Some(state) = self.next_states.pop() {
+                self.visit(&progress, state, &used, Some((parent as u32, call as u32)));
+            }
+            used.toggle(index);
         }
         Ok(())
     }
@@ -349,63 +339,38 @@ impl<'a, S: Specification> Search<'a, S> {
     fn step(&mut self, state: u32, call: usize) -> Result<bool, S::Error> {
         self.next_states.clear();
         self.steps += self.specification.step(
-            &self.states[state as usize].state,
+            &self.states[state as usize],
             &self.calls[call].operation,
             &mut self.next_states,
         )?;
         Ok(!self.next_states.is_empty())
     }
 
-    /// Visits `configuration`, which still has the state of `parent`, with each of `next_states`.
-    fn visit_next_states(
+    /// Pushes a frame for a configuration, unless it has been visited with a subset of `used`.
+    fn visit(
         &mut self,
-        configuration: &Configuration,
+        progress: &Progress,
+        state: S::State,
         used: &Bits,
-        parent: u32,
-        call: usize,
+        parent: Option<(u32, u32)>,
     ) {
-        while let Some(state) = self.next_states.pop() {
-            // Most calls are reads, whose state needs no hashing.
-            let mut next = configuration.clone();
-            if state != self.states[next.state as usize].state {
-                next.state = self.intern(state);
-            }
-            self.visit(next, used.clone(), Some((parent, call as u32)));
-        }
-    }
-
-    /// Returns the index of `state`, which is added if it is new.
-    fn intern(&mut self, state: S::State) -> u32 {
         let mut hasher = MeasuringHasher::default();
         state.hash(&mut hasher);
+        let state_hash = hasher.finish();
         self.steps += (hasher.bytes / BYTES_PER_STEP) as u64;
 
-        let hashed = Hashed {
-            hash: hasher.finish(),
-            state,
-        };
-        if let Some(&id) = self.state_ids.get(&hashed) {
-            return id;
-        }
-
-        let id = self.states.len() as u32;
-        let shared = Rc::new(hashed);
-        self.states.push(Rc::clone(&shared));
-        self.state_ids.insert(shared, id);
-        self.bytes += ENTRY_SIZE + hasher.bytes;
-        id
-    }
-
-    /// Pushes a frame for `configuration`, unless it has been visited with a subset of `used`.
-    fn visit(&mut self, configuration: Configuration, used: Bits, parent: Option<(u32, u32)>) {
         let visit = self.visits.len() as u32;
-        let latest = self.memo.entry(configuration.clone()).or_insert(visit);
+        let hash = FxBuildHasher.hash_one((progress, state_hash));
+        let latest = self.memo.entry(hash).or_insert(visit);
         let earlier = (*latest != visit).then_some(*latest);
 
         let mut other = earlier;
         while let Some(index) = other {
             let known = &self.visits[index as usize];
-            if known.used.is_subset(&used) {
+            if known.used.is_subset(used)
+                && known.progress == *progress
+                && self.states[known.state as usize] == state
+            {
                 return;
             }
             other = known.earlier;
@@ -413,25 +378,33 @@ impl<'a, S: Specification> Search<'a, S> {
         }
         *latest = visit;
 
-        let (furthest, _) = &self.furthest;
-        if (configuration.frontier, configuration.ahead.len())
-            > (furthest.frontier, furthest.ahead.len())
-        {
-            self.furthest = (configuration.clone(), visit);
-        }
+        let previous_state = parent.map(|(parent, _)| self.visits[parent as usize].state);
+        let state = match previous_state {
+            Some(index) if self.states[index as usize] == state => index,
+            _ => {
+                self.bytes += size_of::<S::State>() + hasher.bytes;
+                self.states.push(state);
+                self.states.len() as u32 - 1
+            }
+        };
 
-        self.bytes += ENTRY_SIZE + 8 * (configuration.ahead.high.len() + used.high.len());
+        self.bytes += VISIT_SIZE + 8 * (progress.ahead.high.len() + used.high.len());
         self.visits.push(Visit {
+            progress: progress.clone(),
+            state,
+            used: used.clone(),
             parent,
-            state: configuration.state,
-            used,
             earlier,
         });
         self.stack.push(Frame {
-            next_rank: configuration.frontier as usize,
-            configuration,
-            visit,
+            visit: visit as usize,
+            next_rank: progress.frontier,
         });
+
+        let furthest = &self.visits[self.furthest].progress;
+        if (progress.frontier, progress.ahead.len()) > (furthest.frontier, furthest.ahead.len()) {
+            self.furthest = visit as usize;
+        }
     }
 
     /// Returns `true` if the model refuses some completed call in some state. If it does not, the
@@ -456,9 +429,8 @@ impl<'a, S: Specification> Search<'a, S> {
 
     /// Returns the evidence of a search that has found no linearization.
     pub(super) fn dead_end(&self) -> DeadEnd {
-        let (configuration, last) = &self.furthest;
-        let frontier = configuration.frontier as usize;
-        let last = &self.visits[*last as usize];
+        let last = &self.visits[self.furthest];
+        let frontier = last.progress.frontier;
 
         // Follow the visits back to the start.
         let mut order = Vec::new();
@@ -477,7 +449,7 @@ impl<'a, S: Specification> Search<'a, S> {
         }
         order.reverse();
 
-        let refused = self.candidates(configuration, frontier);
+        let refused = self.candidates(&last.progress, frontier);
         let optional = self.optional.iter().enumerate();
         DeadEnd {
             omitted,
@@ -493,8 +465,8 @@ impl<'a, S: Specification> Search<'a, S> {
     }
 
     fn describe_state(&self, visit: &Visit) -> String {
-        let state = &self.states[visit.state as usize].state;
-        self.specification.describe(state)
+        self.specification
+            .describe(&self.states[visit.state as usize])
     }
 }
 

@@ -294,7 +294,7 @@ fn evidence_shows_the_order_and_what_cannot_follow() {
         verdict.anomalies[0].text,
         r#"process 1 answered dequeue [0] → 2 (operation 2), which no order of the operations on key "0" explains. The longest order that the model allows has 1 operation and ends in the state [1], which the operations marked ✗ cannot follow
   1. c0 (process 0) enqueue [0,1] → null               |--|
-     c3 (process 3) enqueue [0,5]                            |···········
+   ? c3 (process 3) enqueue [0,5]                            |···········
    ✗ c1 (process 1) dequeue [0] → 2                             |--|
    ✗ c2 (process 2) dequeue [0] → precondition-failed           |-----|"#
     );

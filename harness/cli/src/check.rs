@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use clap::{Args, ValueEnum};
+use clap::{ArgGroup, Args, ValueEnum};
 use swelkie::{ExitStatus, Harness, ModelName, RunSpec};
 use swelkie_analysis::histories::{self, InitialValue};
 use swelkie_checkers::Verdict;
@@ -37,14 +37,14 @@ An invoke is followed by an ok, fail or info event of the same process.";
 
 /// The arguments of `swelkie check`.
 #[derive(Args, Clone, Debug)]
+#[command(group = ArgGroup::new("specification").args(["workload", "model"]).required(true))]
 pub(crate) struct CheckArguments {
     /// Check the history against this workload
     #[arg(short = 'w', long, value_name = "NAME", value_parser = workload_parser())]
-    #[arg(required_unless_present = "model")]
     workload: Option<String>,
     /// Check that the history is linearizable under this program's sequential specification
     #[arg(long, value_name = "PROGRAM")]
-    #[arg(conflicts_with_all = ["workload", "consistency_models", "duplicates", "negative_balances", "initial_value"])]
+    #[arg(conflicts_with_all = ["consistency_models", "duplicates", "negative_balances", "initial_value"])]
     model: Option<PathBuf>,
     /// Wait this long for each answer of --model [default: 1m]
     #[arg(long, value_name = "TIME", conflicts_with = "workload", value_parser = parse::positive_seconds)]
