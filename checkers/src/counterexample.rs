@@ -20,6 +20,10 @@ pub(crate) fn value_text(json: &str) -> String {
 /// The operations that demonstrate an anomaly, and the relations between them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "an anomaly boxes its counterexample"
+)]
 pub enum Counterexample {
     /// Operations on one register, or on one key of a [model](crate::model), that are not
     /// linearizable.

@@ -69,7 +69,7 @@ use crate::history::{History, Operation, Outcome, Value};
 use crate::kinds::CauseKind;
 use crate::verdict::Verdict;
 
-/// The search steps available to a history of any length: several seconds.
+/// The search steps available to a history of any length.
 const BUDGET: u64 = 100_000_000;
 /// Additional steps per operation, so that length alone does not exhaust the budget.
 const BUDGET_PER_OPERATION: u64 = 2_000;
