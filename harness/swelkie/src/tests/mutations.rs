@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 use serde_json::{Value, json};
-use swelkie_analysis::check::{JournalAnalysis, Requirements, check_run};
+use swelkie_analysis::check::{JournalAnalysis, OwnChecks, Requirements, check_run};
 use swelkie_checkers::{Validity, Verdict};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::Engine;
@@ -354,9 +354,12 @@ fn verdict(row: &Row, defect: Option<Defect>, seed: u64) -> Verdict {
     Simulation::new(&mut engine, &mut make_node, spec.seed(), &names, limits).run(&mut |_, _| {});
 
     let outcome = engine.into_outcome();
-    check_run(&outcome, &Requirements::default(), None, |_| {
-        JournalAnalysis::default()
-    })
+    check_run(
+        &outcome,
+        &Requirements::default(),
+        &OwnChecks::default(),
+        |_| JournalAnalysis::default(),
+    )
     .verdict
 }
 
