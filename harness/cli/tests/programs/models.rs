@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Stdio;
 
 use crate::common::project::Project;
-use crate::common::{assert_exited, command, eventually, nodes_directory};
+use crate::common::{assert_exited, command, eventually, has_exited, nodes_directory};
 
 /// A history of Jepsen's, with a nemesis, in which the last read is stale.
 const STALE_READ: &str = r#"
@@ -37,8 +37,9 @@ fn project() -> Project {
     project
 }
 
-fn assert_descendant_exited(project: &Project) {
-    assert_exited(&[project.read("pid").trim().parse().unwrap()]);
+/// Returns the id of the process that the model has started.
+fn descendant(project: &Project) -> i32 {
+    project.read("pid").trim().parse().unwrap()
 }
 
 #[test]
@@ -88,7 +89,7 @@ fn broken_model_is_unknown_and_leaves_no_process() {
             "{checked}"
         );
         assert!(checked.stdout.contains(expected), "{checked}");
-        assert_descendant_exited(&project);
+        assert_exited(&[descendant(&project)]);
     }
 
     project.write_script(
@@ -96,7 +97,7 @@ fn broken_model_is_unknown_and_leaves_no_process() {
         "sleep 300 & echo $! > pid; exec ./register_model.py",
     );
     assert_eq!(project.run("check --model ./model history.edn").status, 1);
-    assert_descendant_exited(&project);
+    assert_exited(&[descendant(&project)]);
 }
 
 #[test]
@@ -132,7 +133,10 @@ fn interrupt_stops_model() {
         unsafe { libc::kill(child.id().cast_signed(), libc::SIGINT) };
         let status = child.wait().unwrap();
         assert!(matches!(status.code(), None | Some(130)), "{status}");
-        assert_descendant_exited(&project);
+        // The signal ends `check` at once, and its supervisor cleans up afterward.
+        eventually("the model to be killed", || {
+            has_exited(descendant(&project))
+        });
     }
 }
 
