@@ -115,6 +115,9 @@ impl Tracer {
     pub fn continue_stopped(&mut self, _: usize) -> bool {
         match self.0 {}
     }
+    pub fn postpone_start(&mut self, _: usize, _: u64) {
+        match self.0 {}
+    }
     pub fn halt_at_disk_calls(&mut self, _: usize, _: &'static [CallPhase]) {
         match self.0 {}
     }

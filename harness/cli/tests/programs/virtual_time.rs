@@ -264,6 +264,19 @@ fn time_seeded_rngs_differ_between_nodes() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn time_seeded_rngs_differ_between_nodes_that_restart_during_a_pause() {
+    let run = simulated("unique-ids", "random_ids.py", &[]).schedule(
+        r#"fault = [
+            { kind = "pause", targets = "all", at = "100ms", for = "400ms" },
+            { kind = "kill", targets = "all", at = "200ms", for = "100ms" },
+        ]"#,
+    );
+    let report = run.nodes(2).report();
+    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+}
+
+#[test]
 #[ignore = "slow"]
 fn only_power_failure_loses_unsynced_writes() {
     for (fault, arguments, valid) in [

@@ -143,10 +143,17 @@ impl Driver<'_> {
     }
 
     fn resume(&mut self, process_id: ProcessId) {
-        self.nodes[process_id].paused = false;
-        if let Some(process) = &mut self.nodes[process_id].process {
-            process.woken |= self.tracer.continue_stopped(process.tracer_index);
-        }
+        let node = &mut self.nodes[process_id];
+        node.paused = false;
+        let Some(process) = &mut node.process else {
+            return;
+        };
+        process.woken |= self.tracer.continue_stopped(process.tracer_index);
+
+        // Processes that were paused before they first ran would all begin at this instant.
+        let seed = node_seed(self.settings.seed, &node.files.name, node.incarnation);
+        let start_ns = self.now.0 + start_delay_nanos(process_id, seed);
+        self.tracer.postpone_start(process.tracer_index, start_ns);
     }
 
     /// Applies a node's clock offset and drift to its current process.

@@ -183,6 +183,23 @@ impl Tracer {
         Ok(node)
     }
 
+    /// Moves the start of a node to the run time `start_ns`, unless its program has begun to run.
+    pub fn postpone_start(&mut self, node: usize, start_ns: u64) {
+        let start = self.nodes[node].clock.deadline_at(start_ns);
+        let waiting = self.threads.iter().find(|(_, thread)| {
+            let is_at_exec = matches!(
+                thread.state,
+                ThreadState::Waiting(Wait::Retry(Resume::Event(StopReason::Exec)), _)
+            );
+            thread.node == node && is_at_exec
+        });
+        if let Some((id, _)) = waiting
+            && let ThreadState::Waiting(_, deadline) = &mut self.threads[id].state
+        {
+            *deadline = start;
+        }
+    }
+
     /// Starts to track the unsynced changes to a data directory, unless an earlier incarnation's
     /// changes still apply.
     fn track_disk(&mut self, settings: &DiskSettings) -> io::Result<()> {
