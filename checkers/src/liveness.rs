@@ -291,7 +291,11 @@ pub fn describe_error(operation: &Operation) -> String {
         return "no reply".to_owned();
     };
 
-    let kind = short(cause.kind.as_str());
+    // An imported history need not name its errors.
+    let kind = match cause.kind.as_str() {
+        "" => "an error".to_owned(),
+        kind => short(kind),
+    };
     if cause.text.is_empty() {
         kind
     } else {

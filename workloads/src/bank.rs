@@ -88,11 +88,16 @@ impl Bank {
         }
     }
 
-    fn check_from(&self, history: &History, initial: Initial, has_final_reads: bool) -> Verdict {
+    fn check_from(
+        &self,
+        history: &History,
+        initial: Initial,
+        final_reads: bank::FinalReads,
+    ) -> Verdict {
         let rules = Rules {
             initial,
             negative_balances: self.negative_balances,
-            has_final_reads,
+            final_reads,
         };
         bank::check(history, &rules)
     }
@@ -210,7 +215,11 @@ impl Workload for Bank {
 
     fn check(&self, history: &History) -> Verdict {
         let initial = Balances::parse(INITIAL_BALANCES).expect("the constant is an object");
-        self.check_from(history, Initial::Balances(initial), true)
+        self.check_from(
+            history,
+            Initial::Balances(initial),
+            bank::FinalReads::UntilAgreement,
+        )
     }
 
     /// A history does not record the initial balances. Unless they are given, any account is
@@ -222,18 +231,23 @@ impl Workload for Bank {
         let history = &*imported.history;
 
         // Only our own runs mark reads as `recovery`.
-        let of_run = (!imported.recovery.is_empty()).then_some(INITIAL_BALANCES);
+        let is_of_run = !imported.recovery.is_empty();
+        let final_reads = match (has_final_reads, is_of_run) {
+            (false, _) => bank::FinalReads::Absent,
+            (true, false) => bank::FinalReads::Once,
+            (true, true) => bank::FinalReads::UntilAgreement,
+        };
+        let of_run = is_of_run.then_some(INITIAL_BALANCES);
         if let Some(initial) = imported.initial.or(of_run).and_then(Balances::parse) {
             let initial = Initial::Balances(initial);
-            return verdict.merge(self.check_from(history, initial, has_final_reads));
+            return verdict.merge(self.check_from(history, initial, final_reads));
         }
 
         let total = bank::totals(history)
             .find(|&total| total == TOTAL)
             .or_else(|| bank::totals(history).next())
             .unwrap_or(TOTAL);
-        let verdict =
-            verdict.merge(self.check_from(history, Initial::Total(total), has_final_reads));
+        let verdict = verdict.merge(self.check_from(history, Initial::Total(total), final_reads));
         if total == TOTAL {
             return verdict;
         }
@@ -264,8 +278,9 @@ impl Workload for Bank {
         let ending = match verdict.metrics.count_of("bank.reconciled-count") {
             0 => format!(", across {transfers}; the final balances were not checked"),
             reads => format!(
-                ", and {} matched {transfers}",
-                all_counted(reads, "final read")
+                ", and {} {} consistent with {transfers}",
+                all_counted(reads, "final read"),
+                if reads == 1 { "was" } else { "were" },
             ),
         };
         Some(text + &ending)

@@ -188,8 +188,8 @@ impl Workload for Counter {
         verdict
     }
 
-    /// Checks the final reads. If there are none and reads may be stale, the last successful read
-    /// after all adds takes their place.
+    /// Checks the final reads or, if there are none, the last successful read after all adds. If no
+    /// read may be stale, the history can do without both.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
         let mut verdict = Verdict::valid();
         let has_final_reads = imported.select_final_reads(&mut verdict);
@@ -199,16 +199,14 @@ impl Workload for Counter {
 
         let after_writes = imported.first_after_writes();
         let history = &mut *imported.history;
-        if self.fresh_reads {
-            imported.is_pooled = true;
-            return verdict
-                .merge(counter::check_unfinished(history, self.name))
-                .merge(counter::check_fresh(history, self.name));
-        }
-
+        imported.is_pooled = true;
         let mut reads = history.operations[after_writes..].iter_mut();
         let Some(last) = reads.rfind(|read| read.outcome == Outcome::Ok) else {
-            return counter::check_unfinished(history, self.name).merge(Verdict::unknown(
+            let verdict = verdict.merge(counter::check_unfinished(history, self.name));
+            if self.fresh_reads {
+                return verdict.merge(counter::check_fresh(history, self.name));
+            }
+            return verdict.merge(Verdict::unknown(
                 AnomalyKind::NoFinalRead,
                 "no successful read follows the last add\nhelp: if no read may be stale, as in \
                  Jepsen's counter, pass --consistency-models linearizable",
@@ -217,12 +215,13 @@ impl Workload for Counter {
         last.phase = Phase::Final;
         history.nodes[last.node].checked = true;
 
-        imported.is_pooled = true;
-        verdict.warn(
-            "pooled-reads",
-            "the history marks no final reads, so reads were pooled, as Maelstrom does for sets: \
-             only the last read in the history must return the sum",
-        );
+        if !self.fresh_reads {
+            verdict.warn(
+                "pooled-reads",
+                "the history marks no final reads, so reads were pooled, as Maelstrom does for \
+                 sets: only the last read in the history must return the sum",
+            );
+        }
         verdict.merge(self.check(history))
     }
 

@@ -39,6 +39,9 @@ pub enum DecodeError {
     /// The event has a `key` field, but the decoder is for a single object.
     #[error("this event has a `key` field, but earlier events have none")]
     UnsupportedKey,
+    /// The event has a `key` field, which a model would not see.
+    #[error("a model does not see the `key` field\nhelp: make the key a part of `value`")]
+    KeyForModel,
     /// A completion names a different key than its invocation.
     #[error("the key is {found}; expected {expected}, as in its invocation")]
     KeyMismatch {
@@ -283,8 +286,11 @@ impl Decoder {
         fields: Fields,
         values: &mut ValueTable,
     ) -> Result<Value, DecodeError> {
-        if fields.key.is_some() && !matches!(self.schema, Schema::Registers) {
-            return Err(DecodeError::UnsupportedKey);
+        match self.schema {
+            _ if fields.key.is_none() => {}
+            Schema::Registers => {}
+            Schema::Unchecked => return Err(DecodeError::KeyForModel),
+            _ => return Err(DecodeError::UnsupportedKey),
         }
 
         match (self.schema, f) {

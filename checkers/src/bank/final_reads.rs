@@ -7,7 +7,7 @@ use itertools::Itertools as _;
 use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, excerpt, list};
 
-use super::{BALANCES_CHARS, Balances, Read, Rules, TRANSFER, Transfer};
+use super::{BALANCES_CHARS, Balances, FinalReads, Read, Rules, TRANSFER, Transfer};
 use crate::excuses::Class;
 use crate::history::{History, Outcome, Phase};
 use crate::kinds::AnomalyKind;
@@ -17,6 +17,10 @@ use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
 /// The number of partial sums after which the search for indeterminate transfers gives up. It is
 /// enough for any 13 transfers, and for many more if they are small.
 const SEARCH_BUDGET: usize = 1 << 14;
+
+/// The number of indeterminate transfers that causes a warning. With five accounts, they hide the loss
+/// of one acknowledged transfer in about a quarter of the cases.
+const MANY_INDETERMINATE: usize = 12;
 
 /// An amount for each account. Uses `i128` so that sums cannot overflow.
 type Amounts = BTreeMap<String, i128>;
@@ -35,6 +39,13 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
 
     let initial = rules.initial.balances();
     let initial = initial.or_else(|| read_before_transfers(history, rules, reads));
+    let indeterminate = history
+        .operations
+        .iter()
+        .filter(|operation| operation.f == TRANSFER)
+        .filter(|transfer| matches!(transfer.outcome, Outcome::Info | Outcome::Pending))
+        .count();
+
     let mut wrong = Findings::default();
     if let Some(initial) = initial {
         verdict
@@ -57,7 +68,9 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
         );
     }
 
+    let must_agree = rules.final_reads == FinalReads::UntilAgreement || indeterminate == 0;
     if wrong.count == 0
+        && must_agree
         && let Some((first, others)) = final_reads.split_first()
     {
         for read in others {
@@ -70,6 +83,14 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
                 wrong.push(anomaly(history, read, &problem).with_operations([first.index]));
             }
         }
+    }
+
+    if wrong.count == 0 && indeterminate >= MANY_INDETERMINATE && !final_reads.is_empty() {
+        let text = format!(
+            "{indeterminate} transfers are indeterminate, so the final balances may hide lost or \
+             repeated ones; use fewer faults or clients, or a longer --rpc-timeout"
+        );
+        verdict.warn("indeterminate-transfers", text);
     }
 
     let metric = "bank.anomalies.wrong-balances";

@@ -12,7 +12,7 @@
 //! As in `jepsen.tests.bank`, a read may be stale, and may omit an empty account. Snapshot isolation
 //! is therefore enough to pass. Unlike there, the final reads must include every acknowledged
 //! transfer and no failed one. That check is exact, unless many transfers are indeterminate. Each
-//! balance must then lie within the bounds that they allow.
+//! balance must then lie within the bounds that they allow, and the verdict has a warning.
 
 mod final_reads;
 #[cfg(test)]
@@ -114,8 +114,19 @@ pub struct Rules {
     pub initial: Initial,
     /// The policy for overdrawn accounts.
     pub negative_balances: NegativeBalances,
-    /// `true` if the history ends with final reads, of which at least one must succeed.
-    pub has_final_reads: bool,
+    /// The reads with which the history ends.
+    pub final_reads: FinalReads,
+}
+
+/// The way in which a history has read the final balances.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FinalReads {
+    /// There are no final reads.
+    Absent,
+    /// The reads were made once, so an indeterminate transfer may have taken effect between them.
+    Once,
+    /// The reads were repeated until the nodes agreed, or had had the time to.
+    UntilAgreement,
 }
 
 /// The policy for a balance below zero.
@@ -324,7 +335,7 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
     );
 
     liveness::check(history, &mut verdict);
-    if rules.has_final_reads {
+    if rules.final_reads != FinalReads::Absent {
         final_reads::check(history, rules, &reads, &mut verdict);
     }
     if let Some(&index) = unreadable.first() {

@@ -29,16 +29,16 @@ fn final_read(builder: &mut HistoryBuilder, node: usize, span: Span, balances: &
     builder.operations.last_mut().unwrap().0.phase = Phase::Final;
 }
 
-fn rules(has_final_reads: bool) -> Rules {
+fn rules(final_reads: FinalReads) -> Rules {
     Rules {
         initial: Initial::Balances(Balances::parse(INITIAL).unwrap()),
         negative_balances: NegativeBalances::Forbid,
-        has_final_reads,
+        final_reads,
     }
 }
 
 fn verdict(builder: &HistoryBuilder) -> Verdict {
-    check(&builder.build(), &rules(false))
+    check(&builder.build(), &rules(FinalReads::Absent))
 }
 
 /// Returns every state that a serial bank can reach from [`INITIAL`]. It computes no total.
@@ -156,7 +156,7 @@ fn transfers_must_be_visible_and_should_overlap() {
 fn final_balances_are_those_of_some_subset_of_the_indeterminate_transfers() {
     let rules = Rules {
         negative_balances: NegativeBalances::Allow,
-        ..rules(true)
+        ..rules(FinalReads::UntilAgreement)
     };
     let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
     let mut results = BTreeSet::new();
@@ -199,7 +199,7 @@ fn final_balances_are_those_of_some_subset_of_the_indeterminate_transfers() {
 fn bounds_apply_if_there_are_too_many_subsets() {
     let rules = Rules {
         negative_balances: NegativeBalances::Allow,
-        ..rules(true)
+        ..rules(FinalReads::UntilAgreement)
     };
     let mut builder = HistoryBuilder::new(1);
     for (amount, (from, to)) in iproduct!(100..200, [(0, 1), (1, 2), (2, 0)]) {
@@ -211,8 +211,13 @@ fn bounds_apply_if_there_are_too_many_subsets() {
         let mut builder = builder.clone();
         let balances = json!({"0": 2 - moved, "1": 1 + moved}).to_string();
         final_read(&mut builder, 0, ok(10, 11), &balances);
-        let validity = check(&builder.build(), &rules).validity;
-        assert_eq!(validity == Validity::Valid, is_possible, "{moved}");
+        let verdict = check(&builder.build(), &rules);
+        assert_eq!(verdict.validity == Validity::Valid, is_possible, "{moved}");
+        let mut warnings = verdict.warnings.iter().map(|warning| warning.kind);
+        assert_eq!(
+            warnings.any(|kind| kind == "indeterminate-transfers"),
+            is_possible
+        );
     }
 }
 
@@ -232,10 +237,13 @@ fn final_reads_must_agree_and_one_must_succeed() {
             final_read(&mut builder, node, span(10, 11), balances.unwrap_or(""));
         }
 
-        let verdict = check(&builder.build(), &rules(true));
+        let verdict = check(&builder.build(), &rules(FinalReads::UntilAgreement));
         let mut found = verdict.anomalies.iter().map(|anomaly| &anomaly.kind);
         assert_eq!(found.join(" "), kinds, "{reads:?}");
         let mut found = verdict.warnings.iter().map(|warning| warning.kind);
         assert_eq!(found.join(" "), warnings, "{reads:?}");
+
+        let verdict = check(&builder.build(), &rules(FinalReads::Once));
+        assert_ne!(verdict.validity, Validity::Invalid, "{reads:?}");
     }
 }

@@ -406,6 +406,7 @@ fn linearizable_counters_and_sets_have_no_stale_reads() {
         (1, "g-counter", "add 1 -> ok 1; read nil -> ok 0; read nil -> ok 1"),
         (0, "g-counter", "read nil -> ok nil; add 1 -> ok 1; read nil -> ok 1; add 1 -> ok 1"),
         (2, "g-counter", "read nil -> ok 0; add 1 -> ok 1"),
+        (1, "g-counter", "add 1 -> ok 1; add 5 -> info 5; read nil -> ok 3"),
         (1, "pn-counter", "add -1 -> ok -1; read nil -> ok 0; read nil -> ok -1"),
         (1, "g-set", "add 1 -> ok 1; read nil -> ok []; read nil -> ok [1]"),
         (0, "g-set", "add 1 -> ok 1; add 2 -> info 2; read nil -> ok [1]; read nil -> ok [1 2]"),
