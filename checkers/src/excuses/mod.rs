@@ -110,6 +110,8 @@ pub enum CircumstanceKind {
     LineDiscarded,
     /// The simulator slowed the node down.
     Throttled,
+    /// The nodes have used a part of the host that only namespaces would make private to each.
+    SharedHost,
     /// The node tried to reach an address that the simulation lacks, and no fault had any effect.
     UnreachableAddress,
     /// The node's adapter is failing, and has attempted no connection since its server restarted.

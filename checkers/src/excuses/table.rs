@@ -2,7 +2,7 @@
 
 use super::CircumstanceKind::{
     self, AllAdaptersSilent, DiskError, EarlierOutage, EndedEarly, Joining, Leaving, LineDiscarded,
-    Live, MessageLoss, NoReconnect, NodeDown, PeerDown, RespondsToPeers, SilentAdapter,
+    Live, MessageLoss, NoReconnect, NodeDown, PeerDown, RespondsToPeers, SharedHost, SilentAdapter,
     StoresNothing, Supervised, Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress,
     Wiped,
 };
@@ -40,6 +40,8 @@ pub(super) const TABLE: &[Row] = &[
     row(UnprovenAdapter,    &[Stall],                           Any, AtEnd,  Doubt),
     row(EarlierOutage,      &[Stall],                           Any, AtEnd,  Doubt),
     row(Throttled,          LIVENESS,                           Any, During, Doubt),
+    row(SharedHost,         LIVENESS,                           Any, During, Doubt),
+    row(SharedHost,         &[Exit, Panic],                     Any, During, Doubt),
 ];
 
 /// The rule that a kind of circumstance excuses some classes of anomaly.

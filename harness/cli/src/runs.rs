@@ -1,11 +1,10 @@
 //! Finds the stored run that a command refers to.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use swelkie::Harness;
+use swelkie::{ExitStatus, Harness};
 use swelkie_protocol::text::list;
 use swelkie_store::archive::{self, Archive};
 
@@ -49,13 +48,24 @@ impl RunSelector {
 
 fn latest_run(store: &Path) -> Result<PathBuf> {
     let latest = store.join("latest");
-    if fs::symlink_metadata(&latest).is_err() {
-        bail_usage!(
+    if latest.is_symlink() {
+        return Ok(latest);
+    }
+
+    // The artifacts of CI systems lack the link, which would point to a failing run if there is one.
+    let names = archive::names(store).unwrap_or_default();
+    let has_failed = |name: &&String| {
+        Archive::open(&store.join(name))
+            .is_ok_and(|run| run.report.exit_status != ExitStatus::Success)
+    };
+    match names.iter().find(has_failed).or(names.first()) {
+        Some(name) => Ok(store.join(name)),
+        None if is_run(&latest) => Ok(latest),
+        None => bail_usage!(
             "no runs found in {}\nhelp: create one with `swelkie test`, or select another store with --store",
             store.display()
-        );
+        ),
     }
-    Ok(latest)
 }
 
 /// Resolves `run`, which is a directory, a name in the store, or a unique prefix of a name with or
@@ -129,7 +139,9 @@ fn similar_name<'a>(run: &str, names: &'a [String]) -> Option<&'a String> {
 
 /// Opens the run in `directory`.
 pub(crate) fn open_run(directory: &Path) -> Result<Archive> {
-    Archive::open(directory).map_err(usage_error)
+    let mut run = Archive::open(directory).map_err(usage_error)?;
+    swelkie::update_moved_run(&mut run);
+    Ok(run)
 }
 
 fn format_names(names: &[&String]) -> String {
@@ -145,7 +157,18 @@ fn format_names(names: &[&String]) -> String {
 }
 
 /// Returns `harness` with the environment of a stored run, and warns if a part of it is unusable here.
-pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Harness {
+///
+/// # Errors
+/// Returns an error if the initial data of the run is gone.
+pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Result<Harness> {
+    for directory in swelkie::changed_initial_data(run).map_err(usage_error)? {
+        terminal::warn(&format!(
+            "the initial data in {} has changed since the run, which has no copy of it; restore \
+             the directory to repeat the run",
+            terminal::display_name(&directory.to_string_lossy())
+        ));
+    }
+
     let (restored, replaced) = swelkie::stored_harness(&run.report, harness);
     if !replaced.is_empty() {
         terminal::warn(&format!(
@@ -153,5 +176,5 @@ pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Harness {
             list(&replaced, replaced.len()).escape_debug()
         ));
     }
-    restored
+    Ok(restored)
 }

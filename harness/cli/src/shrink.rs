@@ -71,7 +71,7 @@ pub(crate) fn shrink_after_run(
 
 /// Shrinks a run, then executes and prints the minimized run.
 fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<ExitStatus> {
-    let harness = &runs::restore_environment(run, harness);
+    let harness = &runs::restore_environment(run, harness)?;
     let signals = Signals::install()?;
     let progress = SearchProgress::new(false, &signals);
     let result = search::shrink(run, harness, options, &progress);

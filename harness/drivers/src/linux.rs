@@ -114,7 +114,7 @@ pub(crate) mod namespaces {
     use std::path::{Path, PathBuf};
 
     use rustix::fs::{Mode, OFlags};
-    use rustix::mount::{MountFlags, MountPropagationFlags};
+    use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags};
     use rustix::thread::move_into_link_name_space;
 
     /// A handle that keeps the mount namespace and the IPC namespace of a simulated host alive.
@@ -229,6 +229,11 @@ pub(crate) mod namespaces {
         Ok(rustix::mount::mount_bind_recursive(source, target)?)
     }
 
+    /// Detaches the mount at `target` and the mounts below it. Requires [`unshare`].
+    pub(crate) fn unmount(target: &Path) -> io::Result<()> {
+        Ok(rustix::mount::unmount(target, UnmountFlags::DETACH)?)
+    }
+
     /// Mounts an overlay of `lower` on `target`, which stores its changes in `upper`. Requires
     /// [`unshare`].
     pub(crate) fn mount_overlay(
@@ -301,6 +306,10 @@ pub(crate) mod namespaces {
     }
 
     pub(crate) fn mount(_: &OsStr, _: &Path) -> Result<()> {
+        Err(Unsupported.into())
+    }
+
+    pub(crate) fn unmount(_: &Path) -> Result<()> {
         Err(Unsupported.into())
     }
 

@@ -20,6 +20,7 @@ mod layout;
 mod offset_mistake;
 pub mod regular_file;
 pub mod report;
+pub mod sparse;
 pub mod store;
 pub mod timeline;
 mod tree;

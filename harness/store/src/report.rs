@@ -225,6 +225,21 @@ pub struct VirtualTime {
     /// The directories that each node should have had to itself, such as `/run`, but did not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shared_directories: Vec<PathBuf>,
+    /// The path at which the programs saw the files of the run.
+    pub run_directory: PathBuf,
+    /// Some of the files that the programs have left elsewhere on the host.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub left_behind: BTreeMap<String, FileChange>,
+}
+
+/// The effect of a run on a file of the host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FileChange {
+    /// The file did not exist before the run.
+    Created,
+    /// The file existed before the run.
+    Modified,
 }
 
 /// The inputs of a simulation of programs that its specification does not determine.
@@ -236,19 +251,16 @@ pub struct HostInputs {
     /// The absolute paths in `variables` that did not exist.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub missing_paths: BTreeSet<String>,
-    /// The programs, and the files that their arguments name, by absolute path.
-    pub files: BTreeMap<String, FileVersion>,
+    /// A digest of each program, of each file that an argument names, and of the initial data, by
+    /// absolute path. It is empty if no records were to be kept.
+    pub files: BTreeMap<String, String>,
     /// The effective user ID.
     pub user: u32,
-}
-
-/// The metadata by which a change to a file is recognized.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FileVersion {
-    /// The size in bytes.
-    pub bytes: u64,
-    /// The time of the last modification, in milliseconds since 1970.
-    pub modified_ms: i64,
+    /// The release of Linux.
+    pub kernel: String,
+    /// The model of the host's CPU, or `None` if the programs saw the simulated one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub visible_cpu: Option<String>,
 }
 
 /// Details of one execution, which can differ between runs with the same seed.

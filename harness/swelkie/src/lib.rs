@@ -83,6 +83,7 @@
 mod environment;
 mod error;
 mod harness;
+mod host;
 mod inputs;
 pub mod names;
 mod paths;
@@ -103,7 +104,10 @@ pub use error::{RunError, UsageError};
 pub use harness::{Harness, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
 pub use plan::{Plan, ValueLabels, check_models, model_program, node_command};
 pub use run::{Watcher, run};
-pub use stored::{UnregisteredNode, check_registered, stored_harness, stored_spec};
+pub use stored::{
+    MissingInitialData, UnregisteredNode, changed_initial_data, check_registered, stored_harness,
+    stored_spec, update_moved_run,
+};
 
 pub use swelkie_checkers::availability::Availability;
 pub use swelkie_checkers::bank::NegativeBalances;

@@ -14,7 +14,7 @@ pub(crate) fn portable(spec: &RunSpec, project: &Path) -> RunSpec {
     spec.store = None;
     spec.no_store = None;
     embed_inputs(&mut spec);
-    make_relative(&mut spec, project);
+    make_relative(&mut spec, project, project);
     spec
 }
 
@@ -36,8 +36,9 @@ fn embed_inputs(spec: &mut RunSpec) {
     }
 }
 
-/// Makes the paths in `spec` that are inside `project` relative to that directory.
-fn make_relative(spec: &mut RunSpec, project: &Path) {
+/// Makes the paths in `spec` that are inside `project` relative to that directory. `checkout` is the
+/// directory in which the project's files are now.
+pub(crate) fn make_relative(spec: &mut RunSpec, project: &Path, checkout: &Path) {
     for program in spec.programs_mut() {
         if let Some(relative) = relative_path(program, project) {
             *program = relative;
@@ -53,9 +54,8 @@ fn make_relative(spec: &mut RunSpec, project: &Path) {
     let wrapper_program = spec.wrap.iter_mut().flatten().take(1);
     let node_arguments = spec.args.iter_mut().flatten();
     for word in wrapper_program.chain(node_arguments) {
-        let path = Path::new(word);
-        if path.is_file()
-            && let Some(relative) = relative_path(path, project)
+        if let Some(relative) = relative_path(Path::new(word), project)
+            && checkout.join(&relative).is_file()
         {
             *word = relative.into();
         }

@@ -6,11 +6,15 @@ use std::path::{Path, PathBuf};
 use swelkie_drivers::programs::resolve_argument;
 use swelkie_nodes::Registry;
 use swelkie_report::shell::quote;
-use swelkie_spec::{Faults, InputFile, RunSpec, TopologyChoice};
+use swelkie_report::summary::safe;
+use swelkie_spec::{Faults, InputFile, NodePath, RunSpec, TopologyChoice};
 use swelkie_store::archive::Archive;
 use swelkie_store::report::Report;
 
 use crate::harness::Harness;
+use crate::host;
+use crate::paths::relative_to_current_dir;
+use crate::portable::{local_arguments, local_programs, make_relative};
 
 /// The error for a stored run whose node is registered by another program than the running one.
 #[derive(Debug, thiserror::Error)]
@@ -50,25 +54,138 @@ pub fn check_registered(report: &Report, registry: &Registry) -> Result<(), Unre
     }
 }
 
+/// The error for a stored run whose `--initial-data` no longer exists.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the run started from the initial data in {}, which does not exist, and has no copy of it\n\
+     help: restore or rebuild that directory, or change --initial-data in this command: {}",
+    .directory.to_string_lossy().escape_debug(),
+    safe(.command)
+)]
+pub struct MissingInitialData {
+    /// The path at which the directory was expected.
+    pub directory: PathBuf,
+    /// The command that reproduces the run.
+    pub command: String,
+}
+
+/// Returns the directories of `--initial-data` whose contents differ from those that a stored
+/// simulation has recorded.
+///
+/// # Errors
+/// Returns an error if a directory does not exist.
+pub fn changed_initial_data(run: &Archive) -> Result<Vec<PathBuf>, MissingInitialData> {
+    let recorded = run.report.run.inputs.as_ref();
+    let recorded = recorded.map(|inputs| &inputs.files);
+
+    let mut changed = Vec::new();
+    for NodePath { path, .. } in stored_spec(run).initial_data.unwrap_or_default() {
+        if !path.is_dir() {
+            return Err(MissingInitialData {
+                directory: path,
+                command: run.report.run.command.clone(),
+            });
+        }
+        if let Some(files) = recorded.filter(|files| !files.is_empty())
+            && let Ok(digest) = host::digest(&path)
+            && !files.values().any(|known| *known == digest)
+        {
+            changed.push(path);
+        }
+    }
+    Ok(changed)
+}
+
 /// Returns the specification of a stored run, with paths that are valid in the current directory.
 ///
-/// Relative paths refer to the directory in which the run was started. If that directory no longer
-/// exists, for example because the run was downloaded from CI, they are left unchanged. Input
-/// files are read from the store that holds the run now, which may have been moved.
+/// The run may have been downloaded from CI. Its paths then refer to the store that holds it now, and
+/// to the current directory if that is a checkout of the project.
 #[must_use]
 pub fn stored_spec(run: &Archive) -> RunSpec {
-    let report = &run.report;
-    let mut spec = report.spec.clone();
-    if let Some(directory) = &report.run.working_directory
-        && directory.is_dir()
-        && std::env::current_dir().ok().as_ref() != Some(directory)
+    let mut spec = run.report.spec.clone();
+    let project = project_directory(run);
+    if let Some(recorded) = &run.report.run.working_directory
+        && *recorded != project
     {
-        make_absolute(&mut spec, directory);
+        make_relative(&mut spec, recorded, &project);
+        move_words(&mut spec, recorded, &project);
     }
-    if let Some(store) = current_store(run) {
-        relocate_inputs(&mut spec, store);
+    if has_moved(run) {
+        move_store(&mut spec, run);
+    }
+
+    if project.is_absolute() && std::env::current_dir().ok().as_ref() != Some(&project) {
+        make_absolute(&mut spec, &project);
+    } else if let Some(store) = &mut spec.store
+        && has_moved(run)
+    {
+        *store = relative_to_current_dir(store).to_owned();
     }
     spec
+}
+
+/// Rewrites the paths and commands that a run has recorded for its reader, if the run has been moved.
+pub fn update_moved_run(run: &mut Archive) {
+    if !has_moved(run) {
+        return;
+    }
+
+    let spec = stored_spec(run);
+    let info = &mut run.report.run;
+    let mut harness = Harness::default();
+    if let Some(program) = &info.program {
+        harness.program = program.into();
+    }
+    info.command = harness.format_command(&spec);
+    if info.live_command.is_some() {
+        info.live_command = Some(harness.live_command(&spec));
+    }
+
+    let directory = relative_to_current_dir(&run.directory);
+    let Some(recorded) = info.directory.replace(directory.to_owned()) else {
+        return;
+    };
+    let trace = info.trace.iter_mut().map(|trace| &mut trace.file);
+    for file in info.report.iter_mut().chain(trace) {
+        if let Ok(name) = file.strip_prefix(&recorded) {
+            *file = directory.join(name);
+        }
+    }
+}
+
+/// Returns `true` if a run is no longer in the store to which it was written.
+fn has_moved(run: &Archive) -> bool {
+    let started_in = run.report.run.working_directory.clone().unwrap_or_default();
+    let store = started_in.join(run.report.spec.store()).canonicalize();
+    match (store, run.directory.canonicalize()) {
+        (Ok(store), Ok(directory)) => directory.ancestors().nth(2) != Some(&store),
+        _ => true,
+    }
+}
+
+/// Returns the directory that the relative paths of a stored run refer to.
+///
+/// That is the directory in which the run was started, unless the run has been moved. It may then
+/// belong to another machine, and its path may exist here by chance, as `/work` does.
+pub(crate) fn project_directory(run: &Archive) -> PathBuf {
+    let current = std::env::current_dir().unwrap_or_default();
+    let Some(recorded) = &run.report.run.working_directory else {
+        return current;
+    };
+    if !recorded.is_dir() {
+        return current;
+    }
+
+    let count_files = |project: &Path| {
+        let mut spec = run.report.spec.clone();
+        make_relative(&mut spec, recorded, project);
+        local_programs(&spec, project).len() + local_arguments(&spec, project).len()
+    };
+    if has_moved(run) && count_files(&current) >= count_files(recorded) {
+        current
+    } else {
+        recorded.clone()
+    }
 }
 
 /// Returns `harness` with the environment that the programs of a stored simulation inherited.
@@ -90,25 +207,51 @@ pub fn stored_harness(report: &Report, harness: &Harness) -> (Harness, Vec<Strin
     )
 }
 
-/// Returns the store that contains a run's directory, which is `<store>/<workload>/<name>`.
-fn current_store(run: &Archive) -> Option<&Path> {
-    run.directory.parent()?.parent()
+/// Moves the paths in the nodes' arguments and variables from the project at `recorded` to its
+/// `checkout`. Planning resolves only files, so directories such as a class path are absolute.
+fn move_words(spec: &mut RunSpec, recorded: &Path, checkout: &Path) {
+    // The root directory contains every path, and not only those of the project.
+    if recorded.parent().is_none() {
+        return;
+    }
+
+    let arguments = spec.args.iter_mut().chain(&mut spec.wrap).flatten();
+    let variables = spec.env.iter_mut().flatten();
+    let values = variables.filter_map(|variable| variable.value.as_mut());
+    for word in arguments.chain(values) {
+        let paths = std::env::split_paths(word).map(|path| match path.strip_prefix(recorded) {
+            Ok(inside) => checkout.iter().chain(inside).collect(),
+            Err(_) => path,
+        });
+        if let Ok(moved) = std::env::join_paths(paths) {
+            *word = moved;
+        }
+    }
 }
 
-/// Replaces the inputs that are missing from the original store with their copies in `store`.
-fn relocate_inputs(spec: &mut RunSpec, store: &Path) {
+/// Makes `spec` refer to the store that holds a `run` that has been moved, and to its input files.
+fn move_store(spec: &mut RunSpec, run: &Archive) {
+    // A run that was copied on its own is in no store, so further runs go to the default one.
+    let parent = run.directory.parent();
+    let store = parent
+        .filter(|parent| parent.ends_with(spec.workload()))
+        .and_then(Path::parent);
     let original_store = spec.store().to_owned();
+    spec.store = store.map(Path::to_owned);
+
+    let Some(store) = store else {
+        return;
+    };
     if let Some(Faults::File(file)) = &mut spec.faults {
-        relocate(file, &original_store, store);
+        move_input(file, &original_store, store);
     }
     if let Some(TopologyChoice::File(file)) = &mut spec.topology {
-        relocate(file, &original_store, store);
+        move_input(file, &original_store, store);
     }
 }
 
-fn relocate(file: &mut InputFile, original_store: &Path, store: &Path) {
-    if !file.path().exists()
-        && let Ok(relative) = file.path().strip_prefix(original_store)
+fn move_input(file: &mut InputFile, original_store: &Path, store: &Path) {
+    if let Ok(relative) = file.path().strip_prefix(original_store)
         && store.join(relative).exists()
     {
         *file = InputFile::new(store.join(relative));

@@ -183,6 +183,10 @@ pub trait DebugFrontend: fmt::Debug + Send + Sync {
 pub struct DiskSettings {
     /// The data directory, as the tracer sees it.
     pub directory: PathBuf,
+    /// The directory with all files of the run, as the node sees it.
+    pub run_directory: PathBuf,
+    /// The directories that the node should have to itself, but shares with other nodes.
+    pub shared_directories: Vec<PathBuf>,
     /// The mean duration of a sync in nanoseconds. Other changes take a tenth as long.
     pub sync_latency_ns: u64,
     /// The source of the duration of each call.
@@ -192,6 +196,19 @@ pub struct DiskSettings {
     pub tracks_unsynced: bool,
     /// `true` if the caller has emptied the directory for this incarnation.
     pub is_wiped: bool,
+}
+
+/// A file outside the run's directory that a node has created or has tried to write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HostFile {
+    /// The canonical path.
+    pub path: PathBuf,
+    /// The [data directory](DiskSettings::directory) of the first such node.
+    pub writer: PathBuf,
+    /// `true` if the file did not exist before.
+    pub is_created: bool,
+    /// `true` if the file has changed since the start of the run.
+    pub has_changed: bool,
 }
 
 /// The place of a node on the simulated network.
@@ -379,6 +396,14 @@ pub enum Halt {
         /// The error of the system call that failed.
         errno: i32,
     },
+    /// The tracer failed to take control of a timerfd on a host that denies `pidfd_getfd`.
+    TimerfdSetupFailed {
+        /// The error of the system call that failed.
+        errno: i32,
+    },
+    /// A thread is about to read the file at this path, which another node has written in a
+    /// [shared directory](DiskSettings::shared_directories).
+    SharedFile(PathBuf),
     /// The tracer failed to install the virtual clock in a new program.
     SetupFailed {
         /// The error of the system call that failed, if one did.
@@ -446,8 +471,6 @@ pub enum Nondeterminism {
     Aslr,
     /// Programs can read the real cycle counter, and the tracer cannot tell whether they do.
     RealCounter,
-    /// A timerfd could not be emulated, because `pidfd_getfd` is denied.
-    RealTimerfd,
     /// The tracer could not start to intercept the calls that report the times of files.
     FileMetadata,
     /// The host's hard limit of a resource is below the limit that programs see.
@@ -484,7 +507,6 @@ impl fmt::Display for Nondeterminism {
             Self::HostPids => f.write_str("programs see the host's PIDs"),
             Self::Aslr => f.write_str("address space layout randomization cannot be disabled"),
             Self::RealCounter => f.write_str("programs can read the real cycle counter"),
-            Self::RealTimerfd => f.write_str("a timerfd used the real clock"),
             Self::FileMetadata => f.write_str("a program can see the real times of its files"),
             Self::HostLimit { resource } => {
                 write!(

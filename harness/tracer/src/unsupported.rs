@@ -139,6 +139,12 @@ impl Tracer {
     pub fn file_outside(&self, _: &Path) -> Option<String> {
         match self.0 {}
     }
+    pub fn host_files(&self) -> Vec<crate::HostFile> {
+        match self.0 {}
+    }
+    pub fn has_common_ipc_key(&self) -> bool {
+        match self.0 {}
+    }
     pub fn resolve_refusals(&mut self, _: usize) {
         match self.0 {}
     }

@@ -147,9 +147,62 @@ fn timers_behave_as_on_linux() {
     assert_checks_hold("timers.c");
 }
 
+/// Makes `pidfd_getfd` fail in the calling thread and its descendants, as it does in Docker.
+fn deny_pidfd_getfd() {
+    let instruction = |code: u32, jf, k| libc::sock_filter {
+        code: code as u16,
+        jt: 0,
+        jf,
+        k,
+    };
+    let mut filter = [
+        instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0),
+        instruction(
+            libc::BPF_JMP | libc::BPF_JEQ,
+            1,
+            libc::SYS_pidfd_getfd as u32,
+        ),
+        instruction(
+            libc::BPF_RET,
+            0,
+            libc::SECCOMP_RET_ERRNO | libc::EPERM as u32,
+        ),
+        instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_ALLOW),
+    ];
+    let program = libc::sock_fprog {
+        len: filter.len() as u16,
+        filter: filter.as_mut_ptr(),
+    };
+
+    rustix::thread::set_no_new_privs(true).unwrap();
+    // SAFETY: the kernel only reads the program, which outlives the call.
+    let result = unsafe {
+        libc::prctl(
+            libc::PR_SET_SECCOMP,
+            libc::SECCOMP_MODE_FILTER,
+            &raw const program,
+        )
+    };
+    assert_eq!(result, 0);
+}
+
+#[test]
+fn timers_behave_as_on_linux_in_a_container() {
+    let check = || {
+        deny_pidfd_getfd();
+        assert_checks_hold("timers.c");
+    };
+    std::thread::spawn(check).join().unwrap();
+}
+
 #[test]
 fn transfers_behave_as_on_linux() {
     assert_checks_hold("transfers.c");
+}
+
+#[test]
+fn hopeless_calls_fail_as_on_linux() {
+    assert_checks_hold("hopeless.c");
 }
 
 #[test]

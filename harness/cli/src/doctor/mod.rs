@@ -28,9 +28,8 @@ const DETERMINISTIC: &str =
     "Simulation works on this machine and is deterministic for a given seed.\n";
 
 const PARTLY_DETERMINISTIC: &str = "\
-Simulation works on this machine, but programs that depend on their PID, their directory or memory
-addresses are not deterministic. Examples are Ruby's random numbers, and sets of objects ordered by
-address.
+Simulation works on this machine, but programs that depend on their PID or on memory addresses are
+not deterministic. Examples are Ruby's random numbers, and sets of objects ordered by address.
 
   docker run --security-opt seccomp=unconfined --security-opt systempaths=unconfined …
       fixes this in a container. Programs in that container can then make any system call, and use
@@ -40,6 +39,8 @@ address.
       then have the powers of root on the host.
   sudo swelkie …
       fixes this outside a container, on systems where users cannot create namespaces.
+  sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
+      fixes this on Ubuntu until the next reboot. Every program can then create namespaces.
 ";
 
 const REAL_COUNTER: &str = "\

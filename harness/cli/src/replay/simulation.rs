@@ -1,5 +1,6 @@
 //! Executes a simulated run again, and reports how it differs from the stored run.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ pub(super) fn run(
     arguments: &ReplayArguments,
     harness: &Harness,
 ) -> Result<ExitStatus> {
-    let harness = runs::restore_environment(stored, harness);
+    let harness = runs::restore_environment(stored, harness)?;
     let mut replay = Replay::new(stored, &harness)?;
     let signals = Arc::new(Signals::install()?);
 
@@ -222,15 +223,20 @@ fn format_verdict(report: &Report) -> String {
 fn explanation(stored: &Report, replayed: &Report) -> String {
     let mut reasons: Vec<String> = replay::changed_inputs(&stored.run, &replayed.run)
         .iter()
-        .map(ToString::to_string)
+        .map(|change| excerpt(change.to_string(), MAX_TEXT_LENGTH))
         .collect();
 
-    let warnings = stored.warnings.iter().chain(&replayed.warnings);
-    for warning in warnings.filter(|warning| warning.kind == WarningKind::Nondeterminism) {
-        let reason = excerpt(&warning.text, MAX_TEXT_LENGTH);
-        if !reasons.contains(&reason) {
-            reasons.push(reason);
-        }
+    let stored_sources = nondeterminism(stored);
+    let replayed_sources = nondeterminism(replayed);
+    for source in stored_sources.union(&replayed_sources) {
+        let runs = if !replayed_sources.contains(source) {
+            "the stored run"
+        } else if !stored_sources.contains(source) {
+            "the replay"
+        } else {
+            "both runs"
+        };
+        reasons.push(format!("in {runs}, {}", excerpt(source, MAX_TEXT_LENGTH)));
     }
 
     if reasons.is_empty() {
@@ -239,4 +245,14 @@ fn explanation(stored: &Report, replayed: &Report) -> String {
             .to_owned();
     }
     format!("Possible reasons:\n  {}", reasons.join("\n  "))
+}
+
+/// Returns the sources of nondeterminism that a run has reported.
+fn nondeterminism(report: &Report) -> BTreeSet<&str> {
+    report
+        .warnings
+        .iter()
+        .filter(|warning| warning.kind == WarningKind::Nondeterminism)
+        .filter_map(|warning| warning.subject.as_deref())
+        .collect()
 }

@@ -13,13 +13,14 @@ use crate::common::runtimes::prepare;
 use crate::common::{nodes_directory, plain_command, text};
 
 /// The start of a command that simulates one node.
-const TEST: &str = "swelkie test -w echo --sim --node-count 1 --time-limit 1 --seed 1 --no-report";
+pub(super) const TEST: &str =
+    "swelkie test -w echo --sim --node-count 1 --time-limit 1 --seed 1 --no-report";
 
 /// A directory in which `./own_host.py` and `swelkie` can be run.
-struct Project(TempDir);
+pub(super) struct Project(TempDir);
 
 impl Project {
-    fn new() -> Project {
+    pub(super) fn new() -> Project {
         let directory = tempfile::tempdir().unwrap();
         let script = "own_host.py";
         fs::copy(
@@ -30,12 +31,12 @@ impl Project {
         Project(directory)
     }
 
-    fn path(&self) -> &Path {
+    pub(super) fn path(&self) -> &Path {
         self.0.path()
     }
 
     /// Runs a shell script. `$WRAP` is a prefix for its `swelkie` commands.
-    fn shell(&self, script: &str) -> Output {
+    pub(super) fn shell(&self, script: &str) -> Output {
         let swelkie = env!("CARGO_BIN_EXE_swelkie");
         plain_command(Path::new("bash"))
             .current_dir(self.path())
@@ -49,7 +50,7 @@ impl Project {
 
     /// Runs a shell script that must exit with `status`, and returns its stdout and stderr.
     #[track_caller]
-    fn expect(&self, status: i32, script: &str) -> String {
+    pub(super) fn expect(&self, status: i32, script: &str) -> String {
         let output = self.shell(script);
         let printed = text(&output.stdout) + &text(&output.stderr);
         assert_eq!(output.status.code(), Some(status), "{script}\n{printed}");
@@ -58,12 +59,12 @@ impl Project {
     }
 
     /// Returns the stderr of `node` in the latest run.
-    fn log(&self, node: &str) -> String {
+    pub(super) fn log(&self, node: &str) -> String {
         let path = format!("store/latest/nodes/{node}.stderr.log");
         fs::read_to_string(self.path().join(path)).unwrap()
     }
 
-    fn latest(&self) -> swelkie::Report {
+    pub(super) fn latest(&self) -> swelkie::Report {
         Archive::open(&self.path().join("store/latest"))
             .unwrap()
             .report

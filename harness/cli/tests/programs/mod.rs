@@ -7,6 +7,7 @@ mod client_programs;
 mod dead_threads;
 mod disk;
 mod disk_errors;
+mod elsewhere;
 mod file_metadata;
 mod gdb;
 mod glomers;

@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
 
 use swelkie_protocol::NodeId;
+use swelkie_store::sparse;
 use swelkie_store::store::{remove_tree, restore_access};
 
 use super::antithesis::{self, AntithesisFile};
@@ -98,7 +99,7 @@ impl NodeFiles {
 }
 
 /// Copies the directories, files and symbolic links in `source` to the directory `target`.
-fn copy_entries(source: &Path, target: &Path) -> io::Result<()> {
+pub(crate) fn copy_entries(source: &Path, target: &Path) -> io::Result<()> {
     for entry in fs::read_dir(source)? {
         let entry = entry?;
         let path = entry.path();
@@ -110,8 +111,7 @@ fn copy_entries(source: &Path, target: &Path) -> io::Result<()> {
         } else if metadata.is_symlink() {
             symlink(fs::read_link(&path)?, &copy)?;
         } else if metadata.is_file() {
-            // `fs::copy` fails if the tracer's timer interrupts it.
-            fs::write(&copy, fs::read(&path)?)?;
+            sparse::copy(&path, &copy)?;
             copy_access(&metadata, &copy)?;
         }
     }

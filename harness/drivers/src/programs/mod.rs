@@ -26,7 +26,7 @@ use crate::trace::Trace;
 use crate::traced::DebuggedNode;
 
 pub use command::{DATA, NodeCommand, SEED, SHARED, node_seed};
-pub(crate) use files::{NodeFiles, create_data_dir, create_node_files};
+pub(crate) use files::{NodeFiles, copy_entries, create_data_dir, create_node_files};
 pub(crate) use lines::{LineReader, line_input};
 pub(crate) use logs::LogBatch;
 pub use resolve::{ProgramError, resolve_argument, resolve_program, resolve_wrapped};
@@ -65,6 +65,8 @@ pub struct ProgramSettings {
     /// `true` to remove the run directory after the last process of the run has exited, even if the
     /// harness is killed. The nodes' stderr is then not logged.
     pub temporary: bool,
+    /// The path at which traced programs saw the directory of the run that this one repeats.
+    pub earlier_run_dir: Option<PathBuf>,
     /// The destination of the spans that the nodes record, if profiling is enabled.
     pub trace: Option<Trace>,
     /// The variables of the harness that traced programs inherit. Live ones inherit all.
@@ -108,6 +110,7 @@ impl ProgramSettings {
             nodes,
             run_dir: run_dir.into(),
             temporary: false,
+            earlier_run_dir: None,
             trace: None,
             inherited_variables: Vec::new(),
             explore: false,

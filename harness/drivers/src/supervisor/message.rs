@@ -59,8 +59,23 @@ pub(super) struct Init {
 pub(crate) struct SandboxSettings {
     /// The run directory, which is mounted at the same path in every run.
     pub run_dir: PathBuf,
+    /// The path at which the programs of an earlier run saw the run directory. It is used if possible.
+    pub earlier_path: Option<PathBuf>,
+    /// The seed of the run.
+    pub seed: u64,
+    /// `true` if the run directory is removed after the run.
+    pub is_temporary: bool,
     /// `true` to give each node its own `/run` and `/dev/shm`.
     pub separates_nodes: bool,
+}
+
+/// The directories that a traced program sees.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SandboxLayout {
+    /// The program's path of the run directory.
+    pub run_dir: PathBuf,
+    /// The directories that the sandbox has failed to make private to the node.
+    pub shared_directories: Vec<PathBuf>,
 }
 
 /// A request from the harness to the supervisor.
@@ -82,8 +97,8 @@ pub(crate) enum ProcessEvent {
         incarnation_id: IncarnationId,
         /// The PID of its main process.
         pid: i32,
-        /// The directories that the sandbox has failed to make private to the node.
-        shared_directories: Vec<PathBuf>,
+        /// The directories that the process sees, if it is traced.
+        layout: SandboxLayout,
     },
     /// The process could not be started.
     SpawnFailed {

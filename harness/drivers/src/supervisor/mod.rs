@@ -24,6 +24,7 @@ mod message;
 mod private_mounts;
 mod reaper;
 mod sandbox;
+mod stand_in;
 mod tree;
 
 use std::fs::File;
@@ -44,7 +45,7 @@ use channel::{Channel, Received};
 use guard::SIGNAL_EXIT_BASE;
 use message::{Init, SupervisorRequest};
 
-pub(crate) use message::{ProcessEvent, SandboxSettings, Signal, Spawn};
+pub(crate) use message::{ProcessEvent, SandboxLayout, SandboxSettings, Signal, Spawn};
 
 /// The environment variable that makes a process run as the supervisor. Its value is [`SOCKET_FD`].
 const ENVIRONMENT: &str = "SWELKIE_SUPERVISOR";

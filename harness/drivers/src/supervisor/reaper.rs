@@ -24,7 +24,7 @@ use rustix::process::{Pid, WaitOptions, kill_process, kill_process_group, wait};
 use swelkie_engine::{Exit, IncarnationId};
 
 use super::channel::{Channel, Received};
-use super::message::{ProcessEvent, Signal, Spawn, SupervisorRequest};
+use super::message::{ProcessEvent, SandboxLayout, Signal, Spawn, SupervisorRequest};
 use super::sandbox::Sandbox;
 use super::tree::{Descendant, SWEEP_INTERVAL, become_subreaper, descendants, kill_and_reap_all};
 use super::{ENVIRONMENT, INCARNATION, NODE};
@@ -142,7 +142,7 @@ impl Reaper {
             Ok(pid) => ProcessEvent::Spawned {
                 incarnation_id,
                 pid,
-                shared_directories: Vec::new(),
+                layout: SandboxLayout::default(),
             },
             Err(error) => ProcessEvent::SpawnFailed {
                 incarnation_id,
@@ -177,6 +177,10 @@ impl Reaper {
         if let Some(sandbox) = &mut self.sandbox {
             sandbox.translate_paths(&mut spawn)?;
             // A failure is not the node's, so it counts as a lack of resources.
+            sandbox.take_directories().map_err(|error| {
+                let message = format!("cannot move the node's directory to /tmp: {error}");
+                io::Error::new(io::ErrorKind::QuotaExceeded, message)
+            })?;
             sandbox.enter_host(&spawn).map_err(|error| {
                 let message = format!("cannot create a mount namespace: {error}");
                 io::Error::new(io::ErrorKind::QuotaExceeded, message)

@@ -2,7 +2,8 @@
 //!
 //! Programs run in their own PID namespace. The run directory is mounted at a fixed path, and each
 //! node has a mount namespace with its [own `/run` and `/dev/shm`](super::private_mounts). If the
-//! system does not allow these namespaces, programs run without them.
+//! system does not allow these namespaces, programs run without them, in a [stand-in](super::stand_in)
+//! for the run directory.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -16,19 +17,23 @@ use rustix::event::{PollFd, PollFlags};
 use swelkie_engine::{IncarnationId, ProcessId};
 
 use super::channel::Channel;
-use super::message::{ProcessEvent, SandboxSettings, Spawn, SupervisorRequest};
+use super::message::{ProcessEvent, SandboxLayout, SandboxSettings, Spawn, SupervisorRequest};
 use super::private_mounts::{PrivateMounts, SHARED_MEMORY, create_directory, private_directories};
+use super::stand_in::{self, StandIn};
 use crate::linux::namespaces::{self, HostNamespaces};
 use crate::platform;
 
 /// The path at which programs see the run directory.
 const RUN_DIR: &str = "/dev/shm/swelkie";
-/// A fresh `TMPDIR`. Otherwise, a compiler's cache would make a second run differ from the first.
-const TEMP_DIR: &str = "/dev/shm/swelkie/tmp";
+/// The name of a fresh `TMPDIR` in the programs' run directory. Otherwise, a compiler's cache would make
+/// a second run differ from the first.
+const TEMP_DIR: &str = "tmp";
 
 pub(super) struct Sandbox {
-    /// The run directory, if it is mounted at [`RUN_DIR`].
-    mounted_run_dir: Option<PathBuf>,
+    settings: SandboxSettings,
+    /// `true` if the run directory is mounted at [`RUN_DIR`], and on the stand-in if there is one.
+    is_mounted: bool,
+    stand_in: Option<StandIn>,
     /// `None` if all nodes have the same mounts.
     private_mounts: Option<PrivateMounts>,
     /// The mount namespace of each node that has started, by index.
@@ -47,13 +52,22 @@ struct Host {
 impl Sandbox {
     /// Sets up the mounts, provided that this process is in its own namespaces.
     pub(super) fn new(settings: SandboxSettings, has_namespaces: bool) -> Sandbox {
-        let SandboxSettings {
-            run_dir,
-            separates_nodes,
-        } = settings;
-        let mounted =
-            has_namespaces && namespaces::mount_proc().is_ok() && mount_run_dir(&run_dir).is_ok();
-        let private_mounts = if mounted && separates_nodes {
+        let is_mounted = has_namespaces
+            && namespaces::mount_proc().is_ok()
+            && mount_run_dir(&settings.run_dir).is_ok();
+
+        // The earlier path comes from a stored file, so it must be one that Swelkie could have chosen.
+        let earlier = stand_in::paths(0).find(|path| Some(path) == settings.earlier_path.as_ref());
+        let stand_in = if is_mounted {
+            StandIn::claim(earlier.into_iter()).filter(|stand_in| {
+                namespaces::bind_mount(Path::new(RUN_DIR), &stand_in.path).is_ok()
+            })
+        } else {
+            StandIn::claim(earlier.into_iter().chain(stand_in::paths(settings.seed)))
+        };
+
+        let separates_nodes = settings.separates_nodes;
+        let private_mounts = if is_mounted && separates_nodes {
             PrivateMounts::new(Path::new(RUN_DIR)).ok()
         } else {
             None
@@ -64,7 +78,9 @@ impl Sandbox {
         };
         Sandbox {
             shared_directories,
-            mounted_run_dir: mounted.then_some(run_dir),
+            settings,
+            is_mounted,
+            stand_in,
             private_mounts,
             hosts: BTreeMap::new(),
         }
@@ -94,18 +110,29 @@ impl Sandbox {
         Ok(())
     }
 
+    /// Returns the path at which programs see the run directory.
+    fn visible_run_dir(&self) -> &Path {
+        match &self.stand_in {
+            Some(stand_in) => &stand_in.path,
+            None if self.is_mounted => Path::new(RUN_DIR),
+            None => &self.settings.run_dir,
+        }
+    }
+
+    /// Makes the directories that the harness has created for a node appear in the sandbox.
+    pub(super) fn take_directories(&mut self) -> io::Result<()> {
+        match &mut self.stand_in {
+            Some(stand_in) if !self.is_mounted => stand_in.take_directories(&self.settings.run_dir),
+            _ => Ok(()),
+        }
+    }
+
     /// Rewrites the paths in `spawn` that point into the run directory to their paths in the
     /// sandbox. Returns an error if the sandbox hides the program or its working directory.
     pub(super) fn translate_paths(&self, spawn: &mut Spawn) -> io::Result<()> {
-        // `TMPDIR` comes first, so that the user can override it.
-        let Some(run_dir) = &self.mounted_run_dir else {
-            spawn
-                .env
-                .insert(0, ("TMPDIR".into(), std::env::temp_dir().into()));
-            return Ok(());
-        };
+        let run_dir = &self.settings.run_dir;
         for path in [Path::new(&spawn.program), &spawn.cwd] {
-            if path.starts_with(SHARED_MEMORY) && !path.starts_with(run_dir) {
+            if self.is_mounted && path.starts_with(SHARED_MEMORY) && !path.starts_with(run_dir) {
                 return Err(io::Error::other(format!(
                     "simulated nodes have their own {SHARED_MEMORY}; move {} to another directory",
                     path.display()
@@ -113,16 +140,23 @@ impl Sandbox {
             }
         }
 
-        if let Some(path) = path_in_sandbox(&spawn.cwd, run_dir) {
-            spawn.cwd = path;
+        let visible = self.visible_run_dir();
+        if let Ok(relative) = spawn.cwd.strip_prefix(run_dir) {
+            spawn.cwd = visible.join(relative);
         }
         for (_, value) in &mut spawn.env {
-            if let Some(path) = path_in_sandbox(Path::new(value), run_dir) {
-                *value = path.into_os_string();
+            if let Ok(relative) = Path::new(value).strip_prefix(run_dir) {
+                *value = visible.join(relative).into();
             }
         }
 
-        spawn.env.insert(0, ("TMPDIR".into(), TEMP_DIR.into()));
+        // `TMPDIR` comes first, so that the user can override it.
+        let temp_dir = if self.is_mounted || self.stand_in.is_some() {
+            visible.join(TEMP_DIR)
+        } else {
+            std::env::temp_dir()
+        };
+        spawn.env.insert(0, ("TMPDIR".into(), temp_dir.into()));
         Ok(())
     }
 
@@ -141,7 +175,10 @@ impl Sandbox {
             let event = ProcessEvent::Spawned {
                 incarnation_id,
                 pid: std::process::id().cast_signed(),
-                shared_directories: self.shared_directories.clone(),
+                layout: SandboxLayout {
+                    run_dir: self.visible_run_dir().to_owned(),
+                    shared_directories: self.shared_directories.clone(),
+                },
             };
             channel.send(&event, vec![pidfd])?;
 
@@ -159,10 +196,20 @@ impl Sandbox {
     }
 }
 
-/// Returns the path at which programs see `path`, if it is in the run directory.
-fn path_in_sandbox(path: &Path, run_dir: &Path) -> Option<PathBuf> {
-    let relative = path.strip_prefix(run_dir).ok()?;
-    Some(Path::new(RUN_DIR).join(relative))
+impl Drop for Sandbox {
+    fn drop(&mut self) {
+        let Some(mut stand_in) = self.stand_in.take() else {
+            return;
+        };
+        if self.is_mounted {
+            if namespaces::unmount(&stand_in.path).is_err() {
+                // Removing the stand-in would delete the files of the run.
+                std::mem::forget(stand_in);
+            }
+        } else if !self.settings.is_temporary {
+            stand_in.return_directories();
+        }
+    }
 }
 
 /// Mounts the subdirectories of the run directory in [`RUN_DIR`]. A new tmpfs around it hides the shared
@@ -175,7 +222,7 @@ fn mount_run_dir(run_dir: &Path) -> io::Result<()> {
     namespaces::mount(OsStr::new("tmpfs"), Path::new(SHARED_MEMORY))?;
     create_directory(Path::new(RUN_DIR), 0o755)?;
     // A server may switch to another user.
-    create_directory(Path::new(TEMP_DIR), 0o1777)?;
+    create_directory(&Path::new(RUN_DIR).join(TEMP_DIR), 0o1777)?;
     for entry in fs::read_dir(handle_path)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {

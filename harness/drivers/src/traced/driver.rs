@@ -10,7 +10,7 @@ use swelkie_tracer::{Halt, Tracer};
 use super::limits::TcpWatch;
 use super::node::{TracedNode, TracedProcess};
 use crate::programs::{Error, Hooks, ProgramSettings, create_node_files};
-use crate::supervisor::{SandboxSettings, Supervisor};
+use crate::supervisor::{SandboxLayout, SandboxSettings, Supervisor};
 
 pub(super) struct Driver<'a> {
     pub(super) engine: &'a mut Engine,
@@ -23,8 +23,8 @@ pub(super) struct Driver<'a> {
     /// The names of the hosts on the simulated network: the nodes and their adapters.
     pub(super) hosts: Arc<[NodeId]>,
     pub(super) shared_dir: PathBuf,
-    /// The directories that each node should have to itself, but does not.
-    pub(super) shared_directories: Vec<PathBuf>,
+    /// The directories that the latest process sees.
+    pub(super) layout: SandboxLayout,
     pub(super) now: Time,
     /// The number of loop iterations since virtual time last advanced.
     pub(super) steps: u64,
@@ -63,6 +63,9 @@ impl<'a> Driver<'a> {
             .expect("the shared directory is in the run directory");
         let sandbox = SandboxSettings {
             run_dir: run_dir.to_owned(),
+            earlier_path: settings.earlier_run_dir.clone(),
+            seed: settings.seed.0,
+            is_temporary: settings.temporary,
             separates_nodes: !settings.host_network,
         };
         let supervisor = Supervisor::start(settings.temp_dir(), Some(sandbox))
@@ -77,7 +80,7 @@ impl<'a> Driver<'a> {
             nodes,
             hosts,
             shared_dir,
-            shared_directories: Vec::new(),
+            layout: SandboxLayout::default(),
             now: Time::ZERO,
             steps: 0,
             tcp_watch: TcpWatch::default(),

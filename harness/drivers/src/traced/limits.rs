@@ -9,6 +9,7 @@ use swelkie_protocol::Time;
 use swelkie_tracer::{ForeignProgram, Halt, Load, RefusedCall};
 
 use super::driver::Driver;
+use super::host::{NAMESPACES_HELP, describe_shared_file};
 use super::node::TracedProcess;
 use crate::programs::Error;
 use crate::sim::describe_full_network;
@@ -162,6 +163,21 @@ impl Driver<'_> {
             Halt::SocketSetupFailed { errno } => {
                 let cause = io::Error::from_raw_os_error(errno);
                 let reason = format!("the simulator cannot set up another socket: {cause}");
+                self.report_limit(process_id, reason);
+            }
+            Halt::TimerfdSetupFailed { errno } => {
+                let cause = io::Error::from_raw_os_error(errno);
+                let reason = format!(
+                    "the simulator cannot control a timerfd: {cause}. Allow `pidfd_getfd`, as \
+                     `docker run --cap-add SYS_PTRACE` does"
+                );
+                self.report_limit(process_id, reason);
+            }
+            Halt::SharedFile(path) => {
+                let reason = format!(
+                    "it opened another node's file, because {}. To avoid that, {NAMESPACES_HELP}",
+                    describe_shared_file(&path)
+                );
                 self.report_limit(process_id, reason);
             }
             Halt::SetupFailed { errno } => {

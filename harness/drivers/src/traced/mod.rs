@@ -13,6 +13,7 @@
 //! driver. See [`swelkie_tracer`] for how programs are scheduled and how their clocks behave.
 
 mod driver;
+mod host;
 mod limits;
 mod node;
 mod output;
@@ -31,6 +32,7 @@ use swelkie_store::report::Warning;
 use crate::programs::{Error, Hooks, ProgramSettings};
 use driver::Driver;
 
+pub use host::NAMESPACES_HELP;
 pub use swelkie_tracer::{CpuLimit, DebugFrontend, DebugSettings, cpu_limits, lacking_resources};
 
 /// A node that gdb debugs.
@@ -49,6 +51,8 @@ pub struct TracedReport {
     pub time: VirtualTime,
     /// Warnings about sources of nondeterminism and errors while writing logs.
     pub warnings: Vec<Warning>,
+    /// A clause about state that the nodes had to share for lack of namespaces, if they used any.
+    pub shared_state: Option<String>,
     /// The first panic in the stderr of each node's last incarnation.
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.

@@ -34,8 +34,10 @@ const MAX_DATE_OFFSET_NANOS: u64 = 10 * 86_400 * 1_000_000_000;
 const PIPE_SIZE: usize = 1 << 20;
 /// Environment variables that disable busy-waiting in some runtimes, since the tracer would have to
 /// handle every iteration. They also disable .NET's debugger listener and its tiered compilation,
-/// which takes longer than most runs.
-const RUNTIME_VARIABLES: [(&str, &str); 4] = [
+/// which takes longer than most runs, and Python's bytecode cache, with which a second run would differ
+/// from the first.
+const RUNTIME_VARIABLES: [(&str, &str); 5] = [
+    ("PYTHONDONTWRITEBYTECODE", "1"),
     ("ERL_ZFLAGS", "+sbwt none +sbwtdcpu none +sbwtdio none"),
     ("DOTNET_TieredCompilation", "0"),
     ("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0"),
@@ -223,6 +225,8 @@ impl Driver<'_> {
         let seed = node_seed(self.settings.seed, &files.name, id.incarnation);
         let disk = DiskSettings {
             directory: files.data_dir.clone(),
+            run_directory: self.layout.run_dir.clone(),
+            shared_directories: self.layout.shared_directories.clone(),
             sync_latency_ns: (Time::ZERO + self.settings.disk_latency).0,
             rng: seed.fork("disk"),
             tracks_unsynced: self.engine.needs_unsynced_changes(),
@@ -304,10 +308,8 @@ impl Driver<'_> {
                 continue;
             };
             match event {
-                ProcessEvent::Spawned {
-                    shared_directories, ..
-                } => {
-                    self.shared_directories = shared_directories;
+                ProcessEvent::Spawned { layout, .. } => {
+                    self.layout = layout;
                     return Ok(pidfd.expect("a traced process sends its pidfd"));
                 }
                 ProcessEvent::SpawnFailed {
@@ -371,6 +373,8 @@ impl Driver<'_> {
 
     /// Undoes a part of the unsynced changes of a node that is down.
     fn lose_power(&mut self, process_id: ProcessId) -> Result<(), Error> {
+        self.remove_volatile_files(Some(process_id));
+
         let state = &mut self.nodes[process_id];
         state.power_failures += 1;
 

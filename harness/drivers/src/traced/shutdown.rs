@@ -26,9 +26,11 @@ impl Driver<'_> {
             .map(|node| node.files.stderr.first_panic())
             .collect();
         self.report_nodes_with_data();
+        let shared_state = self.shared_state();
 
         let stacks = self.collect_stacks();
         self.stop_nodes();
+        self.remove_volatile_files(None);
         self.supervisor
             .shut_down()
             .map_err(|error| Error::new("failed to stop the node processes", error))?;
@@ -40,9 +42,12 @@ impl Driver<'_> {
             time: VirtualTime {
                 determinism: self.determinism(),
                 processors: swelkie_tracer::CPU_COUNT,
-                shared_directories: self.shared_directories.clone(),
+                shared_directories: self.layout.shared_directories.clone(),
+                run_directory: self.layout.run_dir.clone(),
+                left_behind: self.left_behind(),
             },
             warnings: self.warnings(),
+            shared_state,
             panics,
             stacks,
         })

@@ -36,8 +36,8 @@ use swelkie_engine::journal::{Batch, Journal};
 use swelkie_protocol::{NodeId, Time};
 
 use crate::layout::{EVENTS, HISTORY, MESSAGES, READ_BUFFER_SIZE, RESULTS};
-use crate::regular_file;
 use crate::report::Report;
+use crate::{regular_file, sparse};
 use files::{create_dirs, create_file, path_error};
 use run_path::replace_symlink;
 use streams::Streams;
@@ -190,9 +190,26 @@ impl Store {
                 remove_records(&directory)?;
                 self.files = Files::Bare(directory);
             }
-            Files::Streams(_) | Files::Bare(_) | Files::Disabled => {}
+            Files::Streams(streams) => {
+                for name in ["nodes", "shared"] {
+                    sparse::compact_tree(&streams.directory.join(name));
+                }
+            }
+            Files::Bare(_) | Files::Disabled => {}
         }
         Ok(())
+    }
+
+    /// Deletes the data directory of a node that has stopped. Does nothing if there is none.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be removed.
+    pub fn discard_data(&self, node: &NodeId) -> io::Result<()> {
+        let Some(directory) = self.directory() else {
+            return Ok(());
+        };
+        let path = directory.join("nodes").join(node.file_name()).join("data");
+        regular_file::remove(&path).map_err(|error| path_error("remove", &path, &error))
     }
 
     /// Adds the paths at which Maelstrom's users look for a run: `current` in the store `root`,

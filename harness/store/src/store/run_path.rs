@@ -9,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 use super::files::{create_dirs, path_error};
+use crate::layout::RESULTS;
 
 /// The location of a run's directory: `<root>/<workload>/<name>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,6 +96,12 @@ fn create_unique_dir(parent: &Path, name: &str) -> io::Result<PathBuf> {
 /// Creates or atomically replaces a symbolic link. If processes race, the last one wins.
 pub(super) fn replace_symlink(link: &Path, target: &Path) -> io::Result<()> {
     static COUNT: AtomicU64 = AtomicU64::new(0);
+
+    // An archiver that follows links has left a copy of a run here, which is not ours to delete.
+    if !link.is_symlink() && link.join(RESULTS).is_file() {
+        return Ok(());
+    }
+
     let count = COUNT.fetch_add(1, Ordering::Relaxed);
     let name = format!(".latest-{}-{count}", std::process::id());
     let temporary = link.with_file_name(name);

@@ -12,6 +12,7 @@ mod timeouts;
 mod validate;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use swelkie_analysis::check::{Requirements, Strictness};
@@ -65,6 +66,8 @@ pub(crate) struct Resolved {
     /// The only node whose messages and stderr are logged, if the log is restricted.
     pub logged_node: Option<String>,
     pub debugged: Option<DebuggedNode>,
+    /// The path at which the nodes saw the directory of the run that this one repeats.
+    pub earlier_run_dir: Option<PathBuf>,
     topology: Option<Topology>,
     labels: Option<ValueLabels>,
 }
@@ -140,6 +143,7 @@ impl Plan {
             faults,
             logged_node: None,
             debugged: None,
+            earlier_run_dir: None,
             topology,
             labels: labels.as_ref().map(ValueLabels::new),
         };

@@ -59,7 +59,10 @@ impl Replay {
         spec.no_messages = None;
 
         let (harness, _) = stored_harness(&stored.report, harness);
-        let plan = Plan::with_harness(&spec, &harness)?;
+        let mut plan = Plan::with_harness(&spec, &harness)?;
+        if let Some(time) = &stored.report.run.virtual_time {
+            plan.resolved.earlier_run_dir = Some(time.run_directory.clone());
+        }
         Ok(Replay { plan, store })
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
 use swelkie_drivers::programs::{self, Hooks, NodeSettings, ProgramSettings};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
@@ -42,6 +43,7 @@ struct DriverReport {
     panics: Vec<Option<LoggedPanic>>,
     stacks: BTreeMap<usize, String>,
     warnings: Vec<Warning>,
+    circumstances: Vec<Circumstance>,
 }
 
 /// Runs the engine to its end, and writes the journal to `store`.
@@ -78,6 +80,8 @@ pub(super) fn execute(
         store_warnings: store_warning.into_iter().collect(),
         driver_warnings: driver.warnings,
     };
+
+    execution.outcome.circumstances.extend(driver.circumstances);
 
     if let Some(trace) = driver.trace
         && let Some(directory) = store.directory()
@@ -180,6 +184,7 @@ fn program_settings(
         host_network: spec.host_network(),
         log_syscalls: resolved.harness.log_syscalls,
         debugged: resolved.debugged.clone(),
+        earlier_run_dir: resolved.earlier_run_dir.clone(),
         disk_latency: spec.disk_latency(),
         start_date: spec.start_date,
         shutdown_timeout: spec.shutdown_timeout(),
@@ -217,6 +222,12 @@ fn drive_processes(
         driver.panics = report.panics;
         driver.stacks = report.stacks;
         driver.warnings = report.warnings;
+        if let Some(text) = report.shared_state {
+            let shared = Circumstance::new(CircumstanceKind::SharedHost, WHOLE_RUN, text);
+            driver
+                .circumstances
+                .push(shared.with_help(traced::NAMESPACES_HELP));
+        }
     } else {
         let report = live::run(engine, settings, hooks).map_err(to_run_error)?;
         driver.trace = settings.trace.clone();

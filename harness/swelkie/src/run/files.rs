@@ -1,24 +1,23 @@
 //! The files of a run, from the creation of its directory to its rendered reports.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
 use std::time::{Instant, SystemTime};
 
+use swelkie_engine::Interface;
 use swelkie_report::render;
 use swelkie_report::show::timeline;
 use swelkie_spec::{Keep, RunSpec};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
-use swelkie_store::report::{FileVersion, HostInputs, Report, RunInfo};
+use swelkie_store::report::{Report, RunInfo};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::{RunPath, Store};
 use tempfile::TempDir;
 
 use super::timed;
+use crate::host;
 use crate::inputs::StoredInputs;
-use crate::plan::{Nodes, Resolved, passed_variables};
+use crate::plan::{Nodes, Resolved};
 
 /// The store of one run.
 pub(super) struct RunFiles<'a> {
@@ -86,6 +85,18 @@ impl<'a> RunFiles<'a> {
     ) -> io::Result<()> {
         let spec = &self.resolved.spec;
         let is_kept = keeps(spec.keep(), report.exit_status);
+
+        // The disks of servers are large, and explain nothing about a valid run.
+        if report.exit_status == ExitStatus::Success && spec.keep != Some(Keep::All) {
+            for node in &self.resolved.faults.cluster.nodes {
+                if spec.interface(node.as_str()) != Interface::Stdio
+                    && let Err(error) = self.store.discard_data(node)
+                {
+                    warnings.push(Warning::new(WarningKind::Storage, error.to_string()));
+                }
+            }
+        }
+
         self.store.finish(is_kept && !spec.no_store())?;
         if spec.no_store() {
             self.store = Store::disabled();
@@ -200,80 +211,14 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
         working_directory: std::env::current_dir()
             .ok()
             .filter(|path| path.to_str().is_some()),
-        inputs: host_inputs(resolved),
+        inputs: host::inputs(resolved),
         swelkie: env!("CARGO_PKG_VERSION").to_owned(),
-        host: host(),
+        host: host::description(),
         ..RunInfo::default()
     };
     let mut report = Report::in_progress(explicit_spec(resolved, spec), run);
     report.planned_faults = resolved.faults.plan.schedule.faults.len();
     report
-}
-
-/// Returns the inputs that simulated programs get from the host, or `None` if there are no such
-/// programs.
-fn host_inputs(resolved: &Resolved) -> Option<HostInputs> {
-    let (true, Nodes::Processes(nodes)) = (resolved.spec.sim(), &resolved.nodes) else {
-        return None;
-    };
-
-    let passed = passed_variables(&resolved.spec)
-        .filter(|name| std::env::var_os(name).is_some())
-        .map(|name| name.to_string_lossy().into_owned())
-        .collect();
-
-    let mut words: BTreeSet<&Path> = BTreeSet::new();
-    for command in nodes
-        .iter()
-        .map(|node| &node.command)
-        .chain(resolved.adapters.values())
-        .chain(&resolved.client)
-    {
-        words.insert(&command.program);
-        words.extend(command.wrap.iter().chain(&command.args).map(Path::new));
-    }
-    let mut files: BTreeMap<String, FileVersion> = words
-        .into_iter()
-        .filter_map(|path| Some((path.to_string_lossy().into_owned(), file_version(path)?)))
-        .collect();
-    let initial_data: BTreeSet<&Path> = nodes
-        .iter()
-        .filter_map(|node| node.command.initial_data.as_deref())
-        .collect();
-    for directory in initial_data {
-        if let Some(version) = tree_version(directory) {
-            files.insert(directory.to_string_lossy().into_owned(), version);
-        }
-    }
-
-    Some(HostInputs {
-        files,
-        user: rustix::process::geteuid().as_raw(),
-        ..resolved.harness.environment.record(&passed)
-    })
-}
-
-/// Returns the version of a regular file. Planning has made the paths of such arguments absolute.
-fn file_version(path: &Path) -> Option<FileVersion> {
-    let metadata = path.metadata().ok()?;
-    (path.is_absolute() && metadata.is_file()).then(|| FileVersion {
-        bytes: metadata.len(),
-        modified_ms: metadata.mtime() * 1_000 + metadata.mtime_nsec() / 1_000_000,
-    })
-}
-
-/// Returns the total size and the latest modification of the files below `path`, if there are any.
-fn tree_version(path: &Path) -> Option<FileVersion> {
-    if !path.symlink_metadata().ok()?.is_dir() {
-        return file_version(path);
-    }
-    path.read_dir()
-        .ok()?
-        .filter_map(|entry| tree_version(&entry.ok()?.path()))
-        .reduce(|total, version| FileVersion {
-            bytes: total.bytes + version.bytes,
-            modified_ms: total.modified_ms.max(version.modified_ms),
-        })
 }
 
 /// Sets the options that readers of `results.json` can rely on, so that they need no defaults.
@@ -291,13 +236,4 @@ fn explicit_spec(resolved: &Resolved, spec: &RunSpec) -> RunSpec {
     };
     explicit.set_latency(resolved.latency());
     explicit
-}
-
-fn host() -> String {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    format!(
-        "{} {}, {cores} cores",
-        std::env::consts::OS,
-        std::env::consts::ARCH
-    )
 }

@@ -34,6 +34,7 @@ use arch::cpu::Faulting;
 use calls::call::ThreadId;
 use debugger::Debugger;
 use disk::Disk;
+use disk::host_files::HostFiles;
 use disk::inodes::Inodes;
 use kernel::affinity::PinnedCpu;
 use kernel::proc;
@@ -99,6 +100,7 @@ pub struct Tracer {
     /// The simulated disks by data directory. They persist across the incarnations of a node.
     disks: FxHashMap<PathBuf, Disk>,
     inodes: Inodes,
+    host_files: HostFiles,
     /// New threads whose first stop was reported before their parent's `clone` event.
     early_children: FxHashSet<Tid>,
     next_id: u64,
@@ -134,6 +136,7 @@ impl Tracer {
             futexes: Futexes::new(),
             disks: FxHashMap::default(),
             inodes: Inodes::new(),
+            host_files: HostFiles::default(),
             early_children: FxHashSet::default(),
             next_id: 0,
             nondeterminism: BTreeMap::new(),
@@ -396,11 +399,13 @@ impl Tracer {
         if !host.ready.is_empty() {
             return Some(host.clock.current_run_time());
         }
+
+        let is_spinning = self.has_spinning_thread(node);
         self.threads
             .blocked(node)
-            .filter(|blocked| blocked.deadline.passes_while_idle())
+            .filter(|blocked| blocked.deadline.passes_while_parked(is_spinning))
             .map(|blocked| host.clock.run_time(blocked.deadline))
-            .chain(host.timers.next_expiration(&host.clock))
+            .chain(host.timers.next_expiration(&host.clock, is_spinning))
             .min()
     }
 

@@ -56,6 +56,23 @@ static bool closed_timerfd_leaves_epoll(void) {
     return epoll_wait(epoll, &event, 1, 30) == 0;
 }
 
+static bool closed_timerfd_takes_its_expirations_along(void) {
+    int timer = start_timerfd();
+    int epoll = epoll_create1(0);
+    struct epoll_event event = {EPOLLIN};
+    epoll_ctl(epoll, EPOLL_CTL_ADD, timer, &event);
+    sleep_ms(15);
+    close(timer);
+    return epoll_wait(epoll, &event, 1, 0) == 0;
+}
+
+static bool only_open_timerfds_can_be_set(void) {
+    int closed = dup(STDOUT_FILENO);
+    close(closed);
+    bool rejects_closed = timerfd_settime(closed, 0, &EVERY_10_MS, NULL) == -1 && errno == EBADF;
+    return rejects_closed && timerfd_settime(STDOUT_FILENO, 0, &EVERY_10_MS, NULL) == -1 && errno == EINVAL;
+}
+
 static bool duplicate_of_timerfd_keeps_running(void) {
     int timer = start_timerfd();
     int duplicate = dup(timer);
@@ -89,6 +106,29 @@ static bool polling_uses_cpu_time(void) {
     return true;
 }
 
+static volatile bool has_fired;
+
+static void fire(int signal) {
+    has_fired = true;
+}
+
+static bool spinning_uses_cpu_time(void) {
+    signal(SIGVTALRM, fire);
+    setitimer(ITIMER_VIRTUAL, &(struct itimerval){.it_value = {0, 10000}}, NULL);
+    while (!has_fired) {
+    }
+    return true;
+}
+
+static bool some_clocks_do_not_support_sleeping(void) {
+    struct timespec duration = {PATIENCE / 1000};
+    clockid_t own_thread;
+    pthread_getcpuclockid(pthread_self(), &own_thread);
+    return syscall(SYS_clock_nanosleep, CLOCK_THREAD_CPUTIME_ID, 0, &duration, NULL) == -1 &&
+           clock_nanosleep(CLOCK_MONOTONIC_RAW, 0, &duration, NULL) == EOPNOTSUPP &&
+           clock_nanosleep(own_thread, 0, &duration, NULL) == EINVAL;
+}
+
 static bool invalid_times_are_rejected(void) {
     bool rejects_nanos = nanosleep(&(struct timespec){0, 1000000000}, NULL) == -1 && errno == EINVAL;
     bool rejects_clock = syscall(SYS_clock_gettime, 99, &(struct timespec){0}) == -1 && errno == EINVAL;
@@ -100,9 +140,13 @@ int main(void) {
     CHECK(timer_with_pending_signal_counts_overruns);
     CHECK(timerfd_counts_every_period);
     CHECK(closed_timerfd_leaves_epoll);
+    CHECK(closed_timerfd_takes_its_expirations_along);
+    CHECK(only_open_timerfds_can_be_set);
     CHECK(duplicate_of_timerfd_keeps_running);
     CHECK(alarm_survives_exec);
     CHECK(sleeping_uses_no_cpu_time);
     CHECK(polling_uses_cpu_time);
+    CHECK(spinning_uses_cpu_time);
+    CHECK(some_clocks_do_not_support_sleeping);
     CHECK(invalid_times_are_rejected);
 }

@@ -39,7 +39,9 @@ use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::paths::relative_to_current_dir;
 use crate::plan::Plan;
-use crate::stored::{UnregisteredNode, check_registered, stored_harness, stored_spec};
+use crate::stored::{
+    UnregisteredNode, check_registered, project_directory, stored_harness, stored_spec,
+};
 use crate::suite::regression_test;
 
 pub use setup::FailingRun;
@@ -167,22 +169,15 @@ pub fn shrink(
 
     let file = relative_to_current_dir(&run.directory).join(REGRESSION_TEST);
     let (shrunk, error) = Shrunk::find(original, trials, file);
-    let project = project_directory(run).map_err(RunError::from)?;
-    shrunk.save(&project).map_err(RunError::from)?;
+    shrunk
+        .save(&project_directory(run))
+        .map_err(RunError::from)?;
     match error {
         Some(error) => Err(ShrinkError::Aborted {
             error,
             shrunk: Box::new(shrunk),
         }),
         None => Ok(shrunk),
-    }
-}
-
-/// Returns the directory that the relative paths of a stored run refer to.
-fn project_directory(run: &Archive) -> io::Result<PathBuf> {
-    match &run.report.run.working_directory {
-        Some(directory) if directory.is_dir() => Ok(directory.clone()),
-        _ => std::env::current_dir(),
     }
 }
 

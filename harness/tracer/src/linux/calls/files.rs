@@ -1,13 +1,15 @@
 //! System calls that open, read and write files: those that may block, and those whose results must
 //! be deterministic.
 
+use std::os::unix::fs::FileTypeExt as _;
+
 use super::polling::Readiness;
-use super::row::FileAccess;
+use super::row::{FileAccess, PathArgument};
 use super::sockets::host;
 use super::sockets::memory::{Buffers, Message};
 use super::{disk, pipes};
-use crate::Stream;
 use crate::system::calls::call::Call;
+use crate::system::kernel::inject::Injector;
 use crate::system::kernel::{proc, sys};
 use crate::system::machine::usage;
 use crate::system::network::Network;
@@ -17,6 +19,7 @@ use crate::system::scheduler::thread::{
 };
 use crate::system::time::vdso;
 use crate::system::{Tracer, machine};
+use crate::{Halt, Stream};
 
 /// The offset with which `preadv2` and `pwritev2` act like `readv` and `writev`.
 pub(super) const NO_OFFSET: u64 = u64::MAX;
@@ -63,6 +66,16 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
     if fails_at_once {
         tracer.nodes[call.node].charge_fruitless_call();
         return CallAction::Native;
+    }
+
+    // Most waits are those of a `read` on a pipe, which has no further way to be invalid.
+    let reads_pipe = call.number() == libc::SYS_read
+        && (matches!(files.probe, Probe::Stdin { .. })
+            || call
+                .first_file()
+                .is_some_and(|file| file.file_type().is_fifo()));
+    if !reads_pipe && let Some(result) = pipes::try_now(call, fd, call.registers.arguments()) {
+        return result;
     }
 
     let timeout = match duplicate {
@@ -156,9 +169,15 @@ pub(super) fn open(tracer: &mut Tracer, call: &Call) -> CallAction {
         node.libstdcxx_patch = Some(PendingPatch::new(call.process));
     }
 
-    let is_writing = flags & libc::O_ACCMODE != libc::O_RDONLY;
-    if is_writing && machine::is_kernel_setting(&opened.resolve(call)) {
+    let mode = flags & libc::O_ACCMODE;
+    if mode != libc::O_RDONLY && opens_part_of_host(call, opened, flags) {
         return CallAction::fail(libc::EPERM);
+    }
+    // What the node does with another node's data could look like any kind of bug.
+    if mode != libc::O_WRONLY
+        && let Some(path) = tracer.file_of_other_node(call.node, || opened.resolve(call))
+    {
+        return tracer.halt_in_call(call, Halt::SharedFile(path));
     }
     if let Some(text) = emulated_file(tracer, call, &path) {
         return open_emulated_file(call, opened.address(call), flags, text);
@@ -173,6 +192,39 @@ pub(super) fn open(tracer: &mut Tracer, call: &Call) -> CallAction {
         return CallAction::fail(libc::ENXIO);
     }
     disk::delay(tracer, call)
+}
+
+/// Returns `true` if writing to the file that a call opens would change the real machine.
+///
+/// The thread itself has to look up the path, because `/proc/self` and symbolic links would lead the
+/// tracer elsewhere.
+fn opens_part_of_host(call: &Call, path: PathArgument, flags: i32) -> bool {
+    /// The offset of `resolve` in `struct open_how`, after `flags` and `mode`.
+    const RESOLVE: u64 = 16;
+
+    let directory = path.directory(call) as u64;
+    let address = path.address(call);
+    let lookup_flags = (libc::O_PATH | libc::O_CLOEXEC | (flags & libc::O_NOFOLLOW)) as u64;
+
+    let mut injector = Injector::new(call);
+    let lookup = if call.number() == libc::SYS_openat2 {
+        let resolve = call.read_u64(call.argument(2).wrapping_add(RESOLVE));
+        let how = [lookup_flags, 0, resolve.unwrap_or(0)].map(u64::to_ne_bytes);
+        let how_address = injector.stage(how.as_flattened());
+        let arguments = [directory, address, how_address, size_of_val(&how) as u64];
+        injector.syscall(libc::SYS_openat2, &arguments)
+    } else {
+        injector.syscall(libc::SYS_openat, &[directory, address, lookup_flags])
+    };
+
+    // Without a result, the call fails too, or creates a regular file.
+    let mut is_part_of_host = false;
+    if let Ok(fd) = lookup {
+        is_part_of_host = machine::is_part_of_host(&proc::fd_path(call.tid, fd as i32));
+        _ = injector.syscall(libc::SYS_close, &[fd]);
+    }
+    injector.return_to_entry();
+    is_part_of_host
 }
 
 /// Returns the contents of `path` if the file is emulated.

@@ -10,6 +10,7 @@ mod files;
 pub(crate) mod filter;
 mod futex;
 mod ipc;
+pub(crate) mod locks;
 pub(crate) mod metadata;
 mod pipes;
 mod polling;
@@ -28,9 +29,11 @@ mod timer;
 
 use std::sync::LazyLock;
 
+use crate::Halt;
 use crate::system::Tracer;
 use crate::system::calls::call::Call;
 use crate::system::scheduler::thread::{CallAction, Transfer, Wait};
+use crate::system::time::clock::NEVER;
 use row::Support;
 
 pub(crate) use files::write_file_system_usage;
@@ -75,6 +78,12 @@ impl Tracer {
             Support::Refused(_) => Some(refused::refuse),
             Support::Limit => Some(refused::submit),
         }
+    }
+
+    /// Blocks a call for good, and returns `halt` to the tracer's caller.
+    fn halt_in_call(&mut self, call: &Call, halt: Halt) -> CallAction {
+        self.nodes[call.node].pending_halt = Some(halt);
+        CallAction::Wait(Wait::Time, NEVER)
     }
 
     /// Blocks a call that has transferred `done` units, until its handler can continue it. The first

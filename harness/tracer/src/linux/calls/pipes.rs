@@ -14,6 +14,7 @@ use super::sockets::memory::Buffers;
 use crate::system::Tracer;
 use crate::system::calls::call::Call;
 use crate::system::kernel::inject::Injector;
+use crate::system::kernel::sys;
 use crate::system::scheduler::thread::{CallAction, Interest, ReadinessBuffers, Wait};
 
 /// Returns `true` if a file can be full or empty.
@@ -134,10 +135,38 @@ fn wait_for_any(tracer: &mut Tracer, call: &Call, interests: &[Interest]) -> Opt
     for &interest in interests {
         let files = tracer.polled_files(call, vec![interest], ReadinessBuffers::None);
         if !tracer.is_ready(call, &files) && can_block(call, interest.fd) {
-            return Some(tracer.suspend_transfer(call, Wait::Files(files), 0, || None));
+            // Without the flag, the call could wait for its other file.
+            let mut arguments = call.registers.arguments();
+            let flags = if call.number() == libc::SYS_splice {
+                5
+            } else {
+                3
+            };
+            arguments[flags] |= u64::from(libc::SPLICE_F_NONBLOCK);
+            return try_now(call, interest.fd, arguments)
+                .or_else(|| Some(tracer.suspend_transfer(call, Wait::Files(files), 0, || None)));
         }
     }
     None
+}
+
+/// Executes a call that is about to wait for `fd` without blocking, so that the kernel checks its
+/// `arguments`. Returns the result, or `None` if the call has to wait.
+pub(super) fn try_now(call: &Call, fd: i32, arguments: [u64; 6]) -> Option<CallAction> {
+    let mut injector = Injector::new(call);
+    let result = while_nonblocking(&mut injector, fd, |injector| {
+        injector.syscall(call.number(), &arguments)
+    });
+
+    let is_interrupted =
+        |error: Errno| error == Errno::INTR || i64::from(error.raw_os_error()) >= sys::ERESTARTSYS;
+    match result {
+        Err(error) if error == Errno::AGAIN || is_interrupted(error) => {
+            injector.return_to_entry();
+            None
+        }
+        result => Some(result.map(u64::cast_signed).into()),
+    }
 }
 
 /// Executes a call as soon as it can transfer anything on a file that [can block](can_block).
@@ -177,11 +206,11 @@ fn repeat(
     }
 }
 
-fn while_nonblocking(
+fn while_nonblocking<T>(
     injector: &mut Injector,
     fd: i32,
-    action: impl FnOnce(&mut Injector) -> Result<()>,
-) -> Result<()> {
+    action: impl FnOnce(&mut Injector) -> Result<T>,
+) -> Result<T> {
     const SET_FLAGS: u64 = libc::F_SETFL as u64;
 
     let fd = fd as u64;

@@ -178,9 +178,17 @@ fn epoll_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) ->
         network.prepare_for_edges(call);
     }
 
+    tracer.release_closed_timerfds(call.node);
+
     // An epoll instance is readable while it has events.
-    let interests = vec![Interest::readable(call.int_argument(0))];
-    wait_until_ready(tracer, call, interests, ReadinessBuffers::None, timeout)
+    let fd = call.int_argument(0);
+    let interests = vec![Interest::readable(fd)];
+    match wait_until_ready(tracer, call, interests, ReadinessBuffers::None, timeout) {
+        CallAction::Wait(..) if proc::is_other_than(call.tid, fd, "eventpoll") => {
+            CallAction::fail(libc::EINVAL)
+        }
+        action => action,
+    }
 }
 
 /// Runs the call natively if it would not block, and blocks the thread otherwise.

@@ -192,6 +192,7 @@ pub(super) fn fcntl(tracer: &mut Tracer, call: &Call) -> CallAction {
     tracer.nodes[call.node].has_unannounced_signals |= sets_owner;
 
     let nonblocking = match call.int_argument(1) {
+        libc::F_SETLKW if tracer.would_deadlock(call) => return CallAction::fail(libc::EDEADLK),
         libc::F_SETLKW => libc::F_SETLK,
         libc::F_OFD_SETLKW => libc::F_OFD_SETLK,
         _ => return CallAction::Native,

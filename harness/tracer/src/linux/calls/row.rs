@@ -188,12 +188,17 @@ impl PathArgument {
         }
     }
 
-    /// Returns a path through procfs, by which the tracer reaches the file.
-    pub(crate) fn resolve(self, call: &Call) -> PathBuf {
-        let directory = match self {
+    /// Returns the file descriptor to which the path is relative, or `AT_FDCWD`.
+    pub(crate) fn directory(self, call: &Call) -> i32 {
+        match self {
             PathArgument::Plain(_) => libc::AT_FDCWD,
             PathArgument::At(index) => call.int_argument(index),
-        };
+        }
+    }
+
+    /// Returns a path through procfs, by which the tracer reaches the file.
+    pub(crate) fn resolve(self, call: &Call) -> PathBuf {
+        let directory = self.directory(call);
         let path = sys::read_path(call.tid, self.address(call));
         if path.is_absolute() {
             proc::rooted(call.tid, &path)

@@ -1,10 +1,11 @@
 //! System calls that sleep or yield.
 
-use rustix::io::Result;
+use rustix::io::{Errno, Result};
 
 use super::row::Syscall;
 use crate::system::Tracer;
 use crate::system::calls::call::{Call, TimeFormat};
+use crate::system::kernel::proc;
 use crate::system::scheduler::thread::{CallAction, Wait};
 use crate::system::time::clock::{ClockKind, Deadline};
 
@@ -27,9 +28,27 @@ fn end_of_sleep(tracer: &Tracer, call: &Call) -> Result<Deadline> {
     }
 
     let kind = ClockKind::of(call.int_argument(0))?;
+    check_can_sleep_on(call.int_argument(0), call)?;
     let time = call.read_time(call.argument(2), TimeFormat::Timespec)?;
     let is_absolute = call.int_argument(1) & libc::TIMER_ABSTIME != 0;
     Ok(clock.deadline(kind, time, is_absolute))
+}
+
+/// Returns the error of Linux if the thread of `call` cannot sleep on the clock `id`.
+fn check_can_sleep_on(id: libc::clockid_t, call: &Call) -> Result<()> {
+    // A negative id consists of the complement of a PID, this bit, and two bits for the quantity.
+    const PER_THREAD: i32 = 4;
+
+    match id {
+        libc::CLOCK_THREAD_CPUTIME_ID
+        | libc::CLOCK_MONOTONIC_RAW
+        | libc::CLOCK_MONOTONIC_COARSE
+        | libc::CLOCK_REALTIME_COARSE => Err(Errno::OPNOTSUPP),
+        ..0 if id & PER_THREAD != 0 && [0, proc::namespace_tid(call.tid)].contains(&!(id >> 3)) => {
+            Err(Errno::INVAL)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Yields to other threads. The vDSO replacement also calls this when the clock passes its limit.

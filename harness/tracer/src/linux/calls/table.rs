@@ -85,7 +85,7 @@ fn wait_row(call: S) -> Option<Row> {
         // The tracer wakes the waiters of a robust futex when its owner exits.
         S::set_robust_list | S::get_robust_list => NATIVE,
 
-        S::semget | S::msgget => NATIVE,
+        S::semget | S::msgget | S::shmget => OBSERVED,
         S::semop | S::semtimedop => emulated(ipc::semop),
         S::msgsnd => emulated(ipc::msgsnd),
         S::msgrcv => emulated(ipc::msgrcv),
@@ -316,7 +316,7 @@ fn memory_row(call: S) -> Option<Row> {
         S::mseal | S::remap_file_pages | S::map_shadow_stack | S::membarrier => NATIVE,
         S::mlock | S::mlock2 | S::mlockall | S::munlock | S::munlockall => NATIVE,
         S::pkey_alloc | S::pkey_free | S::pkey_mprotect => NATIVE,
-        S::shmget | S::shmat | S::shmdt | S::shmctl => NATIVE,
+        S::shmat | S::shmdt | S::shmctl => NATIVE,
         S::mbind | S::get_mempolicy | S::set_mempolicy | S::set_mempolicy_home_node => NATIVE,
         S::migrate_pages | S::move_pages => NATIVE,
         S::process_vm_readv | S::process_vm_writev => NATIVE,

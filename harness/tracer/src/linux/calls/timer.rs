@@ -1,16 +1,20 @@
 //! Emulation of timerfds, POSIX timers and interval timers.
 
+use std::rc::Rc;
+
 use rustix::io::{Errno, Result};
 
-use crate::Nondeterminism;
+use crate::Halt;
 use crate::system::Tracer;
 use crate::system::calls::call::{Call, TimeFormat, field};
-use crate::system::kernel::{proc, sys};
+use crate::system::kernel::{courier, proc, sys};
 use crate::system::node::VirtualHost;
 use crate::system::scheduler::thread::{CallAction, Continuation};
 use crate::system::time::clock::{ClockKind, SECOND};
 use crate::system::time::timerfd;
-use crate::system::time::timers::{ArmedTimer, Notification, PosixTimer, TimerKey};
+use crate::system::time::timers::{
+    ArmedTimer, Notification, PosixTimer, TimerKey, TimerfdLocation,
+};
 
 /// An `itimerspec` or `itimerval`, in nanoseconds.
 #[derive(Clone, Copy, Default)]
@@ -44,8 +48,7 @@ impl Setting {
 struct Timer {
     key: TimerKey,
     clock: ClockKind,
-    /// The process and the file descriptor of a timerfd.
-    location: Option<(sys::Tid, i32)>,
+    location: Option<TimerfdLocation>,
 }
 
 impl Timer {
@@ -84,7 +87,7 @@ impl Timer {
                 key: self.key,
                 deadline: node.clock.deadline(self.clock, setting.value, is_absolute),
                 interval: setting.interval,
-                location: self.location,
+                location: self.location.clone(),
             });
         }
         previous
@@ -119,13 +122,19 @@ fn set_time(tracer: &mut Tracer, call: &Call, timer: &Timer) -> Result<i64> {
 /// Arms a virtual timer in place of the kernel's [timerfd].
 pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.int_argument(0);
-    let Some(file) = sys::duplicate_fd(&call.pidfd, fd) else {
-        // Either duplication is denied, and the kernel arms a real timer, or `fd` is invalid, and
-        // the kernel fails the call. Only the real timer is nondeterministic.
-        if tracer.pidfd_getfd_denied {
-            tracer.record_nondeterminism(Nondeterminism::RealTimerfd);
-        }
-        return CallAction::Native;
+    let file = match sys::duplicate_fd(&call.pidfd, fd) {
+        Some(file) => Rc::new(file),
+        // The kernel fails the call.
+        None if !tracer.pidfd_getfd_denied => return CallAction::Native,
+        None if proc::is_other_than(call.tid, fd, "timerfd") => return CallAction::Native,
+        None => match courier::fetch(call, fd) {
+            Ok(file) => Rc::new(file),
+            Err(Errno::BADF) => return CallAction::Native,
+            Err(error) => {
+                let errno = error.raw_os_error();
+                return tracer.halt_in_call(call, Halt::TimerfdSetupFailed { errno });
+            }
+        },
     };
     let tag = match timerfd::tag(&file) {
         Ok(tag) => tag.unwrap_or_else(|| tracer.new_id()),
@@ -143,7 +152,11 @@ pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
         } else {
             ClockKind::Monotonic
         },
-        location: Some((call.process, fd)),
+        location: Some(TimerfdLocation {
+            process: call.process,
+            fd,
+            duplicate: tracer.pidfd_getfd_denied.then(|| Rc::clone(&file)),
+        }),
     };
 
     let result = set_time(tracer, call, &timer);
@@ -154,8 +167,12 @@ pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 pub(super) fn timerfd_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let file = sys::duplicate_fd(&call.pidfd, call.int_argument(0));
-    let Some(Ok(Some(tag))) = file.as_ref().map(timerfd::tag) else {
+    let fd = call.int_argument(0);
+    let tag = match sys::duplicate_fd(&call.pidfd, fd) {
+        Some(file) => timerfd::tag(&file).ok().flatten(),
+        None => timerfd::tag_at(call.tid, fd),
+    };
+    let Some(tag) = tag else {
         return CallAction::Native;
     };
     let key = TimerKey::Timerfd(tag);

@@ -8,6 +8,7 @@
 mod contents;
 mod data_dir;
 mod effect;
+pub(crate) mod host_files;
 pub(crate) mod inodes;
 mod model;
 mod outside;

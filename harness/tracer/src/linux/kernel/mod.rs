@@ -1,6 +1,7 @@
 //! The tracer's access to the real kernel and the real machine.
 
 pub(crate) mod affinity;
+pub(crate) mod courier;
 pub(crate) mod inject;
 pub(crate) mod proc;
 pub(crate) mod slowdown;

@@ -362,6 +362,12 @@ pub(crate) fn anonymous_fds(tid: Tid, kind: &str) -> impl Iterator<Item = i32> {
         .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
+/// Returns `true` if a file descriptor is known not to be an [anonymous one](anonymous_fds) of this `kind`.
+pub(crate) fn is_other_than(tid: Tid, fd: i32, kind: &str) -> bool {
+    let name = PathBuf::from(format!("anon_inode:[{kind}]"));
+    fs::read_link(fd_path(tid, fd)).is_ok_and(|link| link != name)
+}
+
 /// An entry in the set of an epoll instance.
 pub(crate) struct EpollRegistration {
     /// The file descriptor of the instance.
@@ -397,6 +403,13 @@ pub(crate) fn timerfd_clock(process: Tid, fd: i32) -> i32 {
     fdinfo_field(process, fd, "clockid:")
         .and_then(|clock| clock.parse().ok())
         .unwrap_or(libc::CLOCK_MONOTONIC)
+}
+
+/// Returns the whole seconds of the period of a timerfd, or `None` for another kind of file.
+pub(crate) fn timerfd_period_seconds(process: Tid, fd: i32) -> Option<i64> {
+    // The field looks like `(1, 500)`.
+    let period = fdinfo_field(process, fd, "it_interval:")?;
+    period.strip_prefix('(')?.split_once(',')?.0.parse().ok()
 }
 
 /// Returns `true` if a file descriptor has the given open(2) flag.

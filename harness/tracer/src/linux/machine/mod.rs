@@ -5,6 +5,7 @@ pub(crate) mod limits;
 pub(crate) mod usage;
 
 use std::fmt::Write as _;
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
 use crate::system::arch::cpu::DESCRIPTION;
@@ -43,9 +44,17 @@ pub(crate) fn is_hidden(path: &str) -> bool {
     PREFIXES.iter().any(|prefix| path.starts_with(prefix))
 }
 
-/// Returns `true` if `path` leads to a file in `/sys`, or in `/proc` outside the directories of
-/// processes. Root needs no capability to write to most of them, and thereby reconfigures the host.
-pub(crate) fn is_kernel_setting(path: &Path) -> bool {
+/// Returns `true` if `path` leads to a block device, or to a file in `/sys` or in `/proc` outside the
+/// directories of processes. Root needs no capability to write to most of them, and thereby changes
+/// the host.
+pub(crate) fn is_part_of_host(path: &Path) -> bool {
+    if path
+        .metadata()
+        .is_ok_and(|file| file.file_type().is_block_device())
+    {
+        return true;
+    }
+
     let Some(canonical) = proc::canonical_path(path) else {
         return false;
     };

@@ -79,9 +79,14 @@ impl Tracer {
             debugger.observe_time(&self.threads, Time(now));
         }
 
+        let is_spinning = self.has_spinning_thread(node);
         let host = &mut self.nodes[node];
         let was_blocked = host.ready.is_empty();
-        host.clock.catch_up(now, was_blocked);
+        if is_spinning {
+            host.clock.catch_up_spinning(now, was_blocked);
+        } else {
+            host.clock.catch_up(now, was_blocked);
+        }
         host.pipes.set_time(now);
         if was_blocked {
             host.streak = None;
@@ -345,6 +350,7 @@ impl Tracer {
             self.execute_query(call);
         } else {
             self.observe_file_change(call);
+            self.observe_ipc_key(call);
         }
     }
 

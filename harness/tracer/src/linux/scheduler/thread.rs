@@ -18,6 +18,7 @@ use rustix::event::PollFlags;
 
 use crate::system::arch::{self, Registers};
 use crate::system::calls::call::{Call, ThreadId};
+use crate::system::calls::locks::LockWait;
 use crate::system::calls::{EncodedNames, OpenSocket};
 use crate::system::disk::{DelayedCall, Handling};
 use crate::system::kernel::sys::{self, StopReason, Tid};
@@ -55,6 +56,8 @@ pub(crate) struct Thread {
     pub(crate) continuation: Option<Continuation>,
     /// The progress of `call`, if it has had to wait for a socket, a pipe or a System V object.
     pub(crate) transfer: Option<Transfer>,
+    /// The state of the latest `F_SETLKW`, if it had to wait.
+    pub(crate) lock_wait: Option<LockWait>,
     /// The number of system calls in the current time slice.
     pub(crate) slice_syscalls: u32,
 
@@ -86,6 +89,7 @@ impl Thread {
             call: None,
             continuation: None,
             transfer: None,
+            lock_wait: None,
             slice_syscalls: 0,
             preemptions: 0,
             cpu_time: 0,

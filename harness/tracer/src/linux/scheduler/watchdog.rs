@@ -416,6 +416,12 @@ impl Tracer {
             .is_some_and(|thread| matches!(thread.state, ThreadState::Waiting(Wait::Memory, _)))
     }
 
+    /// Returns `true` if a thread of `node` is parked in a spin loop, and thus uses CPU time.
+    pub(crate) fn has_spinning_thread(&self, node: usize) -> bool {
+        let parked = &self.nodes[node].spinning;
+        parked.iter().any(|&id| self.is_spinning(id))
+    }
+
     /// Wakes the parked spinning threads, since the memory that they poll may have changed.
     pub(super) fn wake_spinning(&mut self, node: usize) {
         for id in std::mem::take(&mut self.nodes[node].spinning) {

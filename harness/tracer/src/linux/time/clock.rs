@@ -71,9 +71,10 @@ pub(crate) struct Deadline {
 }
 
 impl Deadline {
-    /// Returns `true` if the deadline can be reached while no thread of the node runs.
-    pub(crate) fn passes_while_idle(self) -> bool {
-        self != NEVER && self.clock != ClockKind::Cpu
+    /// Returns `true` if the deadline can be reached while the tracer runs no thread of the node.
+    /// `is_spinning` is `true` if one of them is parked in a spin loop.
+    pub(crate) fn passes_while_parked(self, is_spinning: bool) -> bool {
+        self != NEVER && (is_spinning || self.clock != ClockKind::Cpu)
     }
 }
 
@@ -277,6 +278,13 @@ impl Clock {
             self.base = time;
             self.reads = 0;
         }
+    }
+
+    /// Like [`Clock::catch_up`], for a node with a thread that has used the CPU in a spin loop.
+    pub(crate) fn catch_up_spinning(&mut self, run: u64, was_blocked: bool) {
+        let idle_time = self.idle_time;
+        self.catch_up(run, was_blocked);
+        self.idle_time = idle_time;
     }
 
     pub(crate) fn is_ahead(&self) -> bool {

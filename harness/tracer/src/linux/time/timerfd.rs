@@ -2,6 +2,9 @@
 //!
 //! The tracer must not keep a timerfd open, because a closed one has to vanish from epoll sets. All
 //! timerfds have the same inode, so the tracer recognizes one by a tag in its unused period.
+//!
+//! Without `pidfd_getfd`, the tracer can get a duplicate only during a call of the program. It then keeps
+//! the duplicate while the timer is armed, and lets no closed timerfd be readable.
 
 use std::os::fd::OwnedFd;
 
@@ -9,7 +12,8 @@ use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Result;
 use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_gettime, timerfd_settime};
 
-use crate::system::kernel::sys;
+use crate::system::kernel::proc;
+use crate::system::kernel::sys::{self, Tid};
 
 /// The period in seconds that stands for tag 0. It exceeds a century.
 const FIRST_TAG_SECONDS: i64 = 1 << 32;
@@ -21,6 +25,16 @@ const FIRST_TAG_SECONDS: i64 = 1 << 32;
 pub(crate) fn tag(timer: &OwnedFd) -> Result<Option<u64>> {
     let seconds = timerfd_gettime(timer)?.it_interval.tv_sec;
     Ok((seconds - FIRST_TAG_SECONDS).try_into().ok())
+}
+
+/// Returns the tag of the file descriptor `fd` of a process, if that is a timerfd that has been set.
+pub(crate) fn tag_at(process: Tid, fd: i32) -> Option<u64> {
+    let seconds = proc::timerfd_period_seconds(process, fd)?;
+    (seconds - FIRST_TAG_SECONDS).try_into().ok()
+}
+
+pub(crate) fn is_readable(timer: &OwnedFd) -> bool {
+    sys::poll_ready([(timer, libc::POLLIN)].into_iter()) != [0]
 }
 
 /// Gives a timerfd a tag, and discards its expirations.
@@ -37,7 +51,7 @@ pub(crate) fn expire(timer: &OwnedFd, tag: u64, count: u64) {
     };
 
     let mut unread = [0; size_of::<u64>()];
-    if sys::poll_ready([(timer, libc::POLLIN)].into_iter()) != [0] {
+    if is_readable(timer) {
         _ = rustix::io::read(timer, &mut unread);
     }
     if sys::set_timerfd_ticks(timer, u64::from_ne_bytes(unread) + count) {

@@ -1,6 +1,7 @@
 //! The armed timers of a node's processes, and the effects of their expiration.
 
 use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use crate::system::Tracer;
 use crate::system::kernel::proc;
@@ -45,8 +46,18 @@ pub(crate) struct ArmedTimer {
     pub(crate) deadline: Deadline,
     /// The period in nanoseconds, or 0 for a one-shot timer.
     pub(crate) interval: u64,
-    /// The process and the file descriptor at which a timerfd was last seen.
-    pub(crate) location: Option<(Tid, i32)>,
+    /// The place of a timerfd.
+    pub(crate) location: Option<TimerfdLocation>,
+}
+
+/// The means by which the tracer reaches an armed timerfd.
+#[derive(Clone, Debug)]
+pub(crate) struct TimerfdLocation {
+    /// The process and the file descriptor at which the timerfd was last seen.
+    pub(crate) process: Tid,
+    pub(crate) fd: i32,
+    /// The tracer's duplicate, if it could not get another one when the timer expires.
+    pub(crate) duplicate: Option<Rc<OwnedFd>>,
 }
 
 #[derive(Debug, Default)]
@@ -87,11 +98,11 @@ impl Timers {
         });
     }
 
-    /// Returns the run time at which the first timer expires if the node stays idle.
-    pub(crate) fn next_expiration(&self, clock: &Clock) -> Option<u64> {
+    /// Returns the run time at which the first timer expires if no thread of the node runs.
+    pub(crate) fn next_expiration(&self, clock: &Clock, is_spinning: bool) -> Option<u64> {
         self.0
             .iter()
-            .filter(|timer| timer.deadline.passes_while_idle())
+            .filter(|timer| timer.deadline.passes_while_parked(is_spinning))
             .map(|timer| clock.run_time(timer.deadline))
             .min()
     }
@@ -109,7 +120,7 @@ impl Timers {
             let count = 1 + overdue.checked_div(timer.interval).unwrap_or(0);
             expired.push(Expiration {
                 key: timer.key,
-                location: timer.location,
+                location: timer.location.clone(),
                 count,
             });
             let elapsed = count.saturating_mul(timer.interval);
@@ -123,7 +134,7 @@ impl Timers {
 /// A timer that has expired `count` times since it was last looked at.
 struct Expiration {
     key: TimerKey,
-    location: Option<(Tid, i32)>,
+    location: Option<TimerfdLocation>,
     count: u64,
 }
 
@@ -133,10 +144,13 @@ impl Tracer {
         let host = &mut self.nodes[node];
         for expiration in host.timers.take_expired(&host.clock) {
             match expiration.key {
-                TimerKey::Timerfd(tag) => match self.find_timerfd(node, tag, expiration.location) {
-                    Some(timer) => timerfd::expire(&timer, tag, expiration.count),
-                    None => self.nodes[node].timers.disarm(expiration.key),
-                },
+                TimerKey::Timerfd(tag) => {
+                    let location = expiration.location.expect("a timerfd has a location");
+                    match self.find_timerfd(node, tag, &location) {
+                        Some(timer) => timerfd::expire(&timer, tag, expiration.count),
+                        None => self.nodes[node].timers.disarm(expiration.key),
+                    }
+                }
                 TimerKey::Posix { process, id } => {
                     self.notify_of_posix_timer(process, id, expiration.count);
                     self.nodes[node].signal_pending = true;
@@ -147,18 +161,47 @@ impl Tracer {
     }
 
     /// Returns a duplicate of a timerfd, unless the node has closed the timerfd.
-    fn find_timerfd(&self, node: usize, tag: u64, hint: Option<(Tid, i32)>) -> Option<OwnedFd> {
-        let candidates = self
+    fn find_timerfd(
+        &self,
+        node: usize,
+        tag: u64,
+        location: &TimerfdLocation,
+    ) -> Option<Rc<OwnedFd>> {
+        let others = self
             .threads
             .of_node(node)
             .filter(|thread| thread.is_leader())
             .flat_map(|leader| {
                 proc::anonymous_fds(leader.tid, "timerfd").map(|fd| (leader.tid, fd))
             });
-        hint.into_iter()
-            .chain(candidates)
+        let mut candidates = std::iter::once((location.process, location.fd)).chain(others);
+
+        if let Some(duplicate) = &location.duplicate {
+            let is_open = candidates.any(|(process, fd)| timerfd::tag_at(process, fd) == Some(tag));
+            return is_open.then(|| Rc::clone(duplicate));
+        }
+        candidates
             .filter_map(|(process, fd)| sys::duplicate_fd(&self.processes.get(&process)?.pidfd, fd))
             .find(|timer| timerfd::tag(timer) == Ok(Some(tag)))
+            .map(Rc::new)
+    }
+
+    /// Closes the tracer's duplicates of the readable timerfds that a node has closed. An epoll instance
+    /// would otherwise keep reporting them.
+    pub(crate) fn release_closed_timerfds(&mut self, node: usize) {
+        let mut closed = Vec::new();
+        for timer in &self.nodes[node].timers.0 {
+            if let (TimerKey::Timerfd(tag), Some(location)) = (timer.key, &timer.location)
+                && let Some(duplicate) = &location.duplicate
+                && timerfd::is_readable(duplicate)
+                && self.find_timerfd(node, tag, location).is_none()
+            {
+                closed.push(timer.key);
+            }
+        }
+        for key in closed {
+            self.nodes[node].timers.disarm(key);
+        }
     }
 
     /// Sends the signal of a timer that has expired `count` times. While its previous signal is
@@ -218,6 +261,6 @@ mod tests {
             expired,
             [(TimerKey::Timerfd(2), 1), (TimerKey::Timerfd(1), 2)]
         );
-        assert_eq!(timers.next_expiration(&clock), Some(90));
+        assert_eq!(timers.next_expiration(&clock, false), Some(90));
     }
 }

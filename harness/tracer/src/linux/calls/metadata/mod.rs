@@ -14,14 +14,15 @@ use std::path::Path;
 use libc::timespec;
 
 use super::row::{FileAccess, PathArgument, Report};
-use crate::Nondeterminism;
 use crate::system::Tracer;
 use crate::system::calls::call::Call;
 use crate::system::calls::filter;
 use crate::system::disk::Inode;
+use crate::system::disk::host_files::HostFiles;
 use crate::system::disk::inodes::Inodes;
 use crate::system::kernel::inject::Injector;
 use crate::system::scheduler::thread::{Resume, ThreadState, Wait};
+use crate::{DiskSettings, Nondeterminism};
 use results::{Status, replace_entries, replace_status};
 
 impl Tracer {
@@ -34,10 +35,13 @@ impl Tracer {
         }
 
         let had_changes = self.inodes.has_changes();
+        let node = &self.nodes[call.node];
         let mut change = Change {
             call,
             inodes: &mut self.inodes,
-            time: self.nodes[call.node].clock.wall_time(),
+            host_files: &mut self.host_files,
+            settings: node.data_dir.as_ref().map(|data_dir| &data_dir.settings),
+            time: node.clock.wall_time(),
         };
         change.record();
 
@@ -136,6 +140,8 @@ fn queried_fd(call: &Call) -> Option<i32> {
 struct Change<'a> {
     call: &'a Call,
     inodes: &'a mut Inodes,
+    host_files: &'a mut HostFiles,
+    settings: Option<&'a DiskSettings>,
     time: u64,
 }
 
@@ -166,7 +172,11 @@ impl Change<'_> {
                     self.open(&path.resolve(call), flags);
                 }
             }
-            FileAccess::Create(path) => self.create(&path.resolve(call)),
+            FileAccess::Create(path) => {
+                let path = path.resolve(call);
+                self.record_on_host(&path);
+                self.create(&path);
+            }
             FileAccess::Link(path) => self.link(&path.resolve(call)),
             FileAccess::Remove(path) => self.remove(&path.resolve(call)),
             FileAccess::Rename(from, to) => self.rename(&from.resolve(call), &to.resolve(call)),
@@ -219,6 +229,7 @@ impl Change<'_> {
 
     fn open(&mut self, path: &Path, flags: i32) {
         self.inodes.has_writers = true;
+        self.record_on_host(path);
         if flags & libc::O_TRUNC != 0 {
             self.modify(path);
         }
@@ -233,7 +244,14 @@ impl Change<'_> {
         }
     }
 
+    fn record_on_host(&mut self, path: &Path) {
+        if let Some(settings) = self.settings {
+            self.host_files.record(path, settings);
+        }
+    }
+
     fn link(&mut self, path: &Path) {
+        self.record_on_host(path);
         self.inodes.modify_parent(path, self.time);
     }
 

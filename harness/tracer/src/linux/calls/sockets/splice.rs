@@ -67,10 +67,22 @@ pub(crate) fn splice(context: &mut SocketCall) -> Result<u64, Failure> {
     let len = call.argument(4).min(MAX_SPLICE_LEN) as usize;
 
     let metadata = proc::fd_metadata(call.tid, pipe).ok_or(Errno::BADF)?;
+    let is_open_for_writing = call.fd_has_flag(pipe, libc::O_WRONLY | libc::O_RDWR);
+    let is_wrong_end = if is_receiving {
+        !is_open_for_writing
+    } else {
+        call.fd_has_flag(pipe, libc::O_WRONLY)
+    };
+    let [socket_offset, pipe_offset] = if is_receiving { [1, 3] } else { [3, 1] };
+
     if len == 0 {
         Ok(0)
-    } else if !metadata.file_type().is_fifo() {
+    } else if is_wrong_end {
+        Err(Errno::BADF.into())
+    } else if !metadata.file_type().is_fifo() || call.pointer_argument(socket_offset).is_some() {
         Err(Errno::INVAL.into())
+    } else if call.pointer_argument(pipe_offset).is_some() {
+        Err(Errno::SPIPE.into())
     } else if context.socket().kind != Kind::Tcp {
         Err(decline(call))
     } else if is_receiving {

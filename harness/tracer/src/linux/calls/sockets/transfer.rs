@@ -260,8 +260,8 @@ pub(crate) fn recvmmsg(context: &mut SocketCall) -> Result<u64, Failure> {
     let mut flags = context.call.int_argument(3);
     check_receive_flags(context, flags)?;
     // Linux checks the timeout only after each message. Here it has always expired by then.
-    let waits_for_one =
-        flags & libc::MSG_WAITFORONE != 0 || context.call.pointer_argument(4).is_some();
+    let has_timeout = context.call.read_timeout(4)?.is_some();
+    let waits_for_one = flags & libc::MSG_WAITFORONE != 0 || has_timeout;
 
     while let Some(entry) = next_entry(context) {
         if context.done > 0 && context.socket().error.is_some() {

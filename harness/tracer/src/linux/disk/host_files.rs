@@ -1,0 +1,131 @@
+//! The state that nodes keep on the host, outside the directories of their run. A later run can find
+//! it, and so can other nodes if the host has no namespaces.
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use crate::system::Tracer;
+use crate::system::calls::call::Call;
+use crate::system::kernel::proc;
+use crate::system::time::clock::SECOND;
+use crate::{DiskSettings, HostFile};
+
+/// The number of files that are remembered.
+const MAX_FILES: usize = 1_000;
+
+#[derive(Default)]
+pub(crate) struct HostFiles {
+    /// The files by the nodes' canonical paths.
+    files: BTreeMap<PathBuf, Entry>,
+    is_full: bool,
+    /// The data directory of the first user of each System V key, by system call and key.
+    ipc_keys: BTreeMap<(libc::c_long, i32), PathBuf>,
+    has_common_ipc_key: bool,
+}
+
+struct Entry {
+    is_created: bool,
+    /// The data directory of the node that has written the file first.
+    writer: PathBuf,
+}
+
+impl HostFiles {
+    /// Records that the node with these `settings` is about to create or write `file`, which is a
+    /// path through procfs.
+    pub(crate) fn record(&mut self, file: &Path, settings: &DiskSettings) {
+        let is_created = match file.symlink_metadata() {
+            Ok(metadata) if metadata.is_file() => false,
+            Ok(_) => return,
+            Err(_) => true,
+        };
+        let Some(path) = canonical_name(file) else {
+            return;
+        };
+        let exempt = [&settings.run_directory, Path::new("/proc")];
+        if self.is_full || exempt.iter().any(|directory| path.starts_with(directory)) {
+            return;
+        }
+
+        if is_created || !self.files.contains_key(&path) {
+            let writer = settings.directory.clone();
+            self.files
+                .insert(path.clone(), Entry { is_created, writer });
+        }
+        if self.files.len() > MAX_FILES {
+            self.files
+                .retain(|known, _| *known == path || known.symlink_metadata().is_ok());
+            // Otherwise every further file would repeat the search for removed ones.
+            self.is_full = self.files.len() > MAX_FILES / 2;
+        }
+    }
+}
+
+/// Returns the canonical path of `file`, of which only the parent has to exist.
+fn canonical_name(file: &Path) -> Option<PathBuf> {
+    Some(proc::canonical_path(file.parent()?)?.join(file.file_name()?))
+}
+
+impl Tracer {
+    /// Returns the existing files outside the run's directory that nodes have created or have tried to
+    /// write, parents first.
+    #[must_use]
+    pub fn host_files(&self) -> Vec<HostFile> {
+        let mut files = Vec::new();
+        for (path, entry) in &self.host_files.files {
+            if let Ok(metadata) = path.symlink_metadata() {
+                let changed = u64::try_from(metadata.ctime()).unwrap_or(0) * SECOND;
+                files.push(HostFile {
+                    path: path.clone(),
+                    writer: entry.writer.clone(),
+                    is_created: entry.is_created,
+                    has_changed: changed >= self.inodes.real_start,
+                });
+            }
+        }
+        files
+    }
+
+    /// Returns `true` if several nodes have asked for System V objects with the same key.
+    #[must_use]
+    pub fn has_common_ipc_key(&self) -> bool {
+        self.host_files.has_common_ipc_key
+    }
+
+    /// Records the key of a call that gets a System V object. Ignores other calls.
+    pub(crate) fn observe_ipc_key(&mut self, call: &Call) {
+        let key = call.int_argument(0);
+        let has_key = matches!(
+            call.number(),
+            libc::SYS_shmget | libc::SYS_semget | libc::SYS_msgget
+        );
+        if has_key
+            && key != libc::IPC_PRIVATE
+            && let Some(user) = self.nodes[call.node].directory()
+        {
+            let entry = self.host_files.ipc_keys.entry((call.number(), key));
+            let first_user = entry.or_insert_with(|| user.to_owned());
+            self.host_files.has_common_ipc_key |= first_user != user;
+        }
+    }
+
+    /// Returns the path of the file that a `node` opens if another node has written that file, in a
+    /// directory that each should have to itself. `file` returns a path through procfs.
+    pub(crate) fn file_of_other_node(
+        &self,
+        node: usize,
+        file: impl FnOnce() -> PathBuf,
+    ) -> Option<PathBuf> {
+        let settings = &self.nodes[node].data_dir.as_ref()?.settings;
+        if settings.shared_directories.is_empty() || self.host_files.files.is_empty() {
+            return None;
+        }
+
+        let path = proc::canonical_path(&file())?;
+        let mut shared = settings.shared_directories.iter();
+        let is_foreign = self.host_files.files.get(&path)?.writer != settings.directory
+            && shared.any(|directory| path.starts_with(directory))
+            && path.is_file();
+        is_foreign.then_some(path)
+    }
+}
