@@ -135,6 +135,19 @@ jobs:
           BUILD: ${{ inputs.build }}
         run: bash -euo pipefail -c "$BUILD"
 
+      - name: Allow namespaces, and show the level of determinism
+        env:
+          ENVIRONMENT: ${{ runner.environment }}
+        run: |
+          # Ubuntu restricts namespaces by default. A self-hosted runner outlives the job, so its
+          # settings are left to its owner.
+          if [ "$ENVIRONMENT" = github-hosted ]; then
+              sudo sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0 || true
+          fi
+          chmod +x "$RUNNER_TEMP/swelkie"
+          "$RUNNER_TEMP/swelkie" doctor ||
+              echo "::warning::Simulations on this runner may not be reproducible. The step's log has the remedy."
+
       - name: Test the nodes
         working-directory: ${{ inputs.directory }}
         # With several shards, the merge decides the verdict.
@@ -153,7 +166,6 @@ jobs:
           eval "set -- $ARGUMENTS"
           command=$1
           shift
-          chmod +x "$RUNNER_TEMP/swelkie"
           "$RUNNER_TEMP/swelkie" "$command" "${flags[@]}" "$@"
 
       - name: Upload the stored runs

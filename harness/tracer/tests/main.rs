@@ -9,6 +9,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use nix::sys::personality::{self, Persona};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use swelkie_tracer::{Exit, Halt, Nondeterminism, Stream, Tracee, Tracer};
 
@@ -76,6 +77,13 @@ fn spawn(program: &Path) -> Tracee {
     }
 }
 
+/// Returns `false` in a container that denies it.
+fn can_disable_aslr() -> bool {
+    // The setting belongs to the thread.
+    let attempt = std::thread::spawn(|| personality::set(Persona::ADDR_NO_RANDOMIZE));
+    attempt.join().unwrap().is_ok()
+}
+
 /// Traces a program until it exits with `status`. Returns its timestamped output chunks and the time
 /// of its exit.
 fn trace(program: &Path, status: i32) -> (Vec<(u64, Vec<u8>)>, u64) {
@@ -94,6 +102,9 @@ fn trace(program: &Path, status: i32) -> (Vec<(u64, Vec<u8>)>, u64) {
             assert_eq!(exit, Exit::Code(status));
             let mut sources: Vec<_> = tracer.nondeterminism().keys().collect();
             sources.retain(|&source| *source != Nondeterminism::RealCounter);
+            if !can_disable_aslr() {
+                sources.retain(|&source| *source != Nondeterminism::Aslr);
+            }
             assert_eq!(sources, [&Nondeterminism::HostPids]);
             return (chunks, now);
         }
