@@ -154,6 +154,13 @@ pub(crate) fn create_node_files(
 /// Creates a node's data directory, emptied if `wipe`. An earlier incarnation may have deleted,
 /// replaced or write-protected the directory. Anything that cannot be deleted is moved aside.
 pub(crate) fn create_data_dir(data_dir: &Path, wipe: bool) -> io::Result<()> {
+    // Without namespaces, the parent is a link to the directory that the node sees.
+    let linked_parent = data_dir.parent().and_then(|parent| parent.read_link().ok());
+    let data_dir = match (linked_parent, data_dir.file_name()) {
+        (Some(parent), Some(name)) if parent.is_absolute() => &parent.join(name),
+        _ => data_dir,
+    };
+
     if let Some(parent) = data_dir.parent() {
         restore_access(parent);
     }

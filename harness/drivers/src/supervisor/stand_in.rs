@@ -9,7 +9,7 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use swelkie_store::store::remove_tree;
+use swelkie_store::store::{remove_tree, restore_access};
 
 use super::private_mounts::create_directory;
 use crate::programs::copy_entries;
@@ -74,6 +74,7 @@ impl StandIn {
     /// Moves the directories back to the run directory.
     pub(super) fn return_directories(&mut self) {
         for (original, here) in self.moved.drain(..) {
+            restore_access(&here);
             // A node may have removed a file or made it unreadable. That should not fail the run.
             _ = fs::remove_file(&original).and_then(|()| move_directory(&here, &original));
         }
