@@ -535,7 +535,7 @@ fn documented_defaults_match_the_library() {
             checked += 1;
         }
     }
-    assert_eq!(checked, 21);
+    assert_eq!(checked, 22);
 }
 
 /// A test that uses every form of value, and the equivalent command line.
