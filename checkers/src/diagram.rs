@@ -20,7 +20,7 @@ pub(crate) fn invocation_position(operation: &Operation) -> Position {
     2 * operation.prior_completions as Position + 2
 }
 
-/// Returns the position of the completion with index `rank` in [`History::completions`].
+/// Returns the position of the completion with index `rank` in [`crate::History::completions`].
 pub(crate) fn completion_position(rank: usize) -> Position {
     2 * rank as Position + 3
 }

@@ -232,6 +232,11 @@ pub struct VirtualTime {
     pub left_behind: BTreeMap<String, FileChange>,
 }
 
+impl VirtualTime {
+    /// The largest number of files in [`VirtualTime::left_behind`].
+    pub const MAX_LEFT_BEHIND: usize = 20;
+}
+
 /// The effect of a run on a file of the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -207,6 +207,8 @@ pub struct HostFile {
     pub writer: PathBuf,
     /// `true` if the file did not exist before.
     pub is_created: bool,
+    /// `true` if the path existed before the nodes first changed it.
+    pub was_found: bool,
     /// `true` if the file has changed since the start of the run.
     pub has_changed: bool,
 }

@@ -142,7 +142,10 @@ impl Tracer {
     pub fn host_files(&self) -> Vec<crate::HostFile> {
         match self.0 {}
     }
-    pub fn has_common_ipc_key(&self) -> bool {
+    pub fn shared_path(&self) -> Option<&Path> {
+        match self.0 {}
+    }
+    pub fn uses_ipc_key(&self) -> bool {
         match self.0 {}
     }
     pub fn resolve_refusals(&mut self, _: usize) {

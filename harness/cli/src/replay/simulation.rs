@@ -221,6 +221,9 @@ fn format_verdict(report: &Report) -> String {
 
 /// Returns the possible reasons for a difference.
 fn explanation(stored: &Report, replayed: &Report) -> String {
+    const UNRECORDED: &str =
+        "Files that the program loads, and the build of Swelkie, are not recorded.";
+
     let mut reasons: Vec<String> = replay::changed_inputs(&stored.run, &replayed.run)
         .iter()
         .map(|change| excerpt(change.to_string(), MAX_TEXT_LENGTH))
@@ -240,11 +243,12 @@ fn explanation(stored: &Report, replayed: &Report) -> String {
     }
 
     if reasons.is_empty() {
-        return "No recorded input has changed. Files that the program loads, and the build of Swelkie, \
-                are not recorded."
-            .to_owned();
+        return format!("No recorded input has changed. {UNRECORDED}");
     }
-    format!("Possible reasons:\n  {}", reasons.join("\n  "))
+    format!(
+        "Possible reasons:\n  {}\n{UNRECORDED}",
+        reasons.join("\n  ")
+    )
 }
 
 /// Returns the sources of nondeterminism that a run has reported.

@@ -202,6 +202,31 @@ fn nodes_are_not_blamed_for_sharing_a_host() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_is_not_blamed_for_what_another_run_left_in_a_shared_directory() {
+    let leftover = tempfile::tempdir_in("/dev/shm").unwrap();
+    let commands = format!("mkdir {} || exit 1", leftover.path().display());
+    let project = project(&commands, "echo");
+    let docker = in_docker(&project);
+
+    let printed = project.expect(2, &format!("{docker} {TEST} --bin ci/node.sh"));
+    assert_contains(&printed, "allow namespaces");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn replay_names_a_file_that_each_run_replaces() {
+    let project = project(
+        r#"test -f "$1" || sleep 0.1; rm -f "$1"; echo > "$1""#,
+        "echo",
+    );
+    project.expect(0, &format!("{TEST} --bin ci/node.sh -- $PWD/cache"));
+
+    let printed = project.expect(1, "swelkie replay");
+    assert_contains(&printed, "/cache behind on the host");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn replay_names_what_the_stored_run_left_behind() {
     let project = project(
         r#"test -d "$1" || sleep 0.1; mkdir -p "$1/inner"; touch "$1.tmp" state; rm "$1.tmp""#,

@@ -62,8 +62,10 @@ impl Sandbox {
             StandIn::claim(earlier.into_iter()).filter(|stand_in| {
                 namespaces::bind_mount(Path::new(RUN_DIR), &stand_in.path).is_ok()
             })
-        } else {
+        } else if stand_in::can_replace(&settings.run_dir) {
             StandIn::claim(earlier.into_iter().chain(stand_in::paths(settings.seed)))
+        } else {
+            None
         };
 
         let separates_nodes = settings.separates_nodes;
@@ -198,7 +200,7 @@ impl Sandbox {
 
 impl Drop for Sandbox {
     fn drop(&mut self) {
-        let Some(mut stand_in) = self.stand_in.take() else {
+        let Some(stand_in) = self.stand_in.take() else {
             return;
         };
         if self.is_mounted {

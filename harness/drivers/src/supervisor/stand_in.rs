@@ -9,6 +9,7 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{StatVfs, StatVfsMountFlags, statvfs};
 use swelkie_store::store::{remove_tree, restore_access};
 
 use super::private_mounts::create_directory;
@@ -16,6 +17,12 @@ use crate::programs::copy_entries;
 
 /// The number of paths to choose from.
 const PATH_COUNT: u64 = 0x1000;
+/// The directory that has the stand-ins.
+const PARENT: &str = "/tmp";
+/// The free space that is enough for any run.
+const AMPLE_BYTES: u64 = 4 << 30;
+/// Linux's `ST_NOEXEC`. Other systems have no name for it, and no simulation either.
+const NOEXEC: u64 = 8;
 
 pub(super) struct StandIn {
     pub(super) path: PathBuf,
@@ -29,8 +36,26 @@ pub(super) struct StandIn {
 pub(super) fn paths(seed: u64) -> impl Iterator<Item = PathBuf> {
     (0..PATH_COUNT).map(move |offset| {
         let number = seed.wrapping_add(offset) % PATH_COUNT;
-        format!("/tmp/swelkie-{number:03x}").into()
+        format!("{PARENT}/swelkie-{number:03x}").into()
     })
+}
+
+/// Returns `true` if nodes can do in a stand-in what they could in `run_dir`. On a small or a `noexec`
+/// file system, a correct node might fail.
+pub(super) fn can_replace(run_dir: &Path) -> bool {
+    let (Ok(parent), Ok(original)) = (statvfs(PARENT), statvfs(run_dir)) else {
+        return false;
+    };
+    let free_bytes = |disk: &StatVfs| disk.f_bavail.saturating_mul(disk.f_frsize);
+
+    // The free space of a single file system can change between the two calls.
+    let has_room = free_bytes(&parent) >= AMPLE_BYTES.min(free_bytes(&original) / 2);
+    let forbidden = StatVfsMountFlags::from_bits_retain(NOEXEC);
+    has_room
+        && !parent
+            .f_flag
+            .difference(original.f_flag)
+            .intersects(forbidden)
 }
 
 impl StandIn {
@@ -71,12 +96,23 @@ impl StandIn {
         Ok(())
     }
 
-    /// Moves the directories back to the run directory.
-    pub(super) fn return_directories(&mut self) {
+    /// Moves the directories back to the run directory. If one cannot be moved, for example because a
+    /// node has made a file unreadable, the stand-in stays, and the run directory keeps its link.
+    pub(super) fn return_directories(mut self) {
+        let mut is_complete = true;
         for (original, here) in self.moved.drain(..) {
             restore_access(&here);
-            // A node may have removed a file or made it unreadable. That should not fail the run.
-            _ = fs::remove_file(&original).and_then(|()| move_directory(&here, &original));
+            let moved = fs::remove_file(&original).and_then(|()| move_directory(&here, &original));
+
+            // A node may also have removed its directory.
+            if moved.is_err() && here.exists() && !original.is_symlink() {
+                _ = remove_tree(&original);
+                _ = symlink(&here, &original);
+                is_complete = false;
+            }
+        }
+        if !is_complete {
+            std::mem::forget(self);
         }
     }
 }
@@ -92,7 +128,9 @@ fn move_directory(source: &Path, target: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
             fs::create_dir(target)?;
             copy_entries(source, target)?;
-            remove_tree(source)
+            // The copy is complete, and whatever remains goes with the stand-in.
+            _ = remove_tree(source);
+            Ok(())
         }
         result => result,
     }

@@ -6,13 +6,11 @@ use std::path::Path;
 
 use swelkie_engine::ProcessId;
 use swelkie_protocol::text::excerpt;
-use swelkie_store::report::FileChange;
+use swelkie_store::report::{FileChange, VirtualTime};
 use swelkie_tracer::HostFile;
 
 use super::driver::Driver;
 
-/// The number of files that a run records as left behind.
-const MAX_LEFT_BEHIND: usize = 20;
 /// The length at which a path is truncated for display.
 const MAX_PATH_LENGTH: usize = 200;
 
@@ -40,16 +38,14 @@ impl Driver<'_> {
     /// Returns a clause about state that a node may have found only because the host has no namespaces,
     /// such as the PID file of another node or of another run.
     pub(super) fn shared_state(&self) -> Option<String> {
-        let has_peers = self.nodes.len() > 1;
-        let files = self.volatile_files();
-        if let Some(file) = files.iter().find(|file| has_peers || !file.is_created) {
-            return Some(describe_shared_file(&file.path));
+        if let Some(path) = self.tracer.shared_path() {
+            return Some(describe_shared_file(path));
         }
 
         // Both come with the same namespaces.
         let mut shared = self.layout.shared_directories.iter();
         let shares_ipc = shared.any(|directory| directory == Path::new("/dev/shm"));
-        (shares_ipc && self.tracer.has_common_ipc_key())
+        (shares_ipc && self.tracer.uses_ipc_key())
             .then(|| "this host cannot give each node its own System V objects".to_owned())
     }
 
@@ -72,11 +68,11 @@ impl Driver<'_> {
         files.dedup_by(|next, parent| next.path.starts_with(&parent.path));
 
         let mut changes = BTreeMap::new();
-        for file in files.iter().take(MAX_LEFT_BEHIND) {
-            let change = if file.is_created {
-                FileChange::Created
-            } else {
+        for file in files.iter().take(VirtualTime::MAX_LEFT_BEHIND) {
+            let change = if file.was_found {
                 FileChange::Modified
+            } else {
+                FileChange::Created
             };
             changes.insert(file.path.to_string_lossy().into_owned(), change);
         }

@@ -211,7 +211,7 @@ fn changed_surroundings(stored: &VirtualTime, replayed: &VirtualTime) -> Vec<Cha
             && stored.left_behind.get(path) == Some(&FileChange::Modified);
         if was_found_by_stored_run {
             changes.push(ChangedInput::MissingFile(path.clone()));
-        } else if !is_known {
+        } else if !is_known && stored.left_behind.len() < VirtualTime::MAX_LEFT_BEHIND {
             changes.push(ChangedInput::WrittenByReplay(path.clone()));
         }
     }

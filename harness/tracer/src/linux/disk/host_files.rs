@@ -19,26 +19,23 @@ pub(crate) struct HostFiles {
     /// The files by the nodes' canonical paths.
     files: BTreeMap<PathBuf, Entry>,
     is_full: bool,
-    /// The data directory of the first user of each System V key, by system call and key.
-    ipc_keys: BTreeMap<(libc::c_long, i32), PathBuf>,
-    has_common_ipc_key: bool,
+    /// The first path that a node has tried to change in a directory that it should have to itself.
+    shared_path: Option<PathBuf>,
+    uses_ipc_key: bool,
 }
 
 struct Entry {
     is_created: bool,
+    /// `true` if the file existed before any node changed it, even if it was replaced later.
+    was_found: bool,
     /// The data directory of the node that has written the file first.
     writer: PathBuf,
 }
 
 impl HostFiles {
-    /// Records that the node with these `settings` is about to create or write `file`, which is a
-    /// path through procfs.
+    /// Records that the node with these `settings` is about to create, write or remove `file`, which
+    /// is a path through procfs.
     pub(crate) fn record(&mut self, file: &Path, settings: &DiskSettings) {
-        let is_created = match file.symlink_metadata() {
-            Ok(metadata) if metadata.is_file() => false,
-            Ok(_) => return,
-            Err(_) => true,
-        };
         let Some(path) = canonical_name(file) else {
             return;
         };
@@ -47,10 +44,24 @@ impl HostFiles {
             return;
         }
 
-        if is_created || !self.files.contains_key(&path) {
-            let writer = settings.directory.clone();
-            self.files
-                .insert(path.clone(), Entry { is_created, writer });
+        let mut shared = settings.shared_directories.iter();
+        if shared.any(|directory| path.starts_with(directory) && path != *directory) {
+            self.shared_path.get_or_insert_with(|| path.clone());
+        }
+
+        let is_created = match file.symlink_metadata() {
+            Ok(metadata) if metadata.is_file() => false,
+            Ok(_) => return,
+            Err(_) => true,
+        };
+        let known = self.files.get(&path);
+        if is_created || known.is_none() {
+            let entry = Entry {
+                is_created,
+                was_found: known.map_or(!is_created, |known| known.was_found),
+                writer: settings.directory.clone(),
+            };
+            self.files.insert(path.clone(), entry);
         }
         if self.files.len() > MAX_FILES {
             self.files
@@ -79,6 +90,7 @@ impl Tracer {
                     path: path.clone(),
                     writer: entry.writer.clone(),
                     is_created: entry.is_created,
+                    was_found: entry.was_found,
                     has_changed: changed >= self.inodes.real_start,
                 });
             }
@@ -86,27 +98,26 @@ impl Tracer {
         files
     }
 
-    /// Returns `true` if several nodes have asked for System V objects with the same key.
+    /// Returns a path that a node has tried to change in one of its
+    /// [shared directories](DiskSettings::shared_directories).
     #[must_use]
-    pub fn has_common_ipc_key(&self) -> bool {
-        self.host_files.has_common_ipc_key
+    pub fn shared_path(&self) -> Option<&Path> {
+        self.host_files.shared_path.as_deref()
     }
 
-    /// Records the key of a call that gets a System V object. Ignores other calls.
+    /// Returns `true` if a node has asked for a System V object by a key, which others could use too.
+    #[must_use]
+    pub fn uses_ipc_key(&self) -> bool {
+        self.host_files.uses_ipc_key
+    }
+
+    /// Records a call that gets a System V object. Ignores other calls.
     pub(crate) fn observe_ipc_key(&mut self, call: &Call) {
-        let key = call.int_argument(0);
         let has_key = matches!(
             call.number(),
             libc::SYS_shmget | libc::SYS_semget | libc::SYS_msgget
         );
-        if has_key
-            && key != libc::IPC_PRIVATE
-            && let Some(user) = self.nodes[call.node].directory()
-        {
-            let entry = self.host_files.ipc_keys.entry((call.number(), key));
-            let first_user = entry.or_insert_with(|| user.to_owned());
-            self.host_files.has_common_ipc_key |= first_user != user;
-        }
+        self.host_files.uses_ipc_key |= has_key && call.int_argument(0) != libc::IPC_PRIVATE;
     }
 
     /// Returns the path of the file that a `node` opens if another node has written that file, in a

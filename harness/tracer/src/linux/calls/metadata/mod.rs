@@ -258,6 +258,7 @@ impl Change<'_> {
     fn remove(&mut self, path: &Path) {
         self.inodes.finish_creation();
         if path.symlink_metadata().is_ok() {
+            self.record_on_host(path);
             self.inodes.modify_parent(path, self.time);
         }
     }
