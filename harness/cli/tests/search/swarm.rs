@@ -224,7 +224,7 @@ fn node_that_resets_its_state_in_a_service_is_not_told_that_it_stores_nothing() 
         "/tests/nodes/service_counter.py"
     );
     let flags = format!(
-        "-w g-counter --node-count 1 --concurrency 1 --rate 5 --nemesis kill --stress-count 1 \
+        "-w g-counter --node-count 1 --concurrency 1 --rate 5 --nemesis kill --fail-fast \
          --bin {node} -- reset"
     );
     let results = hunt(directory.path(), &flags);
