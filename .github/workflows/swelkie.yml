@@ -136,12 +136,10 @@ jobs:
         run: bash -euo pipefail -c "$BUILD"
 
       - name: Allow namespaces, and show the level of determinism
-        env:
-          ENVIRONMENT: ${{ runner.environment }}
         run: |
           # Ubuntu restricts namespaces by default. A self-hosted runner outlives the job, so its
           # settings are left to its owner.
-          if [ "$ENVIRONMENT" = github-hosted ]; then
+          if [ "${RUNNER_ENVIRONMENT:-}" = github-hosted ]; then
               sudo sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0 || true
           fi
           chmod +x "$RUNNER_TEMP/swelkie"

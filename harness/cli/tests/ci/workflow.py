@@ -65,7 +65,7 @@ with tempfile.TemporaryDirectory() as temporary:
     assert failed.returncode != 0, "a failing command must abort the step"
 
     # Only on a runner of GitHub's does this step change a setting.
-    allowed = run("Allow namespaces, and show the level of determinism", checkout, ENVIRONMENT="self-hosted", **env)
+    allowed = run("Allow namespaces, and show the level of determinism", checkout, RUNNER_ENVIRONMENT="self-hosted", **env)
     assert allowed.returncode == 0 and "determinism: " in allowed.stdout, allowed
 
     arguments = "test -w echo --bin './my-node' --node-count 2 --time-limit 1 --seed 1"
