@@ -90,6 +90,12 @@ impl Default for Scope {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CircumstanceKind {
+    /// A fault has damaged a file of the node.
+    Corrupted,
+    /// The other nodes may need the corrupted node, because no undamaged majority has to suffice.
+    CorruptedPeer,
+    /// The node is corrupted, and its cluster is too small to have a minority.
+    CorruptedQuorum,
     /// A fault has recently made a write or a sync of the node fail.
     DiskError,
     /// The removal of the node has been requested.

@@ -1,10 +1,10 @@
 //! The table of excuses. Whatever it does not list is the fault of the nodes.
 
 use super::CircumstanceKind::{
-    self, AllAdaptersSilent, DiskError, EarlierOutage, EndedEarly, Joining, Leaving, LineDiscarded,
-    Live, MessageLoss, NoReconnect, NodeDown, PeerDown, RespondsToPeers, SharedHost, SilentAdapter,
-    StoresNothing, Supervised, Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress,
-    Wiped,
+    self, AllAdaptersSilent, Corrupted, CorruptedPeer, CorruptedQuorum, DiskError, EarlierOutage,
+    EndedEarly, Joining, Leaving, LineDiscarded, Live, MessageLoss, NoReconnect, NodeDown,
+    PeerDown, RespondsToPeers, SharedHost, SilentAdapter, StoresNothing, Supervised, Throttled,
+    UncertainMember, UnprovenAdapter, UnreachableAddress, Wiped,
 };
 use super::Class::{self, Convergence, Exit, Panic, Shortfall, Silence, Stall, Timeout};
 use super::Effect::{self, Doubt, Expected, Premature};
@@ -13,15 +13,19 @@ use Nodes::{Any, Own};
 use Timing::{AtEnd, During};
 
 pub(super) const LIVENESS: &[Class] = &[Convergence, Silence, Stall, Shortfall, Timeout];
+const UNAVAILABILITY: &[Class] = &[Silence, Stall, Shortfall, Timeout];
 
 /// If several rows apply, the first one counts.
 #[rustfmt::skip]
 pub(super) const TABLE: &[Row] = &[
+    row(Corrupted,          &[Silence, Timeout, Exit, Panic],   Own, AtEnd,  Expected),
     row(DiskError,          &[Exit, Panic],                     Own, AtEnd,  Expected),
     row(Leaving,            &[Exit],                            Own, AtEnd,  Expected),
     row(Joining,            &[Exit],                            Own, AtEnd,  Expected),
     row(Supervised,         &[Exit],                            Own, AtEnd,  Expected),
     row(EndedEarly,         &[Convergence, Silence, Shortfall], Any, AtEnd,  Premature),
+    row(CorruptedPeer,      UNAVAILABILITY,                     Any, AtEnd,  Doubt),
+    row(CorruptedQuorum,    &[Exit, Panic],                     Any, AtEnd,  Doubt),
     row(NodeDown,           &[Stall],                           Own, AtEnd,  Doubt),
     row(UncertainMember,    &[Stall],                           Any, AtEnd,  Doubt),
     row(LineDiscarded,      LIVENESS,                           Any, During, Doubt),

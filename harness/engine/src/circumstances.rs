@@ -27,6 +27,8 @@ pub(crate) struct Circumstances {
     /// The periods of each kind and node, in order.
     periods: BTreeMap<(CircumstanceKind, Option<usize>), Vec<Circumstance>>,
     is_simulated: bool,
+    /// `true` if the user requires that a majority of the members suffices.
+    majority_must_suffice: bool,
 }
 
 impl Circumstances {
@@ -35,6 +37,7 @@ impl Circumstances {
         let mut all = Circumstances {
             periods: BTreeMap::new(),
             is_simulated: config.simulated,
+            majority_must_suffice: config.options.majority_phase,
         };
 
         let mut permanent_faults = config.network.permanent_faults.iter();
@@ -131,6 +134,42 @@ pub(crate) fn note_discarded_line(now: Time, node: usize, cx: &mut Context) {
         now..=now,
         text,
         "raise --line-limit",
+    );
+}
+
+/// Records the circumstances of a `node` whose files were damaged during `period`.
+pub(crate) fn note_damage(
+    period: RangeInclusive<Time>,
+    node: usize,
+    fleet: &Fleet,
+    cx: &mut Context,
+) {
+    let text = format!("{} was corrupted", cx.directory.node_name(node));
+    let corrupted = Circumstance::new(CircumstanceKind::Corrupted, nanos(period.clone()), &text);
+    cx.circumstances.add(corrupted.with_node(node));
+
+    let is_small = fleet.membership().members().count() < 3;
+    let help = if is_small {
+        "use at least three nodes"
+    } else if !fleet.has_reliable_majority() {
+        "leave a majority of the nodes undamaged"
+    } else if !cx.circumstances.majority_must_suffice {
+        "pass --availability majority if the undamaged nodes must suffice"
+    } else {
+        return;
+    };
+    let text = format!("{text}, and the cluster may need it");
+    if is_small {
+        let kind = CircumstanceKind::CorruptedQuorum;
+        note(cx, kind, node, period.clone(), text.clone(), help);
+    }
+    note(
+        cx,
+        CircumstanceKind::CorruptedPeer,
+        node,
+        period,
+        text,
+        help,
     );
 }
 
@@ -264,7 +303,7 @@ pub(crate) fn survey(now: Time, history: &History, fleet: &Fleet, cx: &mut Conte
 }
 
 /// Returns `true` if the latest request to `node` that has completed did not succeed.
-fn is_failing(history: &History, node: usize) -> bool {
+pub(crate) fn is_failing(history: &History, node: usize) -> bool {
     let mut operations = history.operations.iter();
     let latest = operations.rfind(|each| each.node == node && each.completed.is_some());
     latest.is_some_and(|operation| operation.outcome != Outcome::Ok)

@@ -36,6 +36,8 @@ pub(crate) enum Effect {
     NodeUp { node: usize },
     /// The node will never be up again.
     NodeLost { node: usize },
+    /// The node is damaged, and has failed the requests of a progress phase.
+    WriteOff { node: usize },
     /// The node may have become a member, or ceased to be one.
     MembershipChanged { node: usize },
     /// The client program in this slot has exited with status 0.

@@ -6,7 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use swelkie_checkers::{Class, Crash};
 use swelkie_protocol::{
-    Body, CallPhase, CrashPoint, DiskCall, DiskError, FailedCall, NodeId, socket,
+    Body, CallPhase, Corruption, CrashPoint, Damage, DiskCall, DiskError, FailedCall, Intact,
+    NodeId, Seed, socket,
 };
 
 use crate::process::{IncarnationId, ProcessId};
@@ -129,6 +130,13 @@ pub enum ProcessInput {
     /// A power failure has undone these unsynced changes, such as `rename of a to b was undone`. The
     /// descriptions are escaped for display.
     ChangesUndone(Vec<String>),
+    /// An [`Output::Corrupt`] has been executed.
+    Corrupted {
+        /// The `fault` of the command.
+        fault: usize,
+        /// The damage, or the reason why there is none.
+        result: Result<Damage, Intact>,
+    },
     /// A simulated process has stored data that would survive a restart. The driver checks this for
     /// all processes whenever one restarts, and after the run has finished.
     DataStored,
@@ -275,6 +283,17 @@ pub enum Output {
         fault: usize,
         /// The way in which the call fails.
         error: DiskError,
+    },
+    /// Damage a file of the process, which is down, and then report [`ProcessInput::Corrupted`].
+    Corrupt {
+        /// The process.
+        process: ProcessId,
+        /// An opaque identifier of the responsible fault.
+        fault: usize,
+        /// The kind and the place of the damage.
+        corruption: Box<Corruption>,
+        /// The source of the choices that `corruption` leaves open.
+        seed: Seed,
     },
     /// Close the process's stdin, so that it exits and flushes any buffered output.
     CloseStdin {

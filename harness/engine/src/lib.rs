@@ -110,7 +110,7 @@ pub use config::{
 pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
-pub use lifecycle::{Membership, NodeExit, listed_actions};
+pub use lifecycle::{Breakdown, Membership, NodeExit, WriteOff, listed_actions};
 pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::{Answer, FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{Downtime, FinishedRun, Progress, Suspension};

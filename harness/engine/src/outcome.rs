@@ -10,7 +10,7 @@ use swelkie_workloads::Workload;
 
 use crate::clients::{LateConvergence, ProgressRecord};
 use crate::engine::MajorityRecord;
-use crate::lifecycle::{Membership, NodeExit};
+use crate::lifecycle::{Membership, NodeExit, WriteOff};
 use crate::messaging::{Directory, Traffic};
 use crate::nemesis::{FaultRecord, MessageTypes, UnfiredFault};
 use crate::sockets::SocketUsage;
@@ -73,6 +73,8 @@ pub struct FinishedRun {
     pub sockets: SocketUsage,
     /// The exits of nodes that no fault asked for, in order.
     pub exits: Vec<NodeExit>,
+    /// The nodes that stopped working after their files were damaged, in order.
+    pub write_offs: Vec<WriteOff>,
     /// The circumstances that may excuse anomalies.
     pub circumstances: Vec<Circumstance>,
     /// Number of times that a node came up again after it had been down.

@@ -61,7 +61,7 @@ impl Action {
     pub(crate) fn effect(&self) -> FaultEffect {
         match self {
             Action::Link { fault, .. } => FaultEffect::Link(fault.clone()),
-            Action::Process { fault, .. } => FaultEffect::Process(*fault),
+            Action::Process { fault, .. } => FaultEffect::Process(fault.clone()),
             Action::Operator { request, .. } => FaultEffect::Operator(request.clone()),
         }
     }

@@ -77,7 +77,7 @@ impl Trigger {
 fn effect(effect: &FaultEffect) -> String {
     let parameters = match *effect {
         FaultEffect::Link(ref fault) => link_parameters(fault),
-        FaultEffect::Process(fault) => process_parameters(fault),
+        FaultEffect::Process(ref fault) => process_parameters(fault),
         FaultEffect::Operator(ref request) => request.as_ref().map(ToString::to_string),
     };
     match parameters {
@@ -101,8 +101,8 @@ fn link_parameters(fault: &LinkFault) -> Option<String> {
     }
 }
 
-fn process_parameters(fault: ProcessFault) -> Option<String> {
-    match fault {
+fn process_parameters(fault: &ProcessFault) -> Option<String> {
+    match *fault {
         ProcessFault::Kill
         | ProcessFault::Stop
         | ProcessFault::Pause
@@ -114,6 +114,7 @@ fn process_parameters(fault: ProcessFault) -> Option<String> {
             drift,
         } => Some(clock_skew(ahead, behind, Drift(drift))),
         ProcessFault::DiskError(errors) => Some(format!("{errors} on")),
+        ProcessFault::Corrupt(ref corruption) => Some(corruption.to_string()),
     }
 }
 

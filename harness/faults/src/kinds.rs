@@ -10,6 +10,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault};
+use swelkie_protocol::{Corruption, DamageMode};
 
 use crate::disk_errors::DiskErrors;
 use crate::keyword::Keyword;
@@ -55,6 +56,8 @@ pub enum FaultKind {
     Clock,
     /// Makes writes and syncs in the data directories of nodes fail.
     DiskError,
+    /// Kills nodes with SIGKILL and damages a file in their data directories.
+    Corrupt,
     /// Sends an operator's request to nodes.
     Operator,
 }
@@ -71,7 +74,7 @@ pub(crate) enum FaultEffect {
 }
 
 /// The effect of a fault on the nodes that it targets.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum ProcessFault {
     /// Sends SIGKILL. The node restarts when the last fault that keeps it down ends.
     Kill,
@@ -94,6 +97,8 @@ pub enum ProcessFault {
     },
     /// Makes writes and syncs fail. A node that exits on such an error restarts when the fault ends.
     DiskError(DiskErrors),
+    /// Like `Kill`, but also damages a file. A node that then stops working stays down.
+    Corrupt(Corruption),
 }
 
 /// The way in which a fault ends a node's process.
@@ -110,9 +115,11 @@ pub enum Termination {
 impl ProcessFault {
     /// Returns the way in which the fault ends the targeted processes, or `None` if they survive.
     #[must_use]
-    pub fn termination(self) -> Option<Termination> {
+    pub fn termination(&self) -> Option<Termination> {
         match self {
-            ProcessFault::Kill | ProcessFault::Restart => Some(Termination::Forced),
+            ProcessFault::Kill | ProcessFault::Restart | ProcessFault::Corrupt(_) => {
+                Some(Termination::Forced)
+            }
             ProcessFault::Stop => Some(Termination::Graceful),
             ProcessFault::Power => Some(Termination::PowerLoss),
             ProcessFault::Pause | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => None,
@@ -121,7 +128,7 @@ impl ProcessFault {
 
     /// Returns `true` if the fault ends as soon as it starts.
     #[must_use]
-    pub fn is_instantaneous(self) -> bool {
+    pub fn is_instantaneous(&self) -> bool {
         match self {
             ProcessFault::Restart => true,
             ProcessFault::Kill
@@ -129,19 +136,25 @@ impl ProcessFault {
             | ProcessFault::Pause
             | ProcessFault::Power
             | ProcessFault::Clock { .. }
-            | ProcessFault::DiskError(_) => false,
+            | ProcessFault::DiskError(_)
+            | ProcessFault::Corrupt(_) => false,
         }
     }
 
-    /// Returns `true` if the targeted nodes stay down until the fault ends.
-    fn takes_down(self) -> bool {
-        self.termination().is_some() && !self.is_instantaneous()
+    /// Returns `true` if the fault ends processes, and may also delete their data or keep them down.
+    /// Either would hide the damage of a corruption.
+    #[must_use]
+    pub fn can_wipe(&self) -> bool {
+        self.termination().is_some() && !matches!(self, ProcessFault::Corrupt(_))
     }
 
     /// Returns `true` if the fault works only on programs that run in simulation.
-    fn requires_simulation(self) -> bool {
+    fn requires_simulation(&self) -> bool {
         match self {
-            ProcessFault::Power | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => true,
+            ProcessFault::Power
+            | ProcessFault::Clock { .. }
+            | ProcessFault::DiskError(_)
+            | ProcessFault::Corrupt(_) => true,
             ProcessFault::Kill
             | ProcessFault::Stop
             | ProcessFault::Pause
@@ -276,10 +289,18 @@ const DEFAULT_DISK_ERRORS: ProcessFault = ProcessFault::DiskError(DiskErrors {
     call: None,
     probability: DEFAULT_PROBABILITY,
 });
+/// A correct node may take any other damage for a torn write, and drop it.
+const DEFAULT_CORRUPTION: ProcessFault = ProcessFault::Corrupt(Corruption {
+    mode: DamageMode::Flip,
+    file: None,
+    offset: None,
+    bits: None,
+    synced: true,
+});
 
 impl FaultKind {
     /// All kinds, in documentation order.
-    pub const ALL: [FaultKind; 18] = [
+    pub const ALL: [FaultKind; 19] = [
         FaultKind::Partition,
         FaultKind::OneWay,
         FaultKind::Hold,
@@ -297,6 +318,7 @@ impl FaultKind {
         FaultKind::Power,
         FaultKind::Clock,
         FaultKind::DiskError,
+        FaultKind::Corrupt,
         FaultKind::Operator,
     ];
 
@@ -405,6 +427,12 @@ impl FaultKind {
                 DEFAULT_DISK_ERRORS,
             )
             .optional(&["error", "call", "probability"]),
+            FaultKind::Corrupt => KindSpec::process(
+                "corrupt",
+                "Kill the node, damage one of its files, and restart it (simulated programs only).",
+                DEFAULT_CORRUPTION,
+            )
+            .optional(&["mode", "file", "offset", "bits", "synced"]),
             FaultKind::Operator => KindSpec {
                 name: "operator",
                 doc: "Request an action that the nodes list, such as a change of membership.",
@@ -453,8 +481,8 @@ impl FaultKind {
             "for" | "until" => !self.is_instantaneous(),
             "match" => !self.targets_processes(),
             "skip" | "count" => !self.targets_processes() && !self.is_instantaneous(),
-            "forever" => self.process_fault().is_some_and(ProcessFault::takes_down),
-            "wipe" => self.terminates(),
+            "forever" => self.accepts_key("wipe") && !self.is_instantaneous(),
+            "wipe" => self.process_fault().is_some_and(|fault| fault.can_wipe()),
             _ => {
                 self.spec().lists(key) || !FaultKind::ALL.iter().any(|kind| kind.spec().lists(key))
             }
@@ -508,8 +536,13 @@ impl FaultKind {
     #[must_use]
     pub fn terminates(self) -> bool {
         self.process_fault()
-            .and_then(ProcessFault::termination)
-            .is_some()
+            .is_some_and(|fault| fault.termination().is_some())
+    }
+
+    /// Returns the duration of a fault without `for` or `until`, or `None` if such a fault lasts
+    /// until the final heal.
+    pub(crate) fn default_duration(self) -> Option<Duration> {
+        (self == FaultKind::Corrupt).then_some(Duration::from_millis(100))
     }
 
     /// Returns `true` if a schedule cannot give this kind a duration.
@@ -582,6 +615,7 @@ impl FaultEffect {
             FaultEffect::Process(ProcessFault::Power) => FaultKind::Power,
             FaultEffect::Process(ProcessFault::Clock { .. }) => FaultKind::Clock,
             FaultEffect::Process(ProcessFault::DiskError(_)) => FaultKind::DiskError,
+            FaultEffect::Process(ProcessFault::Corrupt(_)) => FaultKind::Corrupt,
             FaultEffect::Operator(_) => FaultKind::Operator,
         }
     }

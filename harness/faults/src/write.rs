@@ -294,7 +294,7 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
         } => set_link_parameters(&mut table, effect),
         Action::Operator { ref request, .. } => table.request.clone_from(request),
         Action::Process {
-            fault: effect,
+            fault: ref effect,
             forever,
             wipe,
             ..
@@ -325,8 +325,8 @@ fn set_link_parameters(table: &mut FaultTable, fault: &LinkFault) {
 }
 
 /// Sets the keys for the parameters of `fault`.
-fn set_process_parameters(table: &mut FaultTable, fault: ProcessFault) {
-    match fault {
+fn set_process_parameters(table: &mut FaultTable, fault: &ProcessFault) {
+    match *fault {
         ProcessFault::Kill
         | ProcessFault::Stop
         | ProcessFault::Pause
@@ -350,6 +350,13 @@ fn set_process_parameters(table: &mut FaultTable, fault: ProcessFault) {
             table.error = errors.error;
             table.call = errors.call;
             table.probability = Some(Percentage(errors.probability));
+        }
+        ProcessFault::Corrupt(ref corruption) => {
+            table.mode = Some(corruption.mode);
+            table.file.clone_from(&corruption.file);
+            table.offset = corruption.offset;
+            table.bits = corruption.bits;
+            table.synced = corruption.synced.then_some(true);
         }
     }
 }

@@ -109,20 +109,23 @@ impl Conditions {
             fault: effect,
             forever,
             ..
-        } = fault.action
+        } = &fault.action
         else {
             return false;
         };
         match effect {
-            ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power | ProcessFault::Pause => {
-            }
+            ProcessFault::Kill
+            | ProcessFault::Stop
+            | ProcessFault::Power
+            | ProcessFault::Corrupt(_)
+            | ProcessFault::Pause => {}
             ProcessFault::Restart | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => {
                 return false;
             }
         }
 
         let end_time = fault.duration.map(|duration| fault.at + duration);
-        forever || end_time.is_none_or(|end| end > self.horizon)
+        *forever || end_time.is_none_or(|end| end > self.horizon)
     }
 }
 

@@ -11,6 +11,7 @@
 
 #![forbid(unsafe_code)]
 
+mod corruption;
 mod crash_point;
 pub mod diagnostic;
 mod disk_call;
@@ -26,6 +27,7 @@ pub mod text;
 mod time;
 pub mod units;
 
+pub use corruption::{Corruption, Damage, DamageMode, FileChange, FileGlob, Intact};
 pub use crash_point::{CallPhase, CrashPoint};
 pub use disk_call::DiskCall;
 pub use disk_error::{DiskError, FailedCall, FallibleCall};

@@ -65,6 +65,8 @@ pub enum WarningKind {
     FailedJoin,
     /// An uncaught error ended a node whose removal had been requested.
     FailedLeave,
+    /// A node stopped working after a file of it was damaged, and counts as down.
+    WrittenOff,
     /// A simulated node never became idle.
     Throttled,
     /// The nodes could not be profiled.

@@ -191,8 +191,8 @@ pub struct DiskSettings {
     pub sync_latency_ns: u64,
     /// The source of the duration of each call.
     pub rng: Rng,
-    /// `true` to track unsynced changes, for [`Tracer::lose_power`], [`Tracer::has_unsynced`] and
-    /// [`Tracer::discard_failed_writes`]. Must be the same for all incarnations of a node.
+    /// `true` to track unsynced changes, for [`Tracer::lose_power`], [`Tracer::has_unsynced`],
+    /// [`Tracer::corrupt`] and [`Tracer::discard_failed_writes`]. Must be the same for all incarnations of a node.
     pub tracks_unsynced: bool,
     /// `true` if the caller has emptied the directory for this incarnation.
     pub is_wiped: bool,

@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::process::Command;
 
-use swelkie_protocol::{CallPhase, Rng, socket};
+use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng, socket};
 
 use crate::{
     ClosedStreams, CpuLimit, DebugSettings, DiskEvent, DiskFailure, Exit, LostWrites,
@@ -170,6 +170,14 @@ impl Tracer {
         match self.0 {}
     }
     pub fn stalled_on_tcp(&self) -> Option<usize> {
+        match self.0 {}
+    }
+    pub fn corrupt(
+        &mut self,
+        _: &Path,
+        _: &Corruption,
+        _: &mut Rng,
+    ) -> io::Result<Result<Damage, Intact>> {
         match self.0 {}
     }
     pub fn lose_power(&mut self, _: &Path, _: &mut Rng) -> io::Result<Vec<String>> {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks that `hunt` finds the two bugs of membership, and nothing in the correct variant.
+# Checks that `hunt` finds the bugs of membership and of corruption, and nothing in the correct variant.
 #
 # Usage: check.sh SWELKIE [BUDGET]. BUDGET is the length of the hunt of the correct variant, 10m by
 # default. Needs jq, and `cargo build --example buggy_raft` with the same profile as SWELKIE.
@@ -23,9 +23,16 @@ expect() {
     fi
 }
 
+unsafe='.findings[].cause | select(test("^(not-linearizable|wrongly-rejected)"))'
 for bug in overlapping-changes snapshot-without-members; do
-    expect 1 $bug '.findings[].cause | select(test("^(not-linearizable|wrongly-rejected)"))'
+    expect 1 $bug "$unsafe"
 done
+for bug in no-checksum drop-after-damage; do
+    expect 1 $bug "$unsafe" --nemesis corrupt,partition,kill
+done
+
+expect 0 log-reads '.coverage | select(.faults.corrupt > 0) | "no finding in \(.runs) runs"' \
+    --nemesis corrupt,partition,kill
 
 expect 0 membership '.coverage | select(.faults.operator > 0) | "no finding in \(.runs) runs"' \
     --budget "$budget"

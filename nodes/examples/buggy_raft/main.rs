@@ -9,7 +9,7 @@
 //! multiplies the heartbeat interval (50 ms) and the election timeout (150 to 300 ms).
 //!
 //! The correct variants tolerate every process and clock fault, power failures, and every fault on
-//! the links between nodes. They assume that the requests of clients are not duplicated.
+//! the links between nodes. They exit if their file is damaged. They assume that the requests of clients are not duplicated.
 //!
 //! The node has no assertions and tolerates the states that its bugs cause, so a bug shows only in
 //! the replies to clients. To learn Raft, read the built-in `raft` node instead.

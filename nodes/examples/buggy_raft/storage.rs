@@ -1,7 +1,8 @@
 //! Raft's persistent state.
 //!
-//! The state is one file of JSON lines: `[term, vote]`, the snapshot if there is one, and one line
-//! per later log entry. New entries are appended. Any other change replaces the file atomically.
+//! The state is one file with a record on each line: `[term, vote]`, the snapshot if there is one,
+//! and each later log entry. A record is JSON, preceded by its CRC-32 in hexadecimal. New entries are
+//! appended. Any other change replaces the file atomically.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -13,6 +14,7 @@ use crate::variant::Variant;
 
 const STATE: &str = "state";
 const TEMPORARY: &str = "state.tmp";
+const CHECKSUM_LENGTH: usize = 8;
 
 /// The end of a log. The fields are ordered so that the more up-to-date log has the greater end.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +51,7 @@ pub(crate) struct Storage {
 }
 
 impl Storage {
-    /// Loads the state, without a torn last line.
+    /// Loads the state, without a torn last line. Returns an error if an earlier line is damaged.
     ///
     /// The first sync replaces the file. This removes the torn line, and persists any data that the
     /// previous incarnation wrote but did not sync.
@@ -63,10 +65,8 @@ impl Storage {
             result => result?,
         };
 
-        let mut lines = bytes.split(|&byte| byte == b'\n').peekable();
-        let header = lines
-            .next()
-            .and_then(|line| serde_json::from_slice(line).ok());
+        let mut lines = decode(&bytes, variant)?.into_iter().peekable();
+        let header = lines.next().map(serde_json::from_slice).transpose()?;
         let (mut term, mut vote) = header.unwrap_or((0, None));
         let snapshot = lines
             .peek()
@@ -93,8 +93,8 @@ impl Storage {
             storage.set_snapshot(snapshot);
             lines.next();
         }
-        for entry in lines.map_while(|line| serde_json::from_slice(line).ok()) {
-            storage.push(entry);
+        for line in lines {
+            storage.push(serde_json::from_slice(line)?);
         }
         Ok(storage)
     }
@@ -247,12 +247,39 @@ impl Storage {
     }
 }
 
-/// Serializes each record as a line of JSON.
+/// Serializes each record as a line.
 fn encode(records: &[impl serde::Serialize]) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     for record in records {
-        serde_json::to_writer(&mut bytes, record)?;
-        bytes.push(b'\n');
+        let json = serde_json::to_string(record)?;
+        writeln!(bytes, "{}{json}", checksum(json.as_bytes()))?;
     }
     Ok(bytes)
+}
+
+/// Returns the JSON of each record.
+///
+/// A power failure leaves a prefix of an append, so only a last line without its newline is torn. A
+/// complete line with the wrong checksum may have been acknowledged, and must not be forgotten.
+fn decode(bytes: &[u8], variant: Variant) -> io::Result<Vec<&[u8]>> {
+    let lines = bytes.split_inclusive(|&byte| byte == b'\n');
+    let complete = lines.filter_map(|line| line.strip_suffix(b"\n"));
+
+    let mut records = Vec::new();
+    for line in complete {
+        let (stored, json) = line.split_at(CHECKSUM_LENGTH.min(line.len()));
+        if stored == checksum(json).as_bytes() || variant == Variant::NoChecksum {
+            records.push(json);
+        } else if variant == Variant::DropAfterDamage {
+            break;
+        } else {
+            let message = format!("line {} of {STATE} is damaged", records.len() + 1);
+            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+        }
+    }
+    Ok(records)
+}
+
+fn checksum(json: &[u8]) -> String {
+    format!("{:0CHECKSUM_LENGTH$x}", crc32fast::hash(json))
 }

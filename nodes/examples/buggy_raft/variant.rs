@@ -46,6 +46,12 @@ pub(crate) enum Variant {
     /// Does not sync the directory after it replaces its state file. A voter loses power during an
     /// election, and votes again.
     NoDirSync,
+    /// Does not verify the checksums of its records. A flipped bit changes a key or a value, which
+    /// the node serves once it is the leader.
+    NoChecksum,
+    /// Takes any damaged record for the torn end of its log, and drops it and all later ones. It then
+    /// votes for a node that lacks committed entries.
+    DropAfterDamage,
 
     // Log matching.
     /// Does not compare the term of the previous entry. A deposed leader misses two elections,

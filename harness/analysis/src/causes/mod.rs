@@ -54,10 +54,15 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     causes.extend(records.requests.blocked_causes(anomalies, history));
     causes.extend(find_wrong_state(anomalies, records));
 
-    // These explanations blame the nodes, and would be shown instead of an excuse.
+    // These explanations blame the nodes, and would be shown instead of an excuse. They also assume
+    // that a node reads what it has stored.
+    let has_damage = records
+        .faults
+        .iter()
+        .any(|fault| fault.damage().next().is_some());
     causes.retain(|cause| {
         let mut listed = cause.anomalies.iter();
-        listed.all(|&index| anomalies[index].excuse.is_none())
+        !has_damage && listed.all(|&index| anomalies[index].excuse.is_none())
     });
     causes.extend(node_assertions::find(anomalies));
     causes.extend(violations::find(anomalies, history));

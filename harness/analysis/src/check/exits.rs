@@ -62,6 +62,7 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
 pub(super) fn circumstances(run: &FinishedRun) -> impl Iterator<Item = Circumstance> {
     series(run).map(|series| {
         let text = match series.circumstance {
+            CircumstanceKind::Corrupted => "it was corrupted",
             CircumstanceKind::DiskError => "it has had a disk error",
             CircumstanceKind::Leaving => "its removal was requested",
             CircumstanceKind::Joining => "it was joining",

@@ -5,6 +5,7 @@
 //! performs no I/O. Nothing that is rendered later changes its verdict.
 
 mod circumstances;
+mod damage;
 mod exits;
 pub(crate) mod external;
 pub(crate) mod headline;
@@ -172,13 +173,15 @@ pub fn check_run(
     if checker.is_none() && own_checks.model.is_none() {
         require_some_check(run, &mut verdict);
     }
-    let causes = conclude(run, checker, &analysis, &mut verdict);
+    let mut causes = conclude(run, checker, &analysis, &mut verdict);
+    damage::annotate(run, &mut verdict, &mut causes);
     describe_if_valid(run, checker, model_remark, &mut verdict);
 
     let mut warnings = warnings::of_run(run, requirements, &verdict);
     warnings.extend(sockets::warnings(run, &verdict));
     warnings.extend(membership::warnings(run));
     warnings.extend(exits::warnings(run));
+    warnings.extend(damage::warnings(run));
     warnings.extend(circumstances::throttling_warning(run, &verdict));
     warnings.extend(analysis_warnings(&analysis));
 

@@ -19,7 +19,9 @@ pub(super) fn omission(run: &FinishedRun) -> Option<Anomaly> {
              help: reply with a success to a change of membership that is already in effect",
             run.nodes[node]
         ),
-        MajorityObstacle::NoMajority => "too many members are down for good".to_owned(),
+        MajorityObstacle::NoMajority => {
+            "too many members are down for good or corrupted".to_owned()
+        }
         MajorityObstacle::TooFewMembers => {
             "a cluster needs three members, two of them with clients, to spare one".to_owned()
         }

@@ -9,7 +9,7 @@ use swelkie::search::{Coverage, Finding, Hazard, HuntReport};
 use swelkie::shards::ShardProblem;
 use swelkie::suite::{self, Results};
 use swelkie::{Harness, RunSpec};
-use swelkie_protocol::text::{counted, grouped};
+use swelkie_protocol::text::{alternatives, counted, grouped};
 use swelkie_protocol::units::short_duration;
 use swelkie_report::ci;
 use swelkie_report::hunt::{HuntFinding, HuntSummary};
@@ -54,9 +54,18 @@ pub(super) fn summary(
     warnings.extend(coverage.warnings.lines());
 
     // Drawn faults are optional, so no single run warns that they had no effect.
-    let has_only_missed = coverage.runs_with_faults > 0 && coverage.faults.is_empty();
-    if has_only_missed && report.findings.is_empty() {
-        warnings.push(NO_EFFECT.to_owned());
+    if coverage.runs_with_faults > 0 && report.findings.is_empty() {
+        let named = spec.nemesis.iter().flatten();
+        let missed = named.filter(|kind| !coverage.faults.contains_key(kind));
+        let missed = missed.map(|kind| kind.name()).collect_vec();
+        if coverage.faults.is_empty() {
+            warnings.push(NO_EFFECT.to_owned());
+        } else if !missed.is_empty() {
+            warnings.push(format!(
+                "no {} fault had any effect, so this hunt did not test all of --nemesis",
+                alternatives(missed, "`")
+            ));
+        }
     }
 
     let findings = report.findings.iter();

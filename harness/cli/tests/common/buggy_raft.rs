@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 pub(crate) const CORRECT: [&str; 2] = ["log-reads", "read-index"];
 
 /// Each safety bug with fixed members, and the schedule under `tests/raft_schedules` that exposes
-/// it. Bugs without a schedule need a kill between two system calls.
-pub(crate) const BUGS: [(&str, Option<&str>); 24] = [
+/// it. Bugs without a schedule need a kill between two system calls, or damage to a certain byte.
+pub(crate) const BUGS: [(&str, Option<&str>); 26] = [
     ("double-vote", Some("two-candidates")),
     ("no-log-check", Some("lagging-follower")),
     ("longest-log", Some("long-stale-log")),
@@ -19,6 +19,8 @@ pub(crate) const BUGS: [(&str, Option<&str>); 24] = [
     ("ack-before-store", None),
     ("rewrite-in-place", None),
     ("no-dir-sync", Some("two-candidates")),
+    ("no-checksum", None),
+    ("drop-after-damage", Some("corrupted-follower")),
     ("no-prev-term", Some("missed-elections")),
     ("always-truncate", Some("reordered-appends")),
     ("figure-8", Some("figure-8")),

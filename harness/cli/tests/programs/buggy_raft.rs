@@ -134,3 +134,22 @@ fn correct_variants_need_only_a_majority() {
         }
     }
 }
+
+#[test]
+#[ignore = "slow"]
+fn stall_after_corruption_is_a_bug_only_if_a_majority_must_suffice() {
+    let validity = |variant: &str, options: &str| {
+        let results = run(&format!(
+            "test -w lin-kv --sim --node-count 3 --time-limit 2 --rate 30 --latency 5 --recovery 1 \
+             --nemesis corrupt --seed 1 --no-store --json{options} {variant} --bin"
+        ));
+        assert_eq!(results["faults"][0]["affected"], 1);
+        results["validity"].clone()
+    };
+    assert_eq!(validity("unanimous-commit", ""), "unknown");
+    assert_eq!(
+        validity("unanimous-commit", " --availability majority"),
+        "invalid"
+    );
+    assert_eq!(validity("log-reads", " --availability majority"), "valid");
+}

@@ -4,6 +4,7 @@ mod buggy_protocols;
 mod buggy_raft;
 mod causes;
 mod client_programs;
+mod corruption;
 mod dead_threads;
 mod disk;
 mod disk_errors;

@@ -375,7 +375,10 @@ impl<'a, C: Core> Driver<'a, C> {
                 process: process_id,
             } => self.signal(process_id, Signal::Continue)?,
             // Live processes use the real clock, disks and sockets, which no fault affects.
-            Output::SetClock { .. } | Output::FailDiskCall { .. } | Output::Socket { .. } => {}
+            Output::SetClock { .. }
+            | Output::FailDiskCall { .. }
+            | Output::Corrupt { .. }
+            | Output::Socket { .. } => {}
             Output::Finished => self.finished = true,
         }
         Ok(())

@@ -87,6 +87,21 @@ impl Driver<'_> {
                     self.tracer.fail_disk_call(process.tracer_index, failure);
                 }
             }
+            Output::Corrupt {
+                process: process_id,
+                fault,
+                corruption,
+                seed,
+            } => {
+                let data_dir = &self.nodes[process_id].files.data_dir;
+                let result = self
+                    .tracer
+                    .corrupt(data_dir, &corruption, &mut seed.rng())
+                    .map_err(|error| {
+                        Error::with_path("failed to damage a file in", data_dir, error)
+                    })?;
+                self.report_event(process_id, ProcessInput::Corrupted { fault, result });
+            }
             Output::CloseStdin {
                 process: process_id,
             } => {

@@ -28,7 +28,7 @@ use super::prober::{Persistence, Prober, Step};
 use crate::circumstances;
 use crate::cluster::Cluster;
 use crate::config::Config;
-use crate::context::Context;
+use crate::context::{Context, Effect};
 use crate::violations::ViolationKind;
 
 /// A simulation waits for at least this many mean link latencies. On a network that is slow
@@ -353,6 +353,13 @@ impl ProgressPhase {
             (Step::GiveUp(_), Goal::Reply) if !cluster.fleet.is_stable(self.trial.nodes[0]) => {
                 self.member_deadline = Some(now + EXTENSION);
                 self.agenda.push_front(self.trial.clone());
+            }
+            (Step::GiveUp(_), Goal::Reply | Goal::Service)
+                if cluster.fleet.is_damaged(self.trial.nodes[0]) =>
+            {
+                let node = self.trial.nodes[0];
+                self.agenda.retain(|trial| trial.nodes != [node]);
+                cx.emit(Effect::WriteOff { node });
             }
             (Step::GiveUp(stalled), Goal::Reply | Goal::Service) => {
                 self.give_up_on_member(now, stalled[0], operations, cx);

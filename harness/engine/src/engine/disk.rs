@@ -1,12 +1,15 @@
 //! Passes the events of simulated disks to the nemesis and the fleet.
 
-use swelkie_protocol::{CallPhase, FallibleCall, Time};
+use swelkie_checkers::History;
+use swelkie_protocol::{CallPhase, Damage, FallibleCall, Intact, Time};
 
 use super::Engine;
 use crate::cluster::Cluster;
 use crate::io::{Exit, Output};
+use crate::journal::Activity;
+use crate::lifecycle::Breakdown;
 use crate::nemesis::DiskPoint;
-use crate::process::ProcessId;
+use crate::process::{IncarnationId, ProcessId};
 
 impl Engine {
     /// Returns `true` if a simulation must currently report the crash points of `process`.
@@ -47,6 +50,38 @@ impl Engine {
             }
             None => self.cluster.fleet.note_disk_success(now, node),
         }
+    }
+
+    pub(super) fn on_corrupted(
+        &mut self,
+        now: Time,
+        (id, node): (IncarnationId, usize),
+        fault: usize,
+        result: Result<Damage, Intact>,
+    ) {
+        if let Ok(damage) = &result {
+            let origin = self.origin(now, id);
+            let activity = Activity::Damage(damage.clone());
+            self.cx.journal.record_activity(&origin, activity);
+            self.cluster.fleet.note_damage(now, node);
+        }
+        self.cluster.nemesis.note_corruption(fault, node, result);
+    }
+
+    /// Writes off the damaged nodes that are up, but for which `has_failed` holds.
+    pub(super) fn write_off_damaged(
+        &mut self,
+        now: Time,
+        has_failed: impl Fn(&History, usize) -> bool,
+    ) {
+        let fleet = &mut self.cluster.fleet;
+        let up: Vec<usize> = fleet.up_nodes().collect();
+        for node in up {
+            if fleet.is_damaged(node) && has_failed(self.operations.history(), node) {
+                fleet.write_off(now, node, Breakdown::NotServing, &mut self.cx);
+            }
+        }
+        self.apply_effects(now);
     }
 
     pub(super) fn on_gave_up(&mut self, now: Time, node: usize, fault: usize, exit: Option<Exit>) {

@@ -42,7 +42,7 @@ pub struct MajorityRound {
 pub enum MajorityObstacle {
     /// The node with this index may or may not be a member.
     UncertainMember(usize),
-    /// At least half of the members are down for good, or all that have clients.
+    /// At least half of the members are down for good or damaged, or all that have clients.
     NoMajority,
     /// The cluster is too small to spare a member that has clients.
     TooFewMembers,
@@ -223,7 +223,7 @@ fn draw_minorities(cluster: &Cluster) -> Result<Vec<Vec<usize>>, MajorityObstacl
     if let Some(node) = fleet.membership().uncertain().next() {
         return Err(MajorityObstacle::UncertainMember(node));
     }
-    if fleet.has_lost_majority() {
+    if fleet.has_lost_majority() || !fleet.has_reliable_majority() {
         return Err(MajorityObstacle::NoMajority);
     }
 

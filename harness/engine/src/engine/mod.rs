@@ -148,6 +148,9 @@ impl Engine {
                 if kind != LineKind::Log || matches!(event, ProcessInput::Log(_)) {
                     self.cx.journal.record_log(id.process, &origin, line, kind);
                 }
+                if let (LineKind::Log, Some(node)) = (kind, node) {
+                    self.cluster.fleet.note_log(node, line);
+                }
             }
             (ProcessInput::AssertionsLost(reason), _) => {
                 let origin = self.origin(now, id);
@@ -255,6 +258,9 @@ impl Engine {
             }
             (ProcessInput::FailedWritesLost { fault, loss }, Some(node)) => {
                 self.cluster.nemesis.note_lost_writes(fault, node, loss);
+            }
+            (ProcessInput::Corrupted { fault, result }, Some(node)) => {
+                self.on_corrupted(now, (id, node), fault, result);
             }
             (ProcessInput::ChangesUndone(undone), Some(node)) => {
                 self.cluster.nemesis.note_undone(node, &undone);
@@ -394,6 +400,7 @@ impl Engine {
                     let is_checked = self.cluster.fleet.is_checked(node);
                     self.operations.set_checked(node, is_checked);
                 }
+                Effect::WriteOff { node } => self.write_off_damaged(now, |_, each| each == node),
                 Effect::ClientDone { slot } => {
                     if let Some(programs) = &mut self.programs {
                         programs.on_done(slot);
@@ -525,7 +532,10 @@ impl Engine {
     /// [`ASSERTION_MARKERS`](crate::ASSERTION_MARKERS).
     #[must_use]
     pub fn needs_all_logs(&self, process: ProcessId) -> bool {
-        self.cluster.nemesis.interests().logs || self.cx.journal.records_logs(process)
+        let node = self.cx.directory.kind(process).node();
+        self.cluster.nemesis.interests().logs
+            || self.cx.journal.records_logs(process)
+            || node.is_some_and(|node| self.cluster.fleet.is_damaged(node))
     }
 
     /// Returns `true` if something that a node writes can start or end a fault. A simulation must

@@ -404,6 +404,10 @@ impl Engine {
             return;
         }
 
+        if has_final_reads(self.operations.workload()) {
+            self.write_off_damaged(now, circumstances::is_failing);
+        }
+
         self.stages.progress = ProgressPhase::start(
             now,
             self.stages.progress_config,
@@ -473,6 +477,16 @@ impl Engine {
         if self.is_finished() {
             return;
         }
+        if reason == EndReason::Complete {
+            self.write_off_damaged(now, |history, node| liveness::suspects(history)[node]);
+        }
+        let fleet = &self.cluster.fleet;
+        for node in 0..fleet.len() {
+            if let Some(since) = fleet.damaged_since(node) {
+                circumstances::note_damage(since..=Time::MAX, node, fleet, &mut self.cx);
+            }
+        }
+
         self.cluster.fleet.report_partial_lines(now, &mut self.cx);
         self.cluster.fleet.report_dead_threads(&mut self.cx);
         let timeout = self.stages.recovery_config.timeout;
@@ -555,6 +569,7 @@ impl Engine {
             message_types: nemesis.message_types,
             sockets: self.socket_usage,
             exits: cluster.fleet.exits().to_vec(),
+            write_offs: cluster.fleet.write_offs(),
             circumstances,
             restarts: cluster.fleet.restarts(),
             downtimes: self.downtimes,

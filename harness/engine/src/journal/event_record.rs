@@ -1,7 +1,7 @@
 //! One line of `events.jsonl`, with its writer and its parser.
 
 use serde::{Deserialize, Serialize};
-use swelkie_protocol::{DiskCall, FailedCall, Time};
+use swelkie_protocol::{Damage, DiskCall, FailedCall, Time};
 
 use super::json::{write_json, write_raw};
 use crate::io::Exit;
@@ -72,6 +72,8 @@ pub enum Activity {
     Disk(DiskCall),
     /// A `disk-error` fault made a call of the process fail.
     DiskError(FailedCall),
+    /// A `corrupt` fault damaged a file of the process.
+    Damage(Damage),
     /// The node's further log lines and assertions are omitted because of a size limit.
     LogsOmitted,
 }

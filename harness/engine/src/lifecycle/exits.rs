@@ -14,8 +14,8 @@ use swelkie_checkers::excuses::{self, CircumstanceKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 
-use super::Fleet;
 use super::state::{Status, Stdin};
+use super::{Breakdown, Fleet};
 use crate::circumstances;
 use crate::context::{Context, Effect};
 use crate::io::{Exit, ExitReport, Output};
@@ -125,6 +125,7 @@ impl Fleet {
     ) {
         let (status, has_panicked) = (report.status, report.has_panicked);
         let circumstances = [
+            (CircumstanceKind::Corrupted, self.is_damaged(node)),
             (CircumstanceKind::DiskError, self.may_give_up(now, node)),
             (
                 CircumstanceKind::Leaving,
@@ -148,6 +149,11 @@ impl Fleet {
         });
 
         match excuse {
+            Some(CircumstanceKind::Corrupted) => {
+                self.forget_dying_thread(now, node);
+                self.write_off(now, node, Breakdown::Exited(status), cx);
+                self.mark_exited(node, cx);
+            }
             Some(CircumstanceKind::DiskError) => self.on_exit_on_disk_error(node, status, cx),
             Some(CircumstanceKind::Leaving) => {
                 self.nodes[node].departure = Some(index);
@@ -307,6 +313,17 @@ impl Fleet {
             _ => None,
         };
         let node = state.kind.node();
+
+        // The violation has an excuse, so the run must go on as it does after a permanent kill.
+        if let (Some(node), Some(kind)) = (node, kind)
+            && self.is_damaged(node)
+            && state.status.is_starting()
+            && !matches!(kind, ViolationKind::Crashed | ViolationKind::SpawnFailed)
+        {
+            cx.violations.record(kind, node, now, || description);
+            return self.write_off(now, node, Breakdown::NotReady, cx);
+        }
+
         self.set_status(process, Status::Failed);
         self.processes[process].owes_reply = false;
 

@@ -10,9 +10,11 @@
 //! - [`faults`] kills and pauses nodes on behalf of the nemesis.
 //! - [`exits`] handles exits and failures, and restarts supervised nodes.
 //! - [`disk_errors`] tells an exit on a disk error from a crash.
+//! - [`damage`] writes off the nodes that stop working after their files were damaged.
 //! - [`membership`] tracks the nodes that an operator adds and removes.
 
 mod control;
+mod damage;
 mod dead_threads;
 mod disk_errors;
 mod exits;
@@ -38,6 +40,7 @@ use control::ControlClient;
 use exits::FatalFailure;
 use state::{NodeState, ProcessState, Status};
 
+pub use damage::{Breakdown, WriteOff};
 pub use exits::NodeExit;
 pub(crate) use faults::{Takedown, TakedownResult};
 pub use membership::{Membership, listed_actions};
@@ -87,6 +90,8 @@ pub(crate) struct Fleet {
     fatal_failure: Option<FatalFailure>,
 
     exits: Vec<NodeExit>,
+    /// The node, the time and the reason of each [`WriteOff`].
+    write_offs: Vec<(usize, Time, Breakdown)>,
     queued_bytes: u64,
     restarts: u64,
 }
@@ -128,6 +133,7 @@ impl Fleet {
             is_first_startup: true,
             fatal_failure: None,
             exits: Vec::new(),
+            write_offs: Vec::new(),
             queued_bytes: 0,
             restarts: 0,
         }
@@ -182,6 +188,7 @@ impl Fleet {
             let state = &mut self.processes[process];
             state.starts += 1;
             state.owes_reply = false;
+            state.is_fresh = state.needs_wipe;
             state.was_wiped |= state.needs_wipe;
             if let Some(node) = state.kind.node() {
                 self.nodes[node].disk_error = None;
@@ -338,7 +345,7 @@ impl Fleet {
     /// Returns the members that can serve operations.
     pub(crate) fn up_nodes(&self) -> impl Iterator<Item = usize> {
         let frontends = self.frontends.iter().copied();
-        frontends.filter(|&node| self.membership.contains(node) && self.is_up(node))
+        frontends.filter(|&node| self.is_due_to_work(node) && self.is_up(node))
     }
 
     /// Returns `true` if an adapter speaks for the node. It takes requests while its server is down,

@@ -55,11 +55,16 @@ impl Fleet {
         let state = &mut self.processes[process];
         state.waiting_since = now;
         let kind = state.kind;
+        let is_paused = state.pauses > 0;
 
-        // A pause that began before the process started takes effect now.
-        if state.pauses > 0
+        if state.is_fresh
             && let Some(node) = kind.node()
         {
+            self.forget_damage(now, node, cx);
+        }
+
+        // A pause that began before the process started takes effect now.
+        if is_paused && let Some(node) = kind.node() {
             self.pause(process, cx);
             cx.emit(Effect::StartedPaused { node });
         }
@@ -158,7 +163,9 @@ impl Fleet {
         };
 
         match state.kind.node() {
-            Some(node) if kind == "error" && self.may_give_up(now, node) => {
+            Some(node)
+                if kind == "error" && !self.is_damaged(node) && self.may_give_up(now, node) =>
+            {
                 self.on_refusal_on_disk_error(node, cx);
             }
             Some(node) if kind == "error" && self.may_refuse_init(node) => self.suspend(node, cx),
@@ -230,6 +237,7 @@ impl Fleet {
 
         if let Some(node) = kind.node()
             && !self.is_first_startup
+            && !self.is_damaged(node)
         {
             if self.may_refuse_init(node) {
                 return self.suspend(node, cx);

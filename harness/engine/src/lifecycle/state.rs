@@ -104,6 +104,8 @@ pub(super) struct ProcessState {
     pub paused_since: Time,
     /// `true` if the data directory must be emptied before the next start.
     pub needs_wipe: bool,
+    /// `true` if the current incarnation was started with an empty data directory.
+    pub is_fresh: bool,
     /// `true` if the process has ever restarted with its data deleted.
     pub was_wiped: bool,
 
@@ -132,6 +134,7 @@ impl ProcessState {
             is_paused: false,
             paused_since: Time::ZERO,
             needs_wipe: false,
+            is_fresh: false,
             was_wiped: false,
             stdin: Stdin::Open,
             partial_line: None,
@@ -188,6 +191,10 @@ pub(super) struct NodeState {
     pub has_stored_data: bool,
     pub disk_error: Option<LatestDiskError>,
     pub dead_thread: Option<DeadThread>,
+    /// The time of the first damage to the node's current files.
+    pub damaged_since: Option<Time>,
+    /// The last line of the node's log since then.
+    pub last_line: Option<String>,
 
     /// `true` if the node has ever had a socket that a peer could reach, or that reached for one.
     pub has_peer_sockets: bool,

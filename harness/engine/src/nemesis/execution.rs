@@ -124,7 +124,7 @@ impl Nemesis {
                 self.start_link_fault(now, index, links, fault, target.network);
             }
             Action::Process { nodes, fault, .. } => {
-                self.start_process_fault(now, index, &nodes, fault, target.fleet, cx);
+                self.start_process_fault(now, index, &nodes, &fault, target.fleet, cx);
                 if fault.is_instantaneous() {
                     self.end_at_once(now, due, index);
                 }
@@ -183,7 +183,7 @@ impl Nemesis {
             return;
         };
 
-        let wipes = fault.termination().is_some() && wipe.unwrap_or(self.wipes_by_default);
+        let wipes = fault.can_wipe() && wipe.unwrap_or(self.wipes_by_default);
         for &node in nodes {
             if wipes {
                 fleet.wipe_at_restart(node);
@@ -243,7 +243,7 @@ impl Nemesis {
             }
             Action::Process { nodes, fault, .. } => {
                 activation.record.end = Some(now);
-                self.end_process_fault(now, index, &nodes, fault, target.fleet, cx);
+                self.end_process_fault(now, index, &nodes, &fault, target.fleet, cx);
             }
             Action::Link { .. } => {
                 activation.record.end = Some(now);

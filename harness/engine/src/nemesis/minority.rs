@@ -1,6 +1,7 @@
 //! Impairs one minority of the members after another, for the majority phase.
 //!
-//! The faults cannot be planned, because each minority must include the nodes that are down for good.
+//! The faults cannot be planned, because each minority must include the nodes that are down for good
+//! or damaged.
 
 use rand::seq::SliceRandom as _;
 use swelkie_faults::Fault;
@@ -16,7 +17,7 @@ impl Nemesis {
     pub(crate) fn draw_minorities(&self, fleet: &Fleet) -> Vec<Vec<usize>> {
         let members: Vec<usize> = fleet.membership().members().collect();
         let (lost, mut candidates): (Vec<usize>, Vec<usize>) =
-            members.iter().partition(|&&node| fleet.is_lost(node));
+            members.iter().partition(|&&node| fleet.is_unreliable(node));
         candidates.retain(|&node| fleet.has_clients(node));
         candidates.shuffle(&mut self.seed.fork("majority"));
 

@@ -435,8 +435,10 @@ impl Nemesis {
             Vec::new()
         };
         for fault in &unfired {
-            // A failure to find targets was noted when it occurred.
-            if self.states[fault.index].binding_error.is_none() {
+            // A failure to find targets or files was noted when it occurred.
+            if self.states[fault.index].binding_error.is_none()
+                && self.explain_harmless(fault.index).is_none()
+            {
                 let reason = fault.reason.clone();
                 records[fault.index]
                     .notes

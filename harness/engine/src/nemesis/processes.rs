@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use swelkie_faults::{Action, ProcessFault};
-use swelkie_protocol::Time;
+use swelkie_protocol::{Corruption, Damage, Intact, Time};
 
 use super::{FaultNote, Nemesis, NoEffectReason};
 use crate::context::Context;
@@ -23,7 +23,7 @@ impl Nemesis {
         now: Time,
         index: usize,
         nodes: &[usize],
-        fault: ProcessFault,
+        fault: &ProcessFault,
         fleet: &mut Fleet,
         cx: &mut Context,
     ) {
@@ -33,7 +33,7 @@ impl Nemesis {
             fleet.add_fault(now, nodes);
         }
         if let ProcessFault::DiskError(errors) = fault {
-            self.start_disk_errors(index, nodes, errors);
+            self.start_disk_errors(index, nodes, *errors);
         }
 
         for &node in nodes {
@@ -41,6 +41,15 @@ impl Nemesis {
                 ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
                     let result = fleet.hold_down(node, self.takedown(index, fault), cx);
                     self.note_takedown(index, node, result);
+                }
+                ProcessFault::Corrupt(corruption) => {
+                    fleet.hold_down(node, self.takedown(index, fault), cx);
+                    // A node that is merely down will find the damage when it restarts.
+                    if fleet.is_lost(node) {
+                        self.note_no_effect(index, node, NoEffectReason::DownForGood);
+                    } else {
+                        self.corrupt(index, node, corruption, cx);
+                    }
                 }
                 ProcessFault::Restart if fleet.is_alive(node) => {
                     fleet.take_down(node, self.takedown(index, fault), cx);
@@ -66,7 +75,7 @@ impl Nemesis {
         now: Time,
         index: usize,
         nodes: &[usize],
-        fault: ProcessFault,
+        fault: &ProcessFault,
         fleet: &mut Fleet,
         cx: &mut Context,
     ) {
@@ -77,7 +86,10 @@ impl Nemesis {
 
         for &node in nodes {
             match fault {
-                ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
+                ProcessFault::Kill
+                | ProcessFault::Stop
+                | ProcessFault::Power
+                | ProcessFault::Corrupt(_) => {
                     fleet.release(node, cx);
                 }
                 ProcessFault::Pause => {
@@ -90,7 +102,7 @@ impl Nemesis {
         }
     }
 
-    fn takedown(&self, index: usize, fault: ProcessFault) -> Takedown {
+    fn takedown(&self, index: usize, fault: &ProcessFault) -> Takedown {
         Takedown {
             termination: fault.termination().expect("the fault ends processes"),
             // A fault that reacts to a reply must not keep the client from receiving that reply.
@@ -106,6 +118,38 @@ impl Nemesis {
             }
             TakedownResult::Crashed => self.note_no_effect(index, node, NoEffectReason::Crashed),
         }
+    }
+
+    /// Asks the driver to damage a file of `node`, which is down. The node is affected only if the
+    /// driver finds one.
+    fn corrupt(&self, index: usize, node: usize, corruption: &Corruption, cx: &mut Context) {
+        let seed = self.seed.child("corrupt");
+        cx.output(Output::Corrupt {
+            process: ProcessId::of_node(node),
+            fault: index,
+            corruption: Box::new(corruption.clone()),
+            seed: seed
+                .child(&self.activations[index].record.name)
+                .child(self.cluster.nodes[node].as_str()),
+        });
+    }
+
+    /// Records the `result` of the corruption of `node`.
+    pub(crate) fn note_corruption(
+        &mut self,
+        index: usize,
+        node: usize,
+        result: Result<Damage, Intact>,
+    ) {
+        let name = self.cluster.nodes[node].to_string();
+        let note = match result {
+            Ok(damage) => {
+                self.mark_affected(index, node);
+                FaultNote::Damaged { node: name, damage }
+            }
+            Err(reason) => FaultNote::Undamaged { node: name, reason },
+        };
+        self.activations[index].record.notes.push(note);
     }
 
     fn start_pause(
@@ -132,7 +176,7 @@ impl Nemesis {
         for index in 0..self.activations.len() {
             let activation = &self.activations[index];
             let fault = process_fault_on(&activation.action, node);
-            if activation.is_active() && fault == Some(ProcessFault::Pause) {
+            if activation.is_active() && fault == Some(&ProcessFault::Pause) {
                 self.mark_affected(index, node);
             }
         }
@@ -154,7 +198,7 @@ impl Nemesis {
         let mut offset_ns: i128 = 0;
         let mut total_drift = 0.0;
         for activation in self.activations.iter().filter(|each| each.is_active()) {
-            if let Some(ProcessFault::Clock {
+            if let Some(&ProcessFault::Clock {
                 ahead,
                 behind,
                 drift,
@@ -227,9 +271,9 @@ impl Nemesis {
 }
 
 /// Returns the effect of `action` on the process of `node`, if it targets that process.
-fn process_fault_on(action: &Action, node: usize) -> Option<ProcessFault> {
+fn process_fault_on(action: &Action, node: usize) -> Option<&ProcessFault> {
     match action {
-        Action::Process { nodes, fault, .. } if nodes.contains(&node) => Some(*fault),
+        Action::Process { nodes, fault, .. } if nodes.contains(&node) => Some(fault),
         Action::Process { .. } | Action::Link { .. } | Action::Operator { .. } => None,
     }
 }

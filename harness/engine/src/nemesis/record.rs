@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use swelkie_faults::{FaultKind, Origin, Scope};
 use swelkie_protocol::text::counted;
-use swelkie_protocol::{FailedCall, Time};
+use swelkie_protocol::{Damage, FailedCall, Intact, Time};
 
 use crate::io::Exit;
 
@@ -141,6 +141,14 @@ impl FaultRecord {
         })
     }
 
+    /// Iterates over the damage that the fault did, with the name of each node.
+    pub fn damage(&self) -> impl Iterator<Item = (&str, &Damage)> {
+        self.notes.iter().filter_map(|note| match note {
+            FaultNote::Damaged { node, damage } => Some((node.as_str(), damage)),
+            _ => None,
+        })
+    }
+
     /// Describes the changes that the fault undid on `node`, such as `rename of a to b was undone`.
     pub fn undone(&self, node: &str) -> impl Iterator<Item = String> {
         self.notes.iter().filter_map(move |note| match note {
@@ -214,6 +222,21 @@ pub enum FaultNote {
         /// The exit status, or `None` if the node replied to `init` or `topology` with an error.
         status: Option<Exit>,
     },
+    /// A `corrupt` fault damaged a file.
+    Damaged {
+        /// The name of the node.
+        node: String,
+        /// The file, the offset and the change.
+        #[serde(flatten)]
+        damage: Damage,
+    },
+    /// A `corrupt` fault found nothing to damage on one of its targets.
+    Undamaged {
+        /// The name of the node.
+        node: String,
+        /// The state of the node's files.
+        reason: Intact,
+    },
     /// A node answered an operator's request, or let it time out.
     Answered {
         /// The name of the node.
@@ -275,6 +298,10 @@ impl fmt::Display for FaultNote {
                 write!(f, "on {node}, {}", more_undone(*count))
             }
             FaultNote::CallFailed { node, call } => write!(f, "on {node}, {call}"),
+            FaultNote::Damaged { node, damage } => write!(f, "on {node}, {damage}"),
+            FaultNote::Undamaged { node, reason } => {
+                write!(f, "no effect on the files of {node}: {reason}")
+            }
             FaultNote::MoreFailed { count } => {
                 f.write_str(&counted(*count, "more call failed", "more calls failed"))
             }
@@ -302,6 +329,8 @@ pub enum NoEffectReason {
     Crashed,
     /// The node's process did not run at any time during a pause.
     DownThroughout,
+    /// The node will never read its files again.
+    DownForGood,
 }
 
 impl fmt::Display for NoEffectReason {
@@ -311,6 +340,7 @@ impl fmt::Display for NoEffectReason {
             NoEffectReason::AlreadyPaused => "it was already paused",
             NoEffectReason::Crashed => "it had crashed",
             NoEffectReason::DownThroughout => "it was down for the whole duration",
+            NoEffectReason::DownForGood => "it was down for good",
         })
     }
 }

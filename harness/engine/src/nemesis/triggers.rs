@@ -165,7 +165,7 @@ pub(crate) struct Interests {
     crash_points: bool,
     /// `true` if the schedule has a `log` trigger.
     pub logs: bool,
-    /// `true` if the schedule has a power failure or a disk error, or waits for an unsynced send.
+    /// `true` if the schedule has a fault on disks, or waits for an unsynced send.
     pub unsynced_changes: bool,
     /// `true` if a node's output can start or end a fault.
     pub output: bool,
@@ -178,8 +178,10 @@ impl Interests {
             ..Interests::default()
         };
         for fault in &schedule.faults {
-            interests.unsynced_changes |=
-                fault.action.is_power_failure() || fault.scope.action == FaultKind::DiskError;
+            interests.unsynced_changes |= matches!(
+                fault.scope.action,
+                FaultKind::Power | FaultKind::DiskError | FaultKind::Corrupt
+            );
             if let Some(filter) = &fault.reactive.filter {
                 interests.bodies = true;
                 interests.output |= filter.count.is_some();
@@ -456,10 +458,27 @@ impl Nemesis {
             .collect()
     }
 
+    /// Returns the reason why a corruption has found nothing to damage in any of its activations.
+    pub(super) fn explain_harmless(&self, index: usize) -> Option<&FaultNote> {
+        if self.schedule.faults[index].scope.action != FaultKind::Corrupt {
+            return None;
+        }
+        let records = self.activations.iter().map(|each| &each.record);
+        let mut own = records.filter(|record| record.index == index);
+        if own.any(|record| record.affected > 0) {
+            return None;
+        }
+        let mut notes = self.activations[index].record.notes.iter();
+        notes.find(|note| matches!(note, FaultNote::Undamaged { .. }))
+    }
+
     /// Returns the first condition of a fault that was never met, if there is one.
     fn explain_unfired(&self, index: usize) -> Option<String> {
         let reactive = &self.schedule.faults[index].reactive;
         let state = &self.states[index];
+        if let Some(note) = self.explain_harmless(index) {
+            return Some(note.to_string());
+        }
         if reactive.is_static() {
             return state.binding_error.clone();
         }

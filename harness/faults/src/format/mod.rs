@@ -15,14 +15,14 @@ mod selection;
 mod values;
 
 use std::collections::BTreeMap;
-use std::num::{NonZeroU32, NonZeroU64};
+use std::num::{NonZeroU8, NonZeroU32, NonZeroU64};
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault};
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
-use swelkie_protocol::{CrashPoint, DiskError, FallibleCall};
+use swelkie_protocol::{CrashPoint, DamageMode, DiskError, FallibleCall, FileGlob};
 
 use crate::disk_errors::DiskErrors;
 use crate::kinds::{FaultKind, ProcessFault};
@@ -148,7 +148,7 @@ pub struct FaultTable {
     pub on: Option<Spanned<TriggerTable>>,
     /// The event that ends the fault, unless `for` or `count` ends it first.
     pub until: Option<Spanned<TriggerTable>>,
-    /// The duration. By default, the fault lasts until the final heal.
+    /// The duration. By default, the fault lasts until the final heal, or 100ms for `corrupt`.
     #[serde(rename = "for")]
     pub duration: Option<Spanned<HumanDuration>>,
     /// The period at which the fault repeats until the time limit.
@@ -180,6 +180,17 @@ pub struct FaultTable {
     pub error: Option<DiskError>,
     /// Limits disk errors to writes or to syncs.
     pub call: Option<FallibleCall>,
+    /// The way in which a file is damaged. `flip` by default.
+    pub mode: Option<DamageMode>,
+    /// A glob of the files, relative to the data directory, of which one is damaged.
+    pub file: Option<FileGlob>,
+    /// The position of the damage in bytes, or from the end of the file's data if it is negative. By
+    /// default, a random one within that data.
+    pub offset: Option<i64>,
+    /// The mask of the bits that `flip` inverts. By default, one random bit.
+    pub bits: Option<NonZeroU8>,
+    /// If true, only data before the file's last synced write is damaged, as by random faults.
+    pub synced: Option<bool>,
     /// The request of an operator, such as `{ type = "add-node", node = "n3" }`. By default, one of
     /// the actions that the nodes list in `init_ok`.
     pub request: Option<Request>,
@@ -380,6 +391,11 @@ impl FaultTable {
             drift: None,
             error: None,
             call: None,
+            mode: None,
+            file: None,
+            offset: None,
+            bits: None,
+            synced: None,
             request: None,
             targets: selector.targets,
             between: selector.between,

@@ -5,7 +5,8 @@ use std::time::Duration;
 use swelkie_network::LinkFault;
 use swelkie_protocol::diagnostic::{Diagnostic, Span};
 use swelkie_protocol::text::alternatives;
-use swelkie_protocol::{CallPhase, DiskError, FallibleCall};
+use swelkie_protocol::units::HumanDuration;
+use swelkie_protocol::{CallPhase, Corruption, DamageMode, DiskError, FallibleCall};
 
 use super::selection;
 use crate::diagnostics::{error_at, require_positive};
@@ -19,6 +20,12 @@ use crate::reactive::{MessageFilter, TriggerEvent};
 /// Validates a `[[fault]]` table and applies its defaults. Keys that its kind does not accept must
 /// already have been rejected.
 pub(super) fn read(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
+    let kind = *table.kind.get_ref();
+    if table.duration.is_none() && table.until.is_none() {
+        table.duration = kind
+            .default_duration()
+            .map(|time| HumanDuration(time).into());
+    }
     check_duration(&table)?;
     check_until(&table)?;
     check_every(&table)?;
@@ -28,7 +35,6 @@ pub(super) fn read(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
             .with_label("the data is wiped when the node restarts, which it never does"));
     }
 
-    let kind = *table.kind.get_ref();
     let selection = selection::read(table.take_selector())?;
     if selection == Selection::AllLinks && kind.requires_targets() {
         let example = if table.on.is_some() { "sender" } else { "one" };
@@ -173,6 +179,7 @@ fn read_effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
             check_disk_errors(&parameters, table.kind.span())?;
             ProcessFault::from(parameters).into()
         }
+        FaultKind::Corrupt => read_corruption(table)?.into(),
     };
     Ok(effect)
 }
@@ -199,6 +206,23 @@ fn read_clock(table: &FaultTable) -> Result<ProcessFault, Diagnostic> {
         ahead: table.ahead.unwrap_or_default(),
         behind: table.behind.unwrap_or_default(),
         drift: table.drift.unwrap_or_default(),
+    }))
+}
+
+fn read_corruption(table: &FaultTable) -> Result<ProcessFault, Diagnostic> {
+    let mode = table.mode.unwrap_or_default();
+    if table.bits.is_some() && mode != DamageMode::Flip {
+        return Err(error_at(
+            table.kind.span(),
+            r#"`bits` requires mode = "flip""#,
+        ));
+    }
+    Ok(ProcessFault::Corrupt(Corruption {
+        mode,
+        file: table.file.clone(),
+        offset: table.offset,
+        bits: table.bits,
+        synced: table.synced.unwrap_or(false),
     }))
 }
 

@@ -55,6 +55,8 @@ fn synonym(written: &str) -> Option<&'static str> {
         "faults" => "kinds",
         "nemesis" => "random",
         "partitions" | "components" => "sides",
+        "files" | "glob" | "path" => "file",
+        "position" => "offset",
         "permanent" => "forever",
         "filter" | "matches" | "matching" => "match",
         "received" | "receive" | "recv" => "delivered",

@@ -25,7 +25,7 @@ pub(super) fn check(entries: &Entries) -> Result<(), Diagnostic> {
     for effect in scheduled.chain(random) {
         match effect {
             FaultEffect::Link(fault) => check_link_fault(fault)?,
-            FaultEffect::Process(fault) => check_process_fault(*fault)?,
+            FaultEffect::Process(fault) => check_process_fault(fault)?,
             FaultEffect::Operator(_) => {}
         }
     }
@@ -48,13 +48,14 @@ fn check_link_fault(fault: &LinkFault) -> Result<(), Diagnostic> {
     }
 }
 
-fn check_process_fault(fault: ProcessFault) -> Result<(), Diagnostic> {
-    match fault {
+fn check_process_fault(fault: &ProcessFault) -> Result<(), Diagnostic> {
+    match *fault {
         ProcessFault::Kill
         | ProcessFault::Stop
         | ProcessFault::Pause
         | ProcessFault::Restart
-        | ProcessFault::Power => Ok(()),
+        | ProcessFault::Power
+        | ProcessFault::Corrupt(_) => Ok(()),
         ProcessFault::DiskError(errors) => check_probability(errors.probability),
         ProcessFault::Clock { drift, .. } if Drift(drift).is_in_range() => Ok(()),
         ProcessFault::Clock { drift, .. } => {

@@ -165,7 +165,7 @@ impl Resolver<'_> {
                 };
                 Ok(Action::Process {
                     nodes,
-                    fault: *fault,
+                    fault: fault.clone(),
                     forever: entry.forever,
                     wipe: entry.wipe,
                 })

@@ -11,6 +11,8 @@
 //! In a short run these gaps often yield no fault, or none that heals in time. One fault is then
 //! placed in the middle of the run: see [`Timing::ensure_full_cycle`].
 //!
+//! All corruptions of a run strike the same node: see [`Resolver::draw_victim`].
+//!
 //! A kill at a random time rarely lands inside a short sequence of disk calls. Most kills and power
 //! failures therefore wait for a crash point: see [`draw_crash_point`].
 
@@ -50,9 +52,15 @@ impl Resolver<'_> {
         seed: Seed,
     ) {
         for &kind in &section.kinds {
-            let kind_seed = seed.child(section.prefix).child(kind.name());
-            self.expand_random_kind(section, kind, options, kind_seed);
+            self.expand_random_kind(section, kind, options, seed);
         }
+    }
+
+    /// Draws the node whose files random faults damage. No restart undoes such damage, and a single
+    /// node remains a minority whatever an operator does to the membership.
+    fn draw_victim(&self, run_seed: Seed) -> Vec<usize> {
+        let rng = &mut run_seed.fork("victim");
+        choose(Keyword::One, self.cluster.nodes.len(), rng)
     }
 
     /// Adds the faults of one `kind`. Warns instead if there are too few nodes or too little time.
@@ -61,8 +69,9 @@ impl Resolver<'_> {
         section: &RandomFaults,
         kind: FaultKind,
         options: &RandomOptions,
-        seed: Seed,
+        run_seed: Seed,
     ) {
+        let seed = run_seed.child(section.prefix).child(kind.name());
         let node_count = self.cluster.nodes.len();
         let keywords = usable_keywords(section, kind, node_count);
         if keywords.is_empty() {
@@ -86,7 +95,10 @@ impl Resolver<'_> {
 
             let name = self.next_name(&name_prefix, &mut last_number);
             let mut rng = seed.fork(&(index + 1).to_string());
-            let action = self.draw_action(section, kind, &keywords, &mut rng);
+            let mut action = self.draw_action(section, kind, &keywords, &mut rng);
+            if let (FaultKind::Corrupt, Action::Process { nodes, .. }) = (kind, &mut action) {
+                *nodes = self.draw_victim(run_seed);
+            }
             let fault = self.draw_fault(name, slot, action, options, &mut rng);
             self.faults.push(fault);
         }
@@ -106,14 +118,16 @@ impl Resolver<'_> {
             // A late start also delays the end, which must stay well ahead of the next start.
             reactive.on = draw_crash_point(&action, slot.gap_after / 2, self.cluster, rng);
         }
-        // The membership may leave an operator nothing to ask for.
-        reactive.optional = reactive.on.is_some() || matches!(action, Action::Operator { .. });
+        // The membership may leave an operator nothing to ask for, and a node may have synced nothing.
+        let kind = action.kind();
+        reactive.optional =
+            reactive.on.is_some() || matches!(kind, FaultKind::Operator | FaultKind::Corrupt);
 
         Fault::new(
             name,
             Origin::Random,
             slot.start,
-            slot.duration,
+            slot.duration.or(kind.default_duration()),
             action,
             reactive,
             self.cluster,
@@ -232,7 +246,8 @@ fn draw_crash_point(
         ProcessFault::Stop
         | ProcessFault::Pause
         | ProcessFault::Clock { .. }
-        | ProcessFault::DiskError(_) => return None,
+        | ProcessFault::DiskError(_)
+        | ProcessFault::Corrupt(_) => return None,
     };
     if slack.is_zero() || !rng.random_ratio(3, 4) {
         return None;

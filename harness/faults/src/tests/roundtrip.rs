@@ -226,6 +226,9 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
                 "forever = true\n".to_owned()
             }
             FaultKind::Clock => format!("ahead = \"{at}ns\"\ndrift = \"{percent}\"\n"),
+            FaultKind::Corrupt if forever => {
+                "file = 'wal/*.log'\noffset = -3\nbits = 0x81\nsynced = true\n".to_owned()
+            }
             FaultKind::DiskError if forever => {
                 format!("error = 'enospc'\ncall = 'sync'\nprobability = '{percent}'\n")
             }

@@ -346,7 +346,10 @@ impl NetworkTransport {
         kill: Kill,
     ) {
         match fault {
-            ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
+            ProcessFault::Kill
+            | ProcessFault::Stop
+            | ProcessFault::Power
+            | ProcessFault::Corrupt(_) => {
                 self.kill(members, node, kill);
             }
             ProcessFault::Pause => self.state(node).pauses += 1,
@@ -388,7 +391,10 @@ impl NetworkTransport {
             Action::Process { nodes, fault, .. } => {
                 for node in peers(&nodes) {
                     match fault {
-                        ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
+                        ProcessFault::Kill
+                        | ProcessFault::Stop
+                        | ProcessFault::Power
+                        | ProcessFault::Corrupt(_) => {
                             self.end_kill(members, node);
                         }
                         ProcessFault::Pause => self.end_pause(members, node),

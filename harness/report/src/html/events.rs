@@ -433,6 +433,7 @@ fn describe_activity(activity: &Activity) -> (StepKind, String) {
         Activity::Assertion { text, failed: true } => (StepKind::FailedAssertion, shorten(text)),
         Activity::Assertion { text, .. } => (StepKind::Assertion, shorten(text)),
         Activity::DiskError(call) => (StepKind::Disk, call.to_string()),
+        Activity::Damage(damage) => (StepKind::Disk, damage.to_string()),
         Activity::Disk(call) => (StepKind::Disk, call.to_string()),
         Activity::LogsOmitted => {
             let text = "from now on, its log lines are omitted because of a size limit";

@@ -94,9 +94,9 @@ impl ResolvedFaults {
     pub(super) fn unused_wipe(&self, spec: &RunSpec) -> Option<Warning> {
         let is_used = self.plan.schedule.faults.iter().any(|fault| {
             matches!(
-                fault.action,
+                &fault.action,
                 Action::Process { fault, forever: false, wipe: None | Some(true), .. }
-                    if fault.termination().is_some()
+                    if fault.can_wipe()
             )
         });
         let reason = "no fault restarts a node and leaves wiping to this option";

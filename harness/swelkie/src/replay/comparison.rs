@@ -174,7 +174,7 @@ impl Scope {
         match &event.kind {
             EventKind::Operation(_) | EventKind::Fault(_) => true,
             EventKind::Process(event) => match event.activity {
-                Activity::Start | Activity::Exit { .. } => true,
+                Activity::Start | Activity::Exit { .. } | Activity::Damage(_) => true,
                 Activity::Assertion { failed, .. } => failed,
                 Activity::Log { .. }
                 | Activity::Disk(_)

@@ -132,9 +132,11 @@ fn format_stderr(event: &ProcessEvent) -> Option<String> {
         Activity::LogsOmitted => Some(format!(
             "from now on, the log of {node} is omitted because of its size"
         )),
-        Activity::Start | Activity::Exit { .. } | Activity::Disk(_) | Activity::DiskError(_) => {
-            None
-        }
+        Activity::Start
+        | Activity::Exit { .. }
+        | Activity::Disk(_)
+        | Activity::DiskError(_)
+        | Activity::Damage(_) => None,
     }
 }
 

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_protocol::{CallPhase, Rng};
+use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng};
 
 use crate::{
     ClosedStreams, CpuLimit, DiskEvent, DiskSettings, Exit, Load, LostWrites, Nondeterminism,
@@ -474,14 +474,29 @@ impl Tracer {
     /// # Errors
     /// Returns an error if a file or directory cannot be created.
     pub fn lose_power(&mut self, directory: &Path, rng: &mut Rng) -> io::Result<Vec<String>> {
-        let Some(disk) = self.disks.remove(directory) else {
+        let Some(disk) = self.disks.get_mut(directory) else {
             return Ok(Vec::new());
         };
         let undone = disk.lose_power(rng)?;
         self.inodes.restore_directory(directory);
-        let rebuilt = Disk::new(directory.to_owned())?;
-        self.disks.insert(directory.to_owned(), rebuilt);
         Ok(undone)
+    }
+
+    /// Damages one file in a [tracked](DiskSettings::tracks_unsynced) data directory, whose node
+    /// must be down. Returns the damage, or the reason why no file qualifies.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be read or written.
+    pub fn corrupt(
+        &mut self,
+        directory: &Path,
+        corruption: &Corruption,
+        rng: &mut Rng,
+    ) -> io::Result<Result<Damage, Intact>> {
+        match self.disks.get_mut(directory) {
+            Some(disk) => disk.corrupt(corruption, rng),
+            None => Ok(Err(Intact::NoMatch(Vec::new()))),
+        }
     }
 
     /// Returns the sources of nondeterminism observed so far, with their counts. If

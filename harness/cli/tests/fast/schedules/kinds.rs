@@ -33,6 +33,7 @@ fn keys(kind: FaultKind) -> &'static str {
         | FaultKind::Restart
         | FaultKind::Power
         | FaultKind::DiskError
+        | FaultKind::Corrupt
         | FaultKind::Operator => r#"targets = ["n1"]"#,
         FaultKind::Clock => "targets = [\"n1\"]\nahead = \"5s\"",
     }

@@ -197,7 +197,7 @@ impl Reader<'_> {
         let node = hash(&process.node);
         let received = self.last_received.get(&node).copied().unwrap_or_default();
         let (class, text) = match &process.activity {
-            Activity::LogsOmitted => (Class::Fault, ""),
+            Activity::LogsOmitted | Activity::Damage(_) => (Class::Fault, ""),
             Activity::Start if process.incarnation == 0 => (Class::Noise, ""),
             Activity::Assertion { failed: false, .. } => (Class::Noise, ""),
             Activity::Start | Activity::Exit { .. } => (Class::Outage, ""),

@@ -79,6 +79,7 @@ impl<'a> Focus<'a> {
             | Activity::Log { .. }
             | Activity::Disk(_)
             | Activity::DiskError(_)
+            | Activity::Damage(_)
             | Activity::LogsOmitted => false,
         }
     }

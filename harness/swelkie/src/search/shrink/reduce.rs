@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie_engine::{FaultRecord, Rate};
-use swelkie_faults::{Fault, Reference};
+use swelkie_faults::{Action, Fault, ProcessFault, Reference};
 use swelkie_network::Latency;
 use swelkie_spec::{Concurrency, Key};
 
@@ -20,6 +20,49 @@ const VARIATIONS: [Key; 2] = [Key::Explore, Key::DiskLatency];
 
 /// The options of the generator, which has little to do once the operations are listed.
 const GENERATOR_OPTIONS: [Key; 3] = [Key::KeyCount, Key::MaxWritesPerKey, Key::MaxTxnLength];
+
+/// Writes the damage that each corruption did into its fault. Otherwise it would be drawn anew
+/// from files that every other step changes.
+pub(super) fn pin_damage(failing: &FailingRun) -> Vec<Setup> {
+    let mut faults = Vec::new();
+    for fault in failing.setup.scheduled_faults() {
+        let places: Vec<_> = failing
+            .records(fault)
+            .flat_map(FaultRecord::damage)
+            .collect();
+        let Action::Process {
+            fault: ProcessFault::Corrupt(corruption),
+            ..
+        } = &fault.action
+        else {
+            faults.push(fault.clone());
+            continue;
+        };
+
+        // Dynamic targets cannot be told apart, and a later step splits a trigger that repeats.
+        let is_divisible = fault.reactive.targets.is_none() && fault.reactive.times() == 1;
+        if places.is_empty() || (places.len() > 1 && !is_divisible) {
+            faults.push(fault.clone());
+            continue;
+        }
+
+        for (index, &(node, damage)) in places.iter().enumerate() {
+            let mut pinned = fault.clone();
+            if index > 0 {
+                pinned.name = format!("{}-{node}", fault.name);
+            }
+            if let Action::Process { nodes, fault, .. } = &mut pinned.action {
+                *fault = ProcessFault::Corrupt(corruption.pinned_to(damage));
+                let names = failing.setup.spec.nodes();
+                nodes.retain(|&each| places.len() == 1 || names[each] == node);
+            }
+            faults.push(pinned);
+        }
+    }
+
+    let is_changed = faults != failing.setup.scheduled_faults();
+    Vec::from_iter(is_changed.then(|| failing.with_faults(faults)))
+}
 
 /// Tries no faults, then the faults that the causes blame, then the faults that had an effect.
 pub(super) fn remove_unrelated_faults(failing: &FailingRun) -> Vec<Setup> {

@@ -45,7 +45,8 @@ enum Step {
 
 /// The steps in their order. The first ones are cheap, or make later trials faster or likelier to
 /// fail. The last ones only make the result easier to read.
-const STEPS: [Step; 20] = [
+const STEPS: [Step; 21] = [
+    Step::Reduce(reduce::pin_damage),
     Step::Reduce(reduce::remove_unrelated_faults),
     Step::Shorten(times::truncate),
     Step::Reduce(reduce::remove_unrelated_faults),

@@ -8,6 +8,7 @@
 use std::ops::Range;
 
 use rand::RngExt as _;
+use rand::seq::SliceRandom as _;
 use swelkie_faults::FaultKind;
 use swelkie_faults::format::{FaultTable, NameList, Selection, TriggerTable};
 use swelkie_protocol::units::{HumanDuration, Percentage};
@@ -29,6 +30,8 @@ const SKIPPED_CALLS: Range<u64> = 0..3;
 
 /// The number of `disk-error` faults in a run.
 const ERROR_FAULTS: Range<f64> = 2.0..16.0;
+/// The number of `corrupt` faults in a run.
+const CORRUPTIONS: Range<f64> = 1.0..8.0;
 /// The share of the calls that fail during a period of errors.
 const ERROR_PROBABILITIES: [f64; 3] = [0.1, 0.3, 1.0];
 
@@ -71,6 +74,51 @@ impl DiskFaults<'_> {
                     mix.after_disk_errors
                         .map(|kind| self.crash_after(&name, kind)),
                 );
+            }
+        }
+
+        if mix.conditions.contains(&FaultKind::Corrupt) {
+            faults.extend(self.corruptions(mix.around_corruption));
+        }
+        faults
+    }
+
+    /// Draws corruptions of a single node, each with an `outage` before and after it.
+    ///
+    /// Healthy nodes usually hide the damage. With the outages, the node is all that two consecutive
+    /// quorums have in common, so the cluster depends on what it remembers.
+    fn corruptions(&mut self, outage: Option<FaultKind>) -> Vec<FaultTable> {
+        let mut nodes = self.nodes.to_vec();
+        nodes.shuffle(self.rng);
+        let (victim, others) = nodes.split_first().expect("a cluster has a node");
+        let count = log_uniform(self.rng, CORRUPTIONS.start, CORRUPTIONS.end) as usize;
+
+        let mut faults = Vec::new();
+        for index in 0..count {
+            // Each corruption has its own part of the run, and the first needs something to damage.
+            let period = self.end / count as f64;
+            let start = period * index as f64;
+            let at = start + period * self.rng.random_range(0.4..0.7);
+            faults.push(FaultTable {
+                at: Some(HumanDuration(round_time(at)).into()),
+                synced: Some(true),
+                ..self.fault(FaultKind::Corrupt, victim, CRASH_SCALES)
+            });
+
+            let Some(kind) = outage else {
+                continue;
+            };
+            let mut others = others.to_vec();
+            others.shuffle(self.rng);
+            let (lagging, current) = others.split_at(others.len() / 2);
+            let lag = (at - start) * self.rng.random_range(0.2..0.8);
+            for (targets, time) in [(lagging, at - lag..at), (current, at..start + period)] {
+                let selection = Selection::targets(targets.to_vec());
+                faults.push(FaultTable {
+                    duration: Some(HumanDuration(round_time(time.end - time.start)).into()),
+                    optional: Some(true),
+                    ..FaultTable::new(kind, round_time(time.start), selection)
+                });
             }
         }
         faults

@@ -6,8 +6,8 @@
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use swelkie_faults::FaultKind::{
-    self, Bandwidth, Clock, DiskError, Duplicate, Hold, Kill, Latency, Loss, OneWay, Partition,
-    Pause, Power, Reorder, Reset, Restart, Slow, Stop,
+    self, Bandwidth, Clock, Corrupt, DiskError, Duplicate, Hold, Kill, Latency, Loss, OneWay,
+    Partition, Pause, Power, Reorder, Reset, Restart, Slow, Stop,
 };
 use swelkie_protocol::Rng;
 
@@ -52,7 +52,7 @@ const LONG_OUTAGES: [(FaultKind, f64); 6] = [
 ];
 
 /// The faults that degrade a whole run, with the probability of each.
-const CONDITIONS: [(FaultKind, f64); 8] = [
+const CONDITIONS: [(FaultKind, f64); 9] = [
     (Slow, 0.12),
     (Reorder, 0.3),
     (Clock, 0.2),
@@ -61,6 +61,7 @@ const CONDITIONS: [(FaultKind, f64); 8] = [
     (Latency, 0.3),
     (Bandwidth, 0.3),
     (DiskError, 0.8),
+    (Corrupt, 0.8),
 ];
 
 /// The probability of a condition in the runs that it suits best.
@@ -84,6 +85,8 @@ const RESET_CHANCE: f64 = 0.35;
 const CRASH_CHANCE: f64 = 0.45;
 /// The probability that crashes follow the disk errors of a run.
 const DISK_ERROR_CRASH_CHANCE: f64 = 0.85;
+/// The probability that outages make the cluster depend on a corrupted node.
+const CORRUPTION_OUTAGE_CHANCE: f64 = 0.75;
 /// The probabilities of a first and of a second reaction.
 const REACTION_CHANCES: [f64; 2] = [0.75, 0.2];
 
@@ -104,6 +107,8 @@ pub(super) struct Mix {
     pub conditions: Vec<FaultKind>,
     /// A crash that follows disk errors. Only a restart shows what a node has failed to store.
     pub after_disk_errors: Option<FaultKind>,
+    /// The outages before and after each corruption.
+    pub around_corruption: Option<FaultKind>,
 }
 
 impl Mix {
@@ -150,7 +155,7 @@ impl Mix {
         for (kind, usual_chance) in CONDITIONS {
             let chance = if suits(kind, run) {
                 SUITED_CONDITION_CHANCE
-            } else if mix.scenario.is_some() && kind != DiskError {
+            } else if mix.scenario.is_some() && !matches!(kind, DiskError | Corrupt) {
                 usual_chance * SCENARIO_CONDITION_FACTOR
             } else {
                 usual_chance
@@ -160,6 +165,10 @@ impl Mix {
         }
         if mix.conditions.contains(&DiskError) {
             mix.after_disk_errors = chooser.choose(DISK_ERROR_CRASH_CHANCE, &CRASHES);
+        }
+        if mix.conditions.contains(&Corrupt) && run.nodes.len() >= SMALL_CLUSTER {
+            let outages = [(Partition, 1.0), (Kill, 1.0)];
+            mix.around_corruption = chooser.choose(CORRUPTION_OUTAGE_CHANCE, &outages);
         }
         mix
     }
@@ -196,6 +205,7 @@ impl Mix {
             || self.reactions.contains(&kind)
             || self.conditions.contains(&kind)
             || self.after_disk_errors == Some(kind)
+            || self.around_corruption == Some(kind)
     }
 }
 

@@ -18,7 +18,7 @@
 //!
 //! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
 //! latency) therefore stay far below the time scale, link faults spare clients other than adapters,
-//! clock rates stay within 5%, and no fault wipes a disk.
+//! clock rates stay within 5%, no fault wipes a disk, and only one node is corrupted.
 
 mod disk;
 mod load;
@@ -73,7 +73,11 @@ pub const DRAWN_OPTIONS: [Key; 14] = [
 /// A new kind also needs a weight in one of the tables in `mix.rs`.
 fn is_opt_in(kind: FaultKind) -> bool {
     match kind {
-        FaultKind::Stop | FaultKind::Latency | FaultKind::Bandwidth | FaultKind::DiskError => true,
+        FaultKind::Stop
+        | FaultKind::Latency
+        | FaultKind::Bandwidth
+        | FaultKind::DiskError
+        | FaultKind::Corrupt => true,
         FaultKind::Partition
         | FaultKind::OneWay
         | FaultKind::Hold

@@ -109,7 +109,7 @@ fn runs_stay_within_what_nodes_may_assume() {
         for fault in &plan.schedule().faults {
             let reactive = &fault.reactive;
             assert!(reactive.optional || reactive.on.is_none(), "{fault:?}");
-            if let Action::Process { fault, .. } = fault.action
+            if let Action::Process { fault, .. } = &fault.action
                 && let ProcessFault::Clock { drift, .. } = fault
             {
                 total_drift += drift.abs() * reactive.times() as f64;

@@ -27,10 +27,10 @@ impl Contents {
         self.length = length;
     }
 
-    /// Writes `bytes` at `offset`, and extends the file if necessary. Returns `true` if they
-    /// differ from the previous bytes, which are zeros beyond the end.
-    pub(super) fn write(&mut self, mut offset: u64, mut bytes: &[u8]) -> bool {
-        let mut has_changed = false;
+    /// Writes `bytes` at `offset`, and extends the file if necessary. Returns the range from the
+    /// first to the last byte that differs from before, if any does. Beyond the end were zeros.
+    pub(super) fn write(&mut self, mut offset: u64, mut bytes: &[u8]) -> Option<Range<u64>> {
+        let mut changed: Option<Range<u64>> = None;
         while !bytes.is_empty() {
             let start = (offset % BLOCK) as usize;
             let (part, rest) = bytes.split_at(bytes.len().min(BLOCK as usize - start));
@@ -40,15 +40,19 @@ impl Contents {
                 .or_insert_with(|| vec![0; BLOCK as usize]);
             let target = &mut block[start..start + part.len()];
             if target != part {
+                let pairs = || target.iter().zip(part);
+                let first = pairs().take_while(|(old, new)| old == new).count();
+                let end = part.len() - pairs().rev().take_while(|(old, new)| old == new).count();
+                let first = changed.map_or(offset + first as u64, |earlier| earlier.start);
+                changed = Some(first..offset + end as u64);
                 target.copy_from_slice(part);
-                has_changed = true;
             }
 
             offset += part.len() as u64;
             bytes = rest;
             self.length = self.length.max(offset);
         }
-        has_changed
+        changed
     }
 
     /// Replaces `range` with zeros. Returns `true` if it contained anything else.
@@ -71,6 +75,16 @@ impl Contents {
             bytes[start..start + part.len()].copy_from_slice(part);
         }
         bytes
+    }
+
+    /// Iterates over the offsets in `range` whose bytes are not zero.
+    pub(super) fn nonzero_offsets(&self, range: Range<u64>) -> impl Iterator<Item = u64> {
+        let blocks = self.blocks.range(block_offsets(&range));
+        blocks.flat_map(move |(&offset, block)| {
+            within_block(&range, offset)
+                .filter(|&index| block[index] != 0)
+                .map(move |index| offset + index as u64)
+        })
     }
 
     /// Returns the offsets and bytes of the blocks that differ from those of `older`.

@@ -6,6 +6,7 @@
 //! survives, regardless of the system calls that wrote it.
 
 mod contents;
+mod corruption;
 mod data_dir;
 mod effect;
 pub(crate) mod host_files;
@@ -30,6 +31,7 @@ use swelkie_protocol::text::excerpt;
 
 use crate::{DiskFailure, UnmodeledStorage};
 use contents::Contents;
+use corruption::RecentWrites;
 use model::{Change, Entries, FileId, MAX_BUFFERED_BYTES, Model, Target};
 use outside::OutsideFiles;
 use tree::read_contents;
@@ -55,6 +57,10 @@ pub(crate) struct Disk {
     untracked: BTreeSet<Inode>,
     /// The files whose latest sync relied on the recorded writes.
     unverified: BTreeSet<FileId>,
+    /// The latest changes to each file that the node has written.
+    recent: BTreeMap<FileId, RecentWrites>,
+    /// The files that the directory had before the node first used it.
+    initial_files: BTreeSet<PathBuf>,
     /// The errors that the descriptors of the current incarnation have yet to report.
     unreported: BTreeMap<Descriptor, (Inode, DiskFailure)>,
     /// The first change that the model could not record.
@@ -89,12 +95,15 @@ impl Disk {
             unnamed: VecDeque::new(),
             untracked: BTreeSet::new(),
             unverified: BTreeSet::new(),
+            recent: BTreeMap::new(),
+            initial_files: BTreeSet::new(),
             unreported: BTreeMap::new(),
             unmodeled: None,
             outside: OutsideFiles::default(),
         };
         disk.record_entries()?;
         disk.model.commit();
+        disk.initial_files = disk.named_files().into_values().collect();
         Ok(disk)
     }
 
@@ -161,6 +170,7 @@ impl Disk {
         let offset = range.start;
         file.read_exact_at(&mut bytes, offset)?;
         self.model.change(named.id, Change::Write { offset, bytes });
+        self.recent.entry(named.id).or_default().record_write(range);
         Ok(())
     }
 
@@ -263,11 +273,15 @@ impl Disk {
         Ok(id)
     }
 
-    /// Writes what survives a power failure to the directory, which must be empty. Returns distinct
-    /// descriptions of the changes that were undone.
-    pub(crate) fn lose_power(self, rng: &mut Rng) -> io::Result<Vec<String>> {
-        let survivors = self.model.lose_power(rng);
+    /// Writes what survives a power failure to the directory, which must be empty, and starts
+    /// afresh from that state. Returns distinct descriptions of the changes that were undone.
+    pub(crate) fn lose_power(&mut self, rng: &mut Rng) -> io::Result<Vec<String>> {
+        let survivors = std::mem::take(&mut self.model).lose_power(rng);
         tree::rebuild(&self.directory, &survivors)?;
+        *self = Disk {
+            initial_files: self.untouched_files(),
+            ..Disk::new(self.directory.clone())?
+        };
 
         let mut undone = survivors.undone;
         let mut seen = BTreeSet::new();

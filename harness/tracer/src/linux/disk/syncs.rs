@@ -77,8 +77,13 @@ impl Disk {
         if can_trust_writes && metadata.len() > SMALL_FILE {
             self.unverified.insert(id);
         } else {
-            tree::refresh_contents(file, durable)?;
+            for range in tree::refresh_contents(file, durable)? {
+                self.recent.entry(id).or_default().record_write(range);
+            }
             self.unverified.remove(&id);
+        }
+        if let Some(recent) = self.recent.get_mut(&id) {
+            recent.record_sync();
         }
         Ok(())
     }
@@ -91,10 +96,11 @@ impl Disk {
             if self.unverified.contains(&file.id)
                 && !self.untracked.contains(inode)
                 && let Some(mut expected) = self.model.visible_contents(file.id)
-                && tree::refresh_contents(
+                && !tree::refresh_contents(
                     &tree::open_below(&self.directory, &file.path, tree::open)?,
                     &mut expected,
                 )?
+                .is_empty()
             {
                 changed.push(file.path.as_path());
             }
@@ -141,7 +147,7 @@ impl Disk {
     }
 
     /// Returns the relative path of each regular file, in an order that is the same in every run.
-    fn named_files(&self) -> BTreeMap<FileId, PathBuf> {
+    pub(super) fn named_files(&self) -> BTreeMap<FileId, PathBuf> {
         let files = self.named.values();
         files.map(|file| (file.id, file.path.clone())).collect()
     }
@@ -223,7 +229,7 @@ mod tests {
         }
 
         /// Returns the contents after a power failure.
-        fn lose_power(self) -> Vec<u8> {
+        fn lose_power(mut self) -> Vec<u8> {
             assert_eq!(self.disk.unmodeled(), None);
             let path = self.directory.path().join("log");
             fs::remove_file(&path).unwrap();

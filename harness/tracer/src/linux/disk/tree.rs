@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, Metadata, Permissions};
 use std::io;
+use std::ops::Range;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{
     FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, lchown, symlink,
@@ -126,30 +127,39 @@ pub(super) fn read_contents(file: &File) -> io::Result<Contents> {
     Ok(contents)
 }
 
-/// Makes `contents` equal to those of `file`, without reading its holes. Returns `true` if they
-/// differed.
-pub(super) fn refresh_contents(file: &File, contents: &mut Contents) -> io::Result<bool> {
+/// Makes `contents` equal to those of `file`, without reading its holes. Returns ranges that
+/// cover all differences, and none if there were none.
+pub(super) fn refresh_contents(
+    file: &File,
+    contents: &mut Contents,
+) -> io::Result<Vec<Range<u64>>> {
     /// The size of one read, which fits in the CPU's cache.
     const CHUNK: u64 = 128 << 10;
 
     let length = file.metadata()?.len();
-    let mut has_changed = contents.len() != length;
+    let mut changes = Vec::new();
+    if contents.len() != length {
+        // Zeros that extend the file are not data, so the range is empty.
+        changes.push(length..length);
+    }
     contents.set_len(length);
 
     let mut buffer = vec![0; CHUNK.min(length) as usize];
     let mut position = 0;
     while position < length {
         let data = sys::next_data(file, position).unwrap_or(length..length);
-        has_changed |= contents.erase(position..data.start);
+        if contents.erase(position..data.start) {
+            changes.push(position..data.start);
+        }
 
         for offset in data.clone().step_by(CHUNK as usize) {
             let chunk = &mut buffer[..CHUNK.min(data.end - offset) as usize];
             file.read_exact_at(chunk, offset)?;
-            has_changed |= contents.write(offset, chunk);
+            changes.extend(contents.write(offset, chunk));
         }
         position = data.end;
     }
-    Ok(has_changed)
+    Ok(changes)
 }
 
 /// Returns the entry for the file at `path`, whose contents are `target`.

@@ -215,8 +215,8 @@ impl<'a> ScheduleBuilder<'a> {
                     self.add_clock_steps();
                 }
                 FaultKind::Slow => self.add_slow_link(),
-                // Disk errors are added with the other disk faults.
-                FaultKind::DiskError => {}
+                // These are added with the other disk faults.
+                FaultKind::DiskError | FaultKind::Corrupt => {}
                 _ => self.add_condition(kind),
             }
         }
@@ -229,7 +229,7 @@ impl<'a> ScheduleBuilder<'a> {
         self.faults.push(fault);
     }
 
-    /// Adds the disk errors of `mix`, and crashes in the middle of snapshots and compactions.
+    /// Adds the disk errors and corruptions of `mix`, and crashes in the middle of snapshots and compactions.
     fn add_disk_faults(&mut self, mix: &Mix) {
         let disk = DiskFaults {
             rng: self.rng,

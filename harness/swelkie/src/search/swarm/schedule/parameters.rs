@@ -49,6 +49,7 @@ impl ScheduleBuilder<'_> {
             | FaultKind::Restart
             | FaultKind::Power
             | FaultKind::DiskError
+            | FaultKind::Corrupt
             | FaultKind::Operator => {}
         }
     }

@@ -1,0 +1,205 @@
+//! The damage that a simulated disk does to a file.
+
+use std::fmt;
+use std::num::NonZeroU8;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::text::{counted, excerpt, grouped, list};
+
+/// The number of characters that are shown of a path, which the node controls.
+const MAX_PATH: usize = 120;
+
+/// The parameters of a `corrupt` fault. Whatever they leave open is drawn for each node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Corruption {
+    /// The kind of damage.
+    pub mode: DamageMode,
+    /// The files of which one is damaged, or `None` for all.
+    pub file: Option<FileGlob>,
+    /// The position in bytes. A negative one counts from the last byte that is not zero, which is -1.
+    pub offset: Option<i64>,
+    /// The bits that [`DamageMode::Flip`] inverts.
+    pub bits: Option<NonZeroU8>,
+    /// `true` if the position must have been synced before the last synced write to its file. Other
+    /// damage looks like a torn write.
+    pub synced: bool,
+}
+
+/// A way to damage a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum DamageMode {
+    /// Inverts bits of the byte at the offset.
+    #[default]
+    Flip,
+    /// Removes the bytes from the offset on.
+    Truncate,
+    /// Replaces the block of 4 KiB that contains the offset with zeros.
+    Zero,
+}
+
+/// A pattern for paths relative to a data directory, such as `*.wal`. A `*` also matches `/`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(with = "String", inline)]
+pub struct FileGlob(glob::Pattern);
+
+impl FileGlob {
+    /// Creates the pattern that matches only `path`.
+    #[must_use]
+    pub fn exact(path: &str) -> FileGlob {
+        let escaped = glob::Pattern::escape(path);
+        FileGlob(glob::Pattern::new(&escaped).expect("an escaped pattern is valid"))
+    }
+
+    /// Returns `true` if the pattern matches all of `path`.
+    #[must_use]
+    pub fn matches(&self, path: &str) -> bool {
+        self.0.matches(path)
+    }
+}
+
+impl TryFrom<String> for FileGlob {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<FileGlob, String> {
+        match glob::Pattern::new(&text) {
+            Ok(pattern) => Ok(FileGlob(pattern)),
+            Err(error) => Err(format!("invalid glob: {}", error.msg)),
+        }
+    }
+}
+
+impl From<FileGlob> for String {
+    fn from(glob: FileGlob) -> String {
+        glob.0.to_string()
+    }
+}
+
+/// The damage that a file has suffered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Damage {
+    /// The file, relative to the data directory. It is not escaped for display.
+    pub file: String,
+    /// The position in bytes.
+    pub offset: u64,
+    /// The change at that position.
+    #[serde(flatten)]
+    pub change: FileChange,
+}
+
+/// The effect of a [`DamageMode`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "mode", rename_all = "kebab-case")]
+pub enum FileChange {
+    /// One byte has changed.
+    Flip {
+        /// The previous value.
+        from: u8,
+        /// The new value.
+        to: u8,
+    },
+    /// The file now ends at the offset.
+    Truncate {
+        /// The number of bytes that were removed.
+        bytes: u64,
+    },
+    /// Zeros have replaced a block.
+    Zero {
+        /// The offset of the block.
+        start: u64,
+        /// The length of the block, which the end of the file may cut short.
+        bytes: u64,
+    },
+}
+
+/// The reason why a [`Corruption`] has damaged no file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Intact {
+    /// No file matches. These are the paths of those that exist, not escaped for display.
+    NoMatch(Vec<String>),
+    /// The matching files have only zeros, or nothing to damage at the offset.
+    NoData,
+    /// [`Corruption::synced`] rules out the data of the matching files.
+    NotSynced,
+}
+
+impl Corruption {
+    /// Returns the corruption that repeats `damage`, within the limits of this one.
+    #[must_use]
+    pub fn pinned_to(&self, damage: &Damage) -> Corruption {
+        Corruption {
+            file: Some(FileGlob::exact(&damage.file)),
+            offset: Some(damage.offset.cast_signed()),
+            bits: match damage.change {
+                FileChange::Flip { from, to } => NonZeroU8::new(from ^ to),
+                FileChange::Truncate { .. } | FileChange::Zero { .. } => None,
+            },
+            ..self.clone()
+        }
+    }
+}
+
+/// Formats the parameters, such as `(flip in *.wal at byte 12)`.
+impl fmt::Display for Corruption {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("(")?;
+        self.mode.serialize(&mut *f)?;
+        if let Some(file) = &self.file {
+            write!(f, " in {}", excerpt(file.0.as_str(), MAX_PATH))?;
+        }
+        if let Some(offset) = self.offset {
+            write!(f, " at byte {offset}")?;
+        }
+        f.write_str(")")
+    }
+}
+
+/// Formats a clause such as `byte 12 of log was flipped from 0x31 to 0x30`.
+impl fmt::Display for Damage {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let file = excerpt(&self.file, MAX_PATH);
+        let offset = grouped(self.offset);
+        match self.change {
+            FileChange::Flip { from, to } => write!(
+                f,
+                "byte {offset} of {file} was flipped from {from:#04x} to {to:#04x}"
+            ),
+            FileChange::Truncate { bytes } => {
+                let length = counted(self.offset + bytes, "byte", "bytes");
+                write!(f, "{file} was truncated from {length} to {offset}")
+            }
+            FileChange::Zero { start, bytes } => write!(
+                f,
+                "bytes {} to {} of {file} were zeroed",
+                grouped(start),
+                grouped(start + bytes - 1)
+            ),
+        }
+    }
+}
+
+/// Formats a clause about the files of a node.
+impl fmt::Display for Intact {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        const MAX_LISTED: usize = 5;
+
+        match self {
+            Intact::NoMatch(paths) if paths.is_empty() => {
+                f.write_str("its data directory, $SWELKIE_DATA, has no files")
+            }
+            Intact::NoMatch(paths) => {
+                let paths: Vec<String> = paths.iter().map(|path| excerpt(path, MAX_PATH)).collect();
+                write!(f, "no file matches; it has {}", list(&paths, MAX_LISTED))
+            }
+            Intact::NoData => f.write_str("no matching file has data to damage there"),
+            Intact::NotSynced => f.write_str(
+                "no matching file has data there that precedes its last synced write, and other \
+                 damage would look like a torn write",
+            ),
+        }
+    }
+}
