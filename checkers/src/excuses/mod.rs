@@ -96,6 +96,8 @@ pub enum CircumstanceKind {
     CorruptedPeer,
     /// The node is corrupted, and its cluster is too small to have a minority.
     CorruptedQuorum,
+    /// Nothing is missing but what was acknowledged by corrupted nodes that have stopped working.
+    OnlyCopy,
     /// A fault has recently made a write or a sync of the node fail.
     DiskError,
     /// The removal of the node has been requested.

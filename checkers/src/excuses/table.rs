@@ -3,8 +3,8 @@
 use super::CircumstanceKind::{
     self, AllAdaptersSilent, Corrupted, CorruptedPeer, CorruptedQuorum, DiskError, EarlierOutage,
     EndedEarly, Joining, Leaving, LineDiscarded, Live, MessageLoss, NoReconnect, NodeDown,
-    PeerDown, RespondsToPeers, SharedHost, SilentAdapter, StoresNothing, Supervised, Throttled,
-    UncertainMember, UnprovenAdapter, UnreachableAddress, Wiped,
+    OnlyCopy, PeerDown, RespondsToPeers, SharedHost, SilentAdapter, StoresNothing, Supervised,
+    Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress, Wiped,
 };
 use super::Class::{self, Convergence, Exit, Panic, Shortfall, Silence, Stall, Timeout};
 use super::Effect::{self, Doubt, Expected, Premature};
@@ -26,6 +26,7 @@ pub(super) const TABLE: &[Row] = &[
     row(EndedEarly,         &[Convergence, Silence, Shortfall], Any, AtEnd,  Premature),
     row(CorruptedPeer,      UNAVAILABILITY,                     Any, AtEnd,  Doubt),
     row(CorruptedQuorum,    &[Exit, Panic],                     Any, AtEnd,  Doubt),
+    row(OnlyCopy,           &[Convergence],                     Any, AtEnd,  Doubt),
     row(NodeDown,           &[Stall],                           Own, AtEnd,  Doubt),
     row(UncertainMember,    &[Stall],                           Any, AtEnd,  Doubt),
     row(LineDiscarded,      LIVENESS,                           Any, During, Doubt),

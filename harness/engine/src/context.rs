@@ -36,7 +36,7 @@ pub(crate) enum Effect {
     NodeUp { node: usize },
     /// The node will never be up again.
     NodeLost { node: usize },
-    /// The node is damaged, and has failed the requests of a progress phase.
+    /// The node is damaged, and has failed its requests after the faults.
     WriteOff { node: usize },
     /// The node may have become a member, or ceased to be one.
     MembershipChanged { node: usize },

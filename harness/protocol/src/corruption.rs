@@ -6,7 +6,7 @@ use std::num::NonZeroU8;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::text::{counted, excerpt, grouped, list};
+use crate::text::{excerpt, list};
 
 /// The number of characters that are shown of a path, which the node controls.
 const MAX_PATH: usize = 120;
@@ -162,22 +162,21 @@ impl fmt::Display for Corruption {
 impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let file = excerpt(&self.file, MAX_PATH);
-        let offset = grouped(self.offset);
+        // Without separators, the number can be copied into a schedule.
+        let offset = self.offset;
         match self.change {
             FileChange::Flip { from, to } => write!(
                 f,
                 "byte {offset} of {file} was flipped from {from:#04x} to {to:#04x}"
             ),
             FileChange::Truncate { bytes } => {
-                let length = counted(self.offset + bytes, "byte", "bytes");
-                write!(f, "{file} was truncated from {length} to {offset}")
+                let length = offset + bytes;
+                write!(f, "the length of {file} was cut from {length} to {offset}")
             }
-            FileChange::Zero { start, bytes } => write!(
-                f,
-                "bytes {} to {} of {file} were zeroed",
-                grouped(start),
-                grouped(start + bytes - 1)
-            ),
+            FileChange::Zero { start, bytes } => {
+                let last = start + bytes - 1;
+                write!(f, "bytes {start} to {last} of {file} were zeroed")
+            }
         }
     }
 }

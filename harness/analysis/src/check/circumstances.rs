@@ -8,7 +8,7 @@ use swelkie_engine::FinishedRun;
 use swelkie_protocol::Time;
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::{exits, progress, sockets};
+use super::{damage, exits, progress, sockets};
 
 /// Returns the circumstances that the engine has reported, and those that its records show.
 pub(super) fn of_run(run: &FinishedRun) -> Vec<Circumstance> {
@@ -24,6 +24,7 @@ pub(super) fn of_run(run: &FinishedRun) -> Vec<Circumstance> {
         ));
     }
     circumstances.extend(exits::circumstances(run));
+    circumstances.extend(damage::circumstance(run));
     circumstances.extend(sockets::circumstances(run));
     circumstances.extend(progress::circumstances(run));
     circumstances

@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-use swelkie_checkers::{Validity, Verdict};
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
+use swelkie_checkers::{Anomaly, Class, Crash, Outcome, Validity, Value, Verdict};
 use swelkie_engine::{FaultNote, FinishedRun};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{excerpt, list, short, strip_colors};
@@ -12,6 +13,40 @@ use swelkie_store::report::{Cause, Warning, WarningKind};
 const MAX_LISTED: usize = 3;
 /// The number of characters that are shown of a log line.
 const MAX_LINE: usize = 300;
+
+/// Returns a circumstance if the final state lacks only what the nodes that were written off had
+/// acknowledged. They may have had the only copy.
+pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
+    let lost: Vec<usize> = run.write_offs.iter().map(|each| each.node).collect();
+    if lost.is_empty() {
+        return None;
+    }
+
+    // The checker decides what it requires of the other nodes without those acknowledgments.
+    let mut history = run.history.clone();
+    for operation in &mut history.operations {
+        if operation.outcome == Outcome::Ok && lost.contains(&operation.node) {
+            operation.outcome = Outcome::Info;
+            operation.output = Value::Nothing;
+        }
+    }
+    let anomalies = run.workload.check(&history).anomalies;
+    let is_wrong = |anomaly: &Anomaly| anomaly.class == Class::Convergence && !anomaly.inconclusive;
+    if anomalies.iter().any(is_wrong) {
+        return None;
+    }
+
+    let names: Vec<&str> = lost.iter().map(|&node| run.nodes[node].as_str()).collect();
+    let text = format!(
+        "the only copy may have been on {}, which stopped working after a corruption",
+        list(&names, MAX_LISTED)
+    );
+    Some(Circumstance::new(
+        CircumstanceKind::OnlyCopy,
+        WHOLE_RUN,
+        text,
+    ))
+}
 
 /// Adds the damage to the evidence for the cause that represents an invalid run.
 pub(super) fn annotate(run: &FinishedRun, verdict: &mut Verdict, causes: &mut [Cause]) {
@@ -50,9 +85,17 @@ pub(super) fn warnings(run: &FinishedRun) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for write_off in &run.write_offs {
         let mut text = format!(
-            "{} was corrupted and {}, so it counts as down from {} on",
-            run.nodes[write_off.node], write_off.breakdown, write_off.time
+            "{} was corrupted and {}",
+            run.nodes[write_off.node], write_off.breakdown
         );
+        // The last line of a stack trace says little.
+        let exit = run.exits.iter().rfind(|exit| exit.node == write_off.node);
+        if let Some(crash @ Crash::Location { .. }) =
+            exit.and_then(|exit| exit.report.crash.as_ref())
+        {
+            let _ = write!(text, " ({})", short(crash.to_string()));
+        }
+        text += ", so it counts as down for good";
         if let Some(line) = &write_off.last_line {
             let line = excerpt(strip_colors(line).trim(), MAX_LINE);
             let _ = write!(text, "; its last log line: {line}");

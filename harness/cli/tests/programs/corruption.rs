@@ -73,7 +73,10 @@ fn node_may_stop_working_in_any_way() {
     ] {
         let report = cluster(reaction, 3).schedule(&corrupt("")).report();
         assert_validity(&report, Validity::Valid);
-        assert!(warning_text(&report).contains(breakdown), "{reaction}");
+        let [warning] = &report.warnings[..] else {
+            panic!("{reaction}: {:?}", report.warnings);
+        };
+        assert!(warning.text.contains(breakdown), "{reaction}");
     }
 }
 
@@ -112,6 +115,23 @@ fn harm_is_invalid_and_names_the_damage() {
                 && summary.contains("not every system claims to detect corruption"),
             "{summary}"
         );
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn node_that_stops_excuses_only_the_loss_of_what_it_acknowledged() {
+    for (isolated, validity) in [("n0", Validity::Unknown), ("n1", Validity::Invalid)] {
+        // These nodes never send an element again.
+        let partition =
+            format!("[[fault]]\nkind = 'partition'\ntargets = '{isolated}'\nat = '500ms'");
+        let report = cluster("exit", 3)
+            .schedule(&(corrupt("") + &partition))
+            .report();
+        assert_validity(&report, validity);
+
+        let is_excused = report.anomalies[0].excuse == Some(CircumstanceKind::OnlyCopy);
+        assert_eq!(is_excused, validity == Validity::Unknown);
     }
 }
 

@@ -31,9 +31,10 @@ use swelkie_workloads::{Invocation, Workload};
 
 use super::convergence::ConvergenceMonitor;
 use super::operations::Operations;
+use crate::circumstances::is_failing;
 use crate::cluster::Cluster;
 use crate::config::Recovery;
-use crate::context::Context;
+use crate::context::{Context, Effect};
 use crate::storm::{StormDetector, StormEvidence};
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
@@ -378,6 +379,17 @@ impl RecoveryPhase {
         if gives_up && may_have_collided && can_try_alone {
             self.pace = Pace::Alone;
             self.next_reads = Some(now);
+        }
+
+        // A damaged node need not answer. The others are then read once more, and judged without it.
+        if self.next_reads.is_none() && has_final_reads(operations.workload()) {
+            for node in cluster.fleet.up_nodes() {
+                if cluster.fleet.is_damaged(node) && is_failing(operations.history(), node) {
+                    cx.emit(Effect::WriteOff { node });
+                    self.convergence = ConvergenceMonitor::new(cluster.messages_in_flight());
+                    self.next_reads = Some(now);
+                }
+            }
         }
 
         // The report counts the messages that the nodes needed to recover.

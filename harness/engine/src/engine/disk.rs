@@ -1,13 +1,13 @@
 //! Passes the events of simulated disks to the nemesis and the fleet.
 
-use swelkie_checkers::History;
+use swelkie_checkers::liveness;
 use swelkie_protocol::{CallPhase, Damage, FallibleCall, Intact, Time};
 
 use super::Engine;
 use crate::cluster::Cluster;
+use crate::context::Effect;
 use crate::io::{Exit, Output};
 use crate::journal::Activity;
-use crate::lifecycle::Breakdown;
 use crate::nemesis::DiskPoint;
 use crate::process::{IncarnationId, ProcessId};
 
@@ -68,17 +68,12 @@ impl Engine {
         self.cluster.nemesis.note_corruption(fault, node, result);
     }
 
-    /// Writes off the damaged nodes that are up, but for which `has_failed` holds.
-    pub(super) fn write_off_damaged(
-        &mut self,
-        now: Time,
-        has_failed: impl Fn(&History, usize) -> bool,
-    ) {
-        let fleet = &mut self.cluster.fleet;
-        let up: Vec<usize> = fleet.up_nodes().collect();
-        for node in up {
-            if fleet.is_damaged(node) && has_failed(self.operations.history(), node) {
-                fleet.write_off(now, node, Breakdown::NotServing, &mut self.cx);
+    /// Writes off the damaged nodes that have left their last request unanswered.
+    pub(super) fn write_off_silent_nodes(&mut self, now: Time) {
+        let fleet = &self.cluster.fleet;
+        for node in fleet.up_nodes().filter(|&node| fleet.is_damaged(node)) {
+            if liveness::suspects(self.operations.history())[node] {
+                self.cx.emit(Effect::WriteOff { node });
             }
         }
         self.apply_effects(now);

@@ -26,7 +26,7 @@ use crate::context::{Context, Effect};
 use crate::diagnostics;
 use crate::io::{ExitReport, Input, Output, ProcessInput};
 use crate::journal::{Activity, Journal};
-use crate::lifecycle::{Fleet, Membership};
+use crate::lifecycle::{Breakdown, Fleet, Membership};
 use crate::messaging::Directory;
 use crate::nemesis::{DiskPoint, Nemesis, Network, Selections};
 use crate::outcome::{Downtime, Progress, Suspension};
@@ -400,7 +400,11 @@ impl Engine {
                     let is_checked = self.cluster.fleet.is_checked(node);
                     self.operations.set_checked(node, is_checked);
                 }
-                Effect::WriteOff { node } => self.write_off_damaged(now, |_, each| each == node),
+                Effect::WriteOff { node } => {
+                    let fleet = &mut self.cluster.fleet;
+                    fleet.write_off(node, Breakdown::NotServing, &mut self.cx);
+                    self.apply_effects(now);
+                }
                 Effect::ClientDone { slot } => {
                     if let Some(programs) = &mut self.programs {
                         programs.on_done(slot);

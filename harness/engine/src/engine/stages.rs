@@ -404,10 +404,6 @@ impl Engine {
             return;
         }
 
-        if has_final_reads(self.operations.workload()) {
-            self.write_off_damaged(now, circumstances::is_failing);
-        }
-
         self.stages.progress = ProgressPhase::start(
             now,
             self.stages.progress_config,
@@ -478,7 +474,7 @@ impl Engine {
             return;
         }
         if reason == EndReason::Complete {
-            self.write_off_damaged(now, |history, node| liveness::suspects(history)[node]);
+            self.write_off_silent_nodes(now);
         }
         let fleet = &self.cluster.fleet;
         for node in 0..fleet.len() {

@@ -18,8 +18,6 @@ use crate::io::Exit;
 pub struct WriteOff {
     /// The node's index.
     pub node: usize,
-    /// The time from which the node counts as down.
-    pub time: Time,
     /// The way in which the node has stopped working.
     pub breakdown: Breakdown,
     /// The last line that the node has logged, not escaped for display.
@@ -83,15 +81,9 @@ impl Fleet {
     }
 
     /// Counts a damaged node as down for good, unless it already is.
-    pub(crate) fn write_off(
-        &mut self,
-        now: Time,
-        node: usize,
-        breakdown: Breakdown,
-        cx: &mut Context,
-    ) {
+    pub(crate) fn write_off(&mut self, node: usize, breakdown: Breakdown, cx: &mut Context) {
         if !self.is_lost(node) {
-            self.write_offs.push((node, now, breakdown));
+            self.write_offs.push((node, breakdown));
             self.keep_down(node, cx);
         }
 
@@ -115,9 +107,8 @@ impl Fleet {
     pub(crate) fn write_offs(&self) -> Vec<WriteOff> {
         let write_offs = self.write_offs.iter();
         write_offs
-            .map(|&(node, time, breakdown)| WriteOff {
+            .map(|&(node, breakdown)| WriteOff {
                 node,
-                time,
                 breakdown,
                 last_line: self.nodes[node].last_line.clone(),
             })

@@ -151,7 +151,7 @@ impl Fleet {
         match excuse {
             Some(CircumstanceKind::Corrupted) => {
                 self.forget_dying_thread(now, node);
-                self.write_off(now, node, Breakdown::Exited(status), cx);
+                self.write_off(node, Breakdown::Exited(status), cx);
                 self.mark_exited(node, cx);
             }
             Some(CircumstanceKind::DiskError) => self.on_exit_on_disk_error(node, status, cx),
@@ -321,7 +321,7 @@ impl Fleet {
             && !matches!(kind, ViolationKind::Crashed | ViolationKind::SpawnFailed)
         {
             cx.violations.record(kind, node, now, || description);
-            return self.write_off(now, node, Breakdown::NotReady, cx);
+            return self.write_off(node, Breakdown::NotReady, cx);
         }
 
         self.set_status(process, Status::Failed);

@@ -90,8 +90,8 @@ pub(crate) struct Fleet {
     fatal_failure: Option<FatalFailure>,
 
     exits: Vec<NodeExit>,
-    /// The node, the time and the reason of each [`WriteOff`].
-    write_offs: Vec<(usize, Time, Breakdown)>,
+    /// The node and the reason of each [`WriteOff`].
+    write_offs: Vec<(usize, Breakdown)>,
     queued_bytes: u64,
     restarts: u64,
 }

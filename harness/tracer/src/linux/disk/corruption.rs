@@ -396,15 +396,15 @@ mod tests {
         };
 
         let (text, contents) = at(DamageMode::Flip, -1).unwrap();
-        assert_eq!(text, "byte 4,999 of log was flipped from 0x78 to 0x58");
+        assert_eq!(text, "byte 4999 of log was flipped from 0x78 to 0x58");
         assert_eq!(contents[4998..5001], *b"xX\0");
 
         let (text, contents) = at(DamageMode::Truncate, 10).unwrap();
-        assert_eq!(text, "log was truncated from 10,000 bytes to 10");
+        assert_eq!(text, "the length of log was cut from 10000 to 10");
         assert_eq!(contents, [b'x'; 10]);
 
         let (text, contents) = at(DamageMode::Zero, 10).unwrap();
-        assert_eq!(text, "bytes 0 to 4,095 of log were zeroed");
+        assert_eq!(text, "bytes 0 to 4095 of log were zeroed");
         assert_eq!(contents[4095..4097], *b"\0x");
 
         assert_eq!(at(DamageMode::Zero, 9000), Err(Intact::NoData));
