@@ -97,6 +97,18 @@ fn plain_ptrace_stops(bencher: Bencher, count: u32) {
     bencher.bench_local(|| run(Command::new(&stops[0]).arg(count.to_string())));
 }
 
+/// Measures the cost of each file, thread, socket and burst of computation, with a power failure in
+/// the schedule. The time should grow no faster than `COUNT`.
+#[divan::bench(args = ["files", "threads", "sockets", "bursts"], consts = [250, 1000], sample_count = 3, sample_size = 1)]
+fn scaling<const COUNT: u32>(bencher: Bencher, resource: &str) {
+    let (_scaling_directory, scaling) = build("scaling.c");
+    let (_node_directory, node) = build("ticking/node.c");
+    let program = [scaling, vec![resource.to_owned(), COUNT.to_string()], node].concat();
+    let options = "--sim --node-count 1 --time-limit 1 --nemesis power --nemesis-interval 0.4";
+    let mut command = test(options, &program);
+    bencher.bench_local(|| run(&mut command));
+}
+
 /// Measures 100 runs of Go nodes under partitions, on one core.
 #[divan::bench(sample_count = 1, sample_size = 1)]
 fn go_sweep(bencher: Bencher) {

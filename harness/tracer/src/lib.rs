@@ -287,8 +287,8 @@ pub enum UnmodeledStorage {
     OutsideLink(String),
     /// The node has synced a file descriptor that the tracer may not inspect.
     UnidentifiedSync,
-    /// This large file, escaped for display, has changed by other means than a write or a writable
-    /// mapping, so the tracer does not know whether the change was synced.
+    /// This file, escaped for display, has appeared or changed without a call that the tracer
+    /// observes, so the tracer does not know whether the change was synced.
     UnobservedChange(String),
     /// The tracer failed to read the directory.
     Unreadable(io::ErrorKind),

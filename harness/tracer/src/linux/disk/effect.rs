@@ -69,6 +69,8 @@ pub(crate) struct DiskWatch {
 pub(crate) enum DiskEffect {
     /// Creates, renames or removes a directory entry, or changes the attributes of one.
     Entries,
+    /// Like `Entries`, but affects only these paths, which are relative to the data directory.
+    EntriesAt(Vec<PathBuf>),
     /// Like `Entries`, but creates the entry at this path outside the data directory.
     OutsideEntry(PathBuf),
     /// Opens a file for writing, which may create it.

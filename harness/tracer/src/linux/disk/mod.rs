@@ -2,8 +2,8 @@
 //!
 //! Programs use the host's file system. [`Disk`] mirrors their changes in a [`Model`], from which
 //! it rebuilds the directory after a power failure. It finds the effect of a directory operation by
-//! listing the directory, and that of a sync as [`syncs`] describes. Whatever a program has synced
-//! survives, regardless of the system calls that wrote it.
+//! reading the affected entries, and that of a sync as [`syncs`] describes. Whatever a program has
+//! synced survives, regardless of the system calls that wrote it.
 
 mod contents;
 mod corruption;
@@ -32,7 +32,7 @@ use swelkie_protocol::text::excerpt;
 use crate::{DiskFailure, UnmodeledStorage};
 use contents::Contents;
 use corruption::RecentWrites;
-use model::{Change, Entries, FileId, MAX_BUFFERED_BYTES, Model, Target};
+use model::{Change, Entries, FileId, MAX_BUFFERED_BYTES, Model, Target, subtree};
 use outside::OutsideFiles;
 use tree::read_contents;
 
@@ -51,6 +51,10 @@ pub(crate) struct Disk {
     directory: PathBuf,
     model: Model,
     named: BTreeMap<Inode, NamedFile>,
+    /// The inode of each name of a regular file.
+    names: BTreeMap<PathBuf, Inode>,
+    /// `true` if a call may have changed the tree since it was last read, at an unknown place.
+    is_stale: bool,
     /// The most recent files that were created with `O_TMPFILE` and have no name yet.
     unnamed: VecDeque<UnnamedFile>,
     /// The files that can change without a write. An inode may have been reused since.
@@ -73,6 +77,8 @@ struct NamedFile {
     id: FileId,
     /// The first of its names, relative to the directory.
     path: PathBuf,
+    /// `true` if the file has several hard links.
+    is_linked: bool,
     /// The number of its hard links that are not in the directory.
     outside_links: u64,
 }
@@ -92,6 +98,8 @@ impl Disk {
             directory,
             model: Model::default(),
             named: BTreeMap::new(),
+            names: BTreeMap::new(),
+            is_stale: false,
             unnamed: VecDeque::new(),
             untracked: BTreeSet::new(),
             unverified: BTreeSet::new(),
@@ -141,7 +149,7 @@ impl Disk {
         }
 
         match self.find_unobserved_change() {
-            Ok(path) => Some(UnmodeledStorage::UnobservedChange(display(path?))),
+            Ok(path) => Some(UnmodeledStorage::UnobservedChange(display(&path?))),
             Err(error) => Some(UnmodeledStorage::Unreadable(error.kind())),
         }
     }
@@ -194,23 +202,55 @@ impl Disk {
         Ok(())
     }
 
+    /// Records that the next sync must read the whole tree, because a call has set timestamps or
+    /// bound a socket.
+    pub(crate) fn record_stale(&mut self) {
+        self.is_stale = true;
+    }
+
     /// Records a directory operation, or a change of attributes, by reading the whole tree again.
     pub(crate) fn record_entries(&mut self) -> io::Result<()> {
-        let root = self.directory.clone();
+        self.is_stale = false;
+        self.read_subtrees(&[PathBuf::new()])
+    }
+
+    /// Records a directory operation that has changed only the entries at these relative `paths`.
+    pub(crate) fn record_entries_at(&mut self, paths: &[PathBuf]) -> io::Result<()> {
+        if self.is_stale || !self.is_self_contained(paths) {
+            return self.record_entries();
+        }
+        self.read_subtrees(paths)
+    }
+
+    /// Returns `true` if the subtrees at `roots` can be read without the rest of the tree. That is
+    /// not so with hard links, whose other names may be anywhere.
+    fn is_self_contained(&self, roots: &[PathBuf]) -> bool {
+        roots.iter().all(|root| {
+            let mut known = subtree(&self.names, root);
+            let mut has_links =
+                known.any(|(_, inode)| self.named.get(inode).is_none_or(|file| file.is_linked));
+            let result = tree::walk_subtree(&self.directory, root, |_, _, metadata| {
+                has_links |= metadata.is_file() && metadata.nlink() > 1;
+                Ok(())
+            });
+            result.is_ok() && !has_links
+        })
+    }
+
+    /// Replaces what is known about the subtrees at `roots` with their current state.
+    fn read_subtrees(&mut self, roots: &[PathBuf]) -> io::Result<()> {
+        let directory = self.directory.clone();
         let mut entries = Entries::new();
         let mut named = BTreeMap::new();
-
-        // The node may have deleted or replaced its directory.
-        if root.symlink_metadata().is_ok_and(|root| root.is_dir()) {
-            tree::walk(&root, &mut |path, metadata| {
-                let relative = path
-                    .strip_prefix(&root)
-                    .expect("the walk starts at the root");
+        let mut names = Vec::new();
+        for root in roots {
+            tree::walk_subtree(&directory, root, |path, relative, metadata| {
                 let target = if metadata.is_dir() {
                     Target::Directory
                 } else if metadata.is_symlink() {
                     Target::Symlink(path.read_link()?)
                 } else if metadata.is_file() {
+                    names.push((relative.to_owned(), Inode::of(metadata)));
                     Target::File(self.record_name(relative, metadata, &mut named)?)
                 } else {
                     let device = metadata.rdev();
@@ -222,8 +262,18 @@ impl Disk {
             })?;
         }
 
-        self.named = named;
-        self.model.set_entries(entries);
+        let old_names: Vec<(PathBuf, Inode)> = roots
+            .iter()
+            .flat_map(|root| subtree(&self.names, root))
+            .map(|(path, inode)| (path.clone(), *inode))
+            .collect();
+        for (path, inode) in old_names {
+            self.names.remove(&path);
+            self.named.remove(&inode);
+        }
+        self.names.extend(names);
+        self.named.extend(named);
+        self.model.set_entries(roots, entries);
         Ok(())
     }
 
@@ -249,6 +299,7 @@ impl Disk {
         let file = NamedFile {
             id,
             path: relative.to_owned(),
+            is_linked: metadata.nlink() > 1,
             outside_links: metadata.nlink().saturating_sub(1),
         };
         named.insert(inode, file);
@@ -298,6 +349,49 @@ mod tests {
     use swelkie_protocol::Seed;
 
     use super::*;
+
+    #[test]
+    fn operation_reads_only_its_own_entries() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        fs::create_dir(path("old")).unwrap();
+        fs::write(path("old/log"), "one").unwrap();
+        fs::write(path("old.tmp"), "two").unwrap();
+        let mut disk = Disk::new(directory.path().to_owned()).unwrap();
+
+        // Only a walk of the whole tree would find this file.
+        fs::write(path("foreign"), "").unwrap();
+        fs::rename(path("old"), path("new")).unwrap();
+        disk.record_entries_at(&["old".into(), "new".into()])
+            .unwrap();
+        disk.record_sync(Some(&open(&path("new/log")).unwrap()))
+            .unwrap();
+        let expected = UnmodeledStorage::UnobservedChange("foreign".to_owned());
+        assert_eq!(disk.unmodeled(), Some(expected));
+
+        fs::remove_dir_all(directory.path()).unwrap();
+        disk.lose_power(&mut Seed(1).rng()).unwrap();
+        assert_eq!(fs::read(path("new/log")).unwrap(), b"one");
+        assert_eq!(fs::read(path("old.tmp")).unwrap(), b"two");
+        assert!(!path("old").exists());
+    }
+
+    #[test]
+    fn file_outlives_one_of_its_names() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        fs::write(path("first"), "one").unwrap();
+        let mut disk = Disk::new(directory.path().to_owned()).unwrap();
+
+        fs::hard_link(path("first"), path("second")).unwrap();
+        disk.record_entries_at(&["second".into()]).unwrap();
+        fs::remove_file(path("first")).unwrap();
+        disk.record_entries_at(&["first".into()]).unwrap();
+
+        let metadata = path("second").metadata().unwrap();
+        assert_eq!(disk.name_of(&metadata), Some(Path::new("second")));
+        assert_eq!(disk.unmodeled(), None);
+    }
 
     #[test]
     fn synced_tree_is_rebuilt() {

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::fs::{File, Metadata};
 use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use rand::RngExt as _;
@@ -35,7 +35,14 @@ impl Disk {
 
     /// Records a sync of a file in the directory. Without one, only commits the journal.
     pub(crate) fn record_sync(&mut self, file: Option<&File>) -> io::Result<()> {
-        self.record_entries()?;
+        // Another program may have created the file.
+        let metadata = file.map(File::metadata).transpose()?;
+        let is_unknown = metadata.is_some_and(|file| {
+            file.is_file() && file.nlink() > 0 && self.name_of(&file).is_none()
+        });
+        if self.is_stale || is_unknown {
+            self.record_entries()?;
+        }
         if let Some(file) = file {
             self.sync_contents(file)?;
         }
@@ -61,13 +68,14 @@ impl Disk {
     fn sync_contents(&mut self, file: &File) -> io::Result<()> {
         let metadata = file.metadata()?;
         let inode = Inode::of(&metadata);
-        let Some(&NamedFile { id, .. }) = self.named.get(&inode) else {
+        let Some(&NamedFile { id, ref path, .. }) = self.named.get(&inode) else {
             if let Some(unnamed) = self.unnamed.iter_mut().find(|file| file.inode == inode) {
                 tree::refresh_contents(file, &mut unnamed.synced)?;
             }
             return Ok(());
         };
 
+        self.model.set_times(path, tree::read_times(&metadata));
         let were_all_writes_buffered = self.model.sync(id);
         let durable = self.model.durable_mut(id);
         let can_trust_writes = were_all_writes_buffered
@@ -88,10 +96,17 @@ impl Disk {
         Ok(())
     }
 
-    /// Returns a file that was synced without being read, and that differs from its recorded
-    /// writes. The difference may or may not have been synced.
-    pub(super) fn find_unobserved_change(&self) -> io::Result<Option<&Path>> {
+    /// Returns a file that no observed call has created, or one that was synced without being read
+    /// and differs from its recorded writes. The difference may or may not have been synced.
+    pub(super) fn find_unobserved_change(&self) -> io::Result<Option<PathBuf>> {
         let mut changed = Vec::new();
+        tree::walk_subtree(&self.directory, Path::new(""), |_, path, metadata| {
+            if metadata.is_file() && !self.names.contains_key(path) {
+                changed.push(path.to_owned());
+            }
+            Ok(())
+        })?;
+
         for (inode, file) in &self.named {
             if self.unverified.contains(&file.id)
                 && !self.untracked.contains(inode)
@@ -102,7 +117,7 @@ impl Disk {
                 )?
                 .is_empty()
             {
-                changed.push(file.path.as_path());
+                changed.push(file.path.clone());
             }
         }
         Ok(changed.into_iter().min())

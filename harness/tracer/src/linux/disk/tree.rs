@@ -68,6 +68,26 @@ pub(crate) fn walk(
     })
 }
 
+/// Like [`walk`], for the path `root` relative to `directory`, which need not exist. `visit` gets each
+/// path both as an absolute and as a relative one.
+pub(super) fn walk_subtree(
+    directory: &Path,
+    root: &Path,
+    mut visit: impl FnMut(&Path, &Path, &Metadata) -> io::Result<()>,
+) -> io::Result<()> {
+    // Joining an empty path would append a slash, which follows a symbolic link.
+    let start: PathBuf = directory.components().chain(root.components()).collect();
+    match start.symlink_metadata() {
+        // The node may have replaced its directory.
+        Ok(metadata) if start == directory && !metadata.is_dir() => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        _ => walk(&start, &mut |path, metadata| {
+            let relative = path.strip_prefix(directory);
+            visit(path, relative.expect("the walk stays below"), metadata)
+        }),
+    }
+}
+
 /// Runs `action` with the permission `bits` on a file, even if the node has removed them.
 fn with_permission<T>(
     path: &Path,
@@ -170,15 +190,18 @@ pub(super) fn read_entry(path: &Path, metadata: &Metadata, target: Target) -> io
         group: metadata.gid(),
         extended: read_extended_attributes(path, metadata)?,
     };
-    let times = Times {
-        accessed: (metadata.atime(), metadata.atime_nsec()),
-        modified: (metadata.mtime(), metadata.mtime_nsec()),
-    };
     Ok(Entry {
         target,
         attributes,
-        times,
+        times: read_times(metadata),
     })
+}
+
+pub(super) fn read_times(metadata: &Metadata) -> Times {
+    Times {
+        accessed: (metadata.atime(), metadata.atime_nsec()),
+        modified: (metadata.mtime(), metadata.mtime_nsec()),
+    }
 }
 
 /// Returns the extended attributes of a file by name, without following a symbolic link. The map is

@@ -21,11 +21,11 @@ use crate::system::kernel::sys::{self, StopReason, Tid};
 use crate::system::time::vdso;
 
 /// The maximum number of instructions in one iteration of a spin loop.
-const MAX_LOOP_LEN: u32 = 8_192;
+pub(super) const MAX_LOOP_LEN: u32 = 8_192;
 /// The number of stack bytes to compare, starting at the red zone below the stack pointer.
 const STACK_SNAPSHOT_LEN: usize = 4_096;
 /// The number of steps after which the search takes its second snapshot.
-const INITIAL_SEARCH_LEN: u32 = 64;
+pub(super) const INITIAL_SEARCH_LEN: u32 = 64;
 
 /// A loop that a thread cannot leave unless another thread writes to memory.
 pub(crate) struct SpinLoop {
@@ -70,13 +70,18 @@ impl Snapshot {
 
 impl SpinLoop {
     /// Single-steps a stopped thread to find a spin loop, using Brent's cycle detection algorithm.
+    /// It finds any loop of up to `max_len` steps, in at most four times as many steps.
     /// Leaves a spinning thread in the state of its loop that has the lowest [rank](Snapshot::rank).
     ///
     /// # Errors
     /// Returns the stop reason if the thread stops for any reason other than a single step.
-    pub(crate) fn detect(tid: Tid, step: Step) -> Result<Option<SpinLoop>, StopReason> {
+    pub(crate) fn detect(
+        tid: Tid,
+        max_len: u32,
+        step: Step,
+    ) -> Result<Option<SpinLoop>, StopReason> {
         let mut search_len = INITIAL_SEARCH_LEN;
-        while search_len <= MAX_LOOP_LEN {
+        while search_len <= max_len.next_power_of_two().max(INITIAL_SEARCH_LEN) {
             let snapshot = Snapshot::capture(tid, sys::registers(tid));
             for length in 1..=search_len {
                 step()?;
@@ -103,6 +108,11 @@ impl SpinLoop {
         }
         let snapshot = Snapshot::capture(tid, sys::registers(tid));
         Ok(SpinLoop { snapshot, length })
+    }
+
+    /// Returns the number of steps in one iteration.
+    pub(super) fn length(&self) -> u32 {
+        self.length
     }
 
     /// Returns the address of the instruction at which the thread is parked.

@@ -69,6 +69,8 @@ pub(crate) struct Thread {
     pub(crate) spin_loop: Option<SpinLoop>,
     /// The number of spin loops that were detected so far.
     pub(crate) spin_count: u32,
+    /// The number of steps in the longest of those loops, or zero.
+    pub(crate) longest_spin: u32,
     /// `true` if spin loop detection has found no loop since the last ptrace stop.
     pub(crate) is_computing: bool,
 }
@@ -95,6 +97,7 @@ impl Thread {
             cpu_time: 0,
             spin_loop: None,
             spin_count: 0,
+            longest_spin: 0,
             is_computing: false,
         }
     }

@@ -9,7 +9,9 @@
 use crate::system::calls::call::ThreadId;
 use crate::system::kernel::sys::StopReason;
 use crate::system::kernel::{proc, slowdown, sys};
-use crate::system::scheduler::spin_loop::{SpinLoop, makes_system_calls};
+use crate::system::scheduler::spin_loop::{
+    INITIAL_SEARCH_LEN, MAX_LOOP_LEN, SpinLoop, makes_system_calls,
+};
 use crate::system::scheduler::thread::{RETRY_INTERVAL, Resume, Thread, ThreadState, Wait};
 use crate::system::time::clock::{Clock, MILLISECOND, NEVER, SECOND};
 use crate::system::{Tracer, arch};
@@ -52,8 +54,8 @@ pub(super) enum Interruption {
         /// just returned.
         first_argument: Option<u64>,
     },
-    /// The thread may be in a spin loop.
-    MaybeSpinning,
+    /// The thread may be in a spin loop of up to this many steps.
+    MaybeSpinning { max_len: u32 },
     /// The thread has used up its CPU time slice.
     TimeSliceExpired,
     /// The thread makes system calls, but too rarely for virtual time to advance.
@@ -208,14 +210,23 @@ impl Tracer {
         let initial_cpu_time = *observation.initial_cpu_time.get_or_insert(thread.cpu_time);
         let computed = thread.cpu_time.saturating_sub(initial_cpu_time);
 
-        // Detection is slow, so it is tried early only for a thread that has spun before.
-        let is_suspect = thread.spin_count > 0 || computed >= CPU_TIME_SLICE / 10;
+        // A full search takes longer than ten ticks. Before that is worthwhile, a thread that has spun
+        // is searched only for loops like its earlier ones, at intervals that grow with their length.
+        let interval = thread.longest_spin.div_ceil(INITIAL_SEARCH_LEN);
+        let max_len = if computed >= CPU_TIME_SLICE / 10 {
+            MAX_LOOP_LEN
+        } else if observation.ticks.is_multiple_of(interval) {
+            thread.longest_spin
+        } else {
+            0
+        };
+
         if proc::resident_bytes(thread.tid) > MEMORY_LIMIT {
             Some(Interruption::MemoryLimit)
         } else if computed > CPU_TIME_SLICE {
             Some(Interruption::TimeSliceExpired)
-        } else if is_suspect && !thread.is_computing && self.has_concurrency(thread.node) {
-            Some(Interruption::MaybeSpinning)
+        } else if max_len > 0 && !thread.is_computing && self.has_concurrency(thread.node) {
+            Some(Interruption::MaybeSpinning { max_len })
         } else {
             None
         }
@@ -228,7 +239,7 @@ impl Tracer {
         interruption: Interruption,
     ) -> Decision {
         let halt = match interruption {
-            Interruption::MaybeSpinning => return self.park_if_spinning(id),
+            Interruption::MaybeSpinning { max_len } => return self.park_if_spinning(id, max_len),
             Interruption::TimeSliceExpired => return Decision::Deschedule(self.preempt(id)),
             Interruption::Blocked { first_argument } => {
                 return Decision::Deschedule(self.retry_later(id, first_argument));
@@ -244,12 +255,12 @@ impl Tracer {
     /// Parks a thread if it is in a spin loop, and halts if the thread has entered more spin loops
     /// than its allowance. Whether any other thread is inspected depends on real time, so that must
     /// have no effect on the run.
-    fn park_if_spinning(&mut self, id: ThreadId) -> Decision {
-        let spin_loop = match self.find_spin_loop(id) {
+    fn park_if_spinning(&mut self, id: ThreadId, max_len: u32) -> Decision {
+        let spin_loop = match self.find_spin_loop(id, max_len) {
             Ok(Some(spin_loop)) => spin_loop,
-            // The thread is doing real work, so it is not inspected again.
+            // A full search shows that the thread is doing real work, so it is not inspected again.
             Ok(None) => {
-                self.threads[id].is_computing = true;
+                self.threads[id].is_computing = max_len == MAX_LOOP_LEN;
                 return Decision::Continue;
             }
             Err(StopReason::Interrupted) => return Decision::Continue,
@@ -260,6 +271,7 @@ impl Tracer {
         // A runtime may preempt the loop again and again, and each detection takes wall time.
         let thread = &mut self.threads[id];
         thread.spin_count += 1;
+        thread.longest_spin = thread.longest_spin.max(spin_loop.length());
         let seconds = (self.nodes[thread.node].clock.now() - Clock::START) / SECOND;
         let allowance = MAX_SPIN_LOOPS + MAX_SPIN_LOOPS_PER_SECOND * seconds;
         let is_over_limit = u64::from(thread.spin_count) > allowance;
@@ -274,9 +286,14 @@ impl Tracer {
     /// # Errors
     /// Returns the stop reason if the thread reaches a ptrace stop, and `Interrupted` if it reaches
     /// the explorer's breakpoint.
-    fn find_spin_loop(&mut self, id: ThreadId) -> Result<Option<SpinLoop>, StopReason> {
+    fn find_spin_loop(
+        &mut self,
+        id: ThreadId,
+        max_len: u32,
+    ) -> Result<Option<SpinLoop>, StopReason> {
         let tid = self.threads[id].tid;
-        let Some(spin_loop) = SpinLoop::detect(tid, &mut || self.step_to_breakpoint(id))? else {
+        let Some(spin_loop) = SpinLoop::detect(tid, max_len, &mut || self.step_to_breakpoint(id))?
+        else {
             return Ok(None);
         };
 

@@ -151,13 +151,16 @@ impl Classifier<'_> {
     fn entries(&mut self, kind: CrashPoint, files: &[PathBuf]) -> Option<Handling> {
         let target = files.last()?;
         let creates = kind != CrashPoint::Remove;
-        let effect = if creates && self.disk.is_some() && self.locate(target).is_none() {
+        let located: Vec<Option<PathBuf>> = files.iter().map(|file| self.locate(file)).collect();
+        let effect = if let Some(paths) = located.iter().cloned().collect() {
+            DiskEffect::EntriesAt(paths)
+        } else if creates && self.disk.is_some() && located.last()?.is_none() {
             DiskEffect::OutsideEntry(target.clone())
         } else {
             DiskEffect::Entries
         };
 
-        let mut paths = files.iter().filter_map(|file| self.locate(file));
+        let mut paths = located.into_iter().flatten();
         match paths.next() {
             Some(path) => Some(Handling::Delay(DelayedCall {
                 new_path: paths.next(),

@@ -193,7 +193,10 @@ impl Tracer {
         let host = &mut self.nodes[thread.node];
         let may_change_paths = matches!(
             change.effect,
-            DiskEffect::Entries | DiskEffect::OutsideEntry(_) | DiskEffect::Open(_)
+            DiskEffect::Entries
+                | DiskEffect::EntriesAt(_)
+                | DiskEffect::OutsideEntry(_)
+                | DiskEffect::Open(_)
         );
         if may_change_paths {
             host.forget_paths();
@@ -251,6 +254,10 @@ impl Tracer {
             DiskEffect::Entries => {
                 self.nodes[call.node].forget_paths();
                 self.with_disk(call.node, Disk::record_entries);
+            }
+            DiskEffect::EntriesAt(paths) => {
+                self.nodes[call.node].forget_paths();
+                self.with_disk(call.node, |disk| disk.record_entries_at(&paths));
             }
             DiskEffect::OutsideEntry(path) => {
                 self.nodes[call.node].forget_paths();
@@ -312,10 +319,10 @@ impl Tracer {
             return;
         };
         let path = proc::fd_path(call.tid, fd);
-        let is_inside = self
+        let relative = self
             .classifier(call)
-            .is_some_and(|mut classifier| classifier.locate_fd(fd, &metadata).is_some());
-        if !is_inside {
+            .and_then(|mut classifier| classifier.locate_fd(fd, &metadata));
+        let Some(relative) = relative else {
             // The harness asks the node to write the watched file, so it is not misplaced state.
             if !self.is_watched_file(call.node, &path)
                 && let Some(disk) = self.tracked_disk(call.node)
@@ -323,7 +330,7 @@ impl Tracer {
                 disk.outside.record_open(&path);
             }
             return;
-        }
+        };
 
         let process = self.threads[call.thread].process;
         self.with_disk(call.node, |disk| {
@@ -332,7 +339,7 @@ impl Tracer {
                 disk.record_unnamed(disk::open(&path)?)?;
             } else if disk.name_of(&metadata).is_none() {
                 // The disk does not know the file yet, so the call has created it.
-                disk.record_entries()?;
+                disk.record_entries_at(&[relative])?;
             } else if kind == OpenKind::Truncate {
                 disk.record_resize(&metadata);
             }
@@ -348,6 +355,13 @@ impl Tracer {
         fd_path
             .read_link()
             .is_ok_and(|name| name.ends_with(watch.file_name))
+    }
+
+    /// Records that a call may change the node's data directory in a way that is not observed.
+    pub(crate) fn record_stale_disk(&mut self, node: usize) {
+        if let Some(disk) = self.tracked_disk(node) {
+            disk.record_stale();
+        }
     }
 
     /// Records that the outcome of a power failure on a node can no longer be determined.

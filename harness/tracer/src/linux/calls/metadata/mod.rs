@@ -34,6 +34,10 @@ impl Tracer {
             return;
         }
 
+        if matches!(call.row().file, Some(FileAccess::SetTimes(_))) {
+            self.record_stale_disk(call.node);
+        }
+
         let had_changes = self.inodes.has_changes();
         let node = &self.nodes[call.node];
         let mut change = Change {

@@ -20,6 +20,9 @@ use crate::system::scheduler::thread::{CallAction, Interest, ReadinessBuffers, W
 pub(crate) fn bind(tracer: &mut Tracer, call: &Call) -> CallAction {
     let family = address_family(call);
     tracer.uses_sockets |= matches!(family, libc::AF_INET | libc::AF_INET6 | libc::AF_UNIX);
+    if family == libc::AF_UNIX {
+        tracer.record_stale_disk(call.node);
+    }
     CallAction::Native
 }
 

@@ -16,8 +16,9 @@ mod describe;
 pub(super) mod failed;
 mod writeback;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, btree_map};
 use std::ffi::OsString;
+use std::ops::Bound;
 use std::path::{Path, PathBuf};
 
 use rand::RngExt as _;
@@ -160,6 +161,8 @@ struct File {
     overflowed: bool,
     /// The writes that are part of `durable`, although their sync has failed.
     failed: FailedWrites,
+    /// The number of durable entries that refer to the file.
+    durable_names: usize,
 }
 
 /// The durable and the unsynced state of one directory tree.
@@ -170,6 +173,8 @@ pub(super) struct Model {
     visible: Entries,
     /// The uncommitted records, in order.
     journal: Vec<Sequenced<Record>>,
+    /// The entries whose visible timestamps may differ from the durable ones.
+    retimed: BTreeSet<PathBuf>,
     files: BTreeMap<FileId, File>,
     buffered_bytes: usize,
     sequence: u64,
@@ -224,38 +229,55 @@ impl Model {
             buffered: Vec::new(),
             overflowed: false,
             failed: FailedWrites::default(),
+            durable_names: 0,
         };
         self.files.insert(id, file);
         id
     }
 
-    /// Records one atomic directory operation, after which the tree consists of `entries`.
-    pub(super) fn set_entries(&mut self, entries: Entries) {
-        let removed = self
-            .visible
-            .keys()
-            .filter(|path| !entries.contains_key(*path));
-        let changed = entries
+    /// Records one atomic directory operation, after which the subtrees at `roots` consist of
+    /// `entries`.
+    pub(super) fn set_entries(&mut self, roots: &[PathBuf], entries: Entries) {
+        let removed: BTreeSet<PathBuf> = roots
             .iter()
-            .filter_map(|(path, new)| match self.visible.get(path) {
-                Some(old) if old.is_equivalent(new) => None,
-                _ => Some(path),
-            });
-        // All entries that differ form one record, so that a rename survives entirely or not at
-        // all.
-        let difference: Vec<_> = removed
-            .chain(changed)
-            .map(|path| EntryChange {
-                path: path.clone(),
-                old_target: self.visible.get(path).map(|old| old.target.clone()),
-                new: entries.get(path).cloned(),
-            })
+            .flat_map(|root| subtree(&self.visible, root))
+            .map(|(path, _)| path.clone())
+            .filter(|path| !entries.contains_key(path))
             .collect();
 
-        self.visible = entries;
+        // All entries that differ form one record, so that a rename survives entirely or not at
+        // all.
+        let mut difference = Vec::new();
+        for path in removed {
+            let old = self.visible.remove(&path);
+            difference.push(EntryChange {
+                path,
+                old_target: old.map(|old| old.target),
+                new: None,
+            });
+        }
+        for (path, new) in entries {
+            match self.visible.insert(path.clone(), new.clone()) {
+                Some(old) if old.is_equivalent(&new) => _ = self.retimed.insert(path),
+                old => difference.push(EntryChange {
+                    path,
+                    old_target: old.map(|old| old.target),
+                    new: Some(new),
+                }),
+            }
+        }
+
         if !difference.is_empty() {
             let sequence = self.next_sequence();
             self.append_record(sequence, Record::Entries(difference));
+        }
+    }
+
+    /// Records the timestamps of an entry, which the next commit makes durable.
+    pub(super) fn set_times(&mut self, path: &Path, times: Times) {
+        if let Some(entry) = self.visible.get_mut(path) {
+            entry.times = times;
+            self.retimed.insert(path.to_owned());
         }
     }
 
@@ -338,27 +360,22 @@ impl Model {
 
     /// Makes all directory operations, truncations, attributes and timestamps durable.
     pub(super) fn commit(&mut self) {
-        if !self.journal.is_empty() {
-            self.commit_prefix(self.journal.len());
-            self.drop_removed_files();
+        for id in self.commit_prefix(self.journal.len()) {
+            if let btree_map::Entry::Occupied(file) = self.files.entry(id)
+                && file.get().durable_names == 0
+            {
+                let discarded = file.remove().buffered;
+                let sizes = discarded.iter().map(|change| change.item.memory());
+                self.buffered_bytes -= sizes.sum::<usize>();
+            }
         }
 
         // Both trees now have the same paths.
-        for (durable, visible) in self.durable.values_mut().zip(self.visible.values()) {
-            durable.times = visible.times;
-        }
-    }
-
-    fn drop_removed_files(&mut self) {
-        let named: BTreeSet<FileId> = file_names(&self.durable).into_keys().collect();
-        self.files.retain(|id, file| {
-            let is_named = named.contains(id);
-            if !is_named {
-                let discarded = file.buffered.iter().map(|change| change.item.memory());
-                self.buffered_bytes -= discarded.sum::<usize>();
+        for path in std::mem::take(&mut self.retimed) {
+            if let Some(durable) = self.durable.get_mut(&path) {
+                durable.times = self.visible[&path].times;
             }
-            is_named
-        });
+        }
     }
 
     /// Returns `true` if a power failure could undo a recorded change.
@@ -414,22 +431,41 @@ impl Model {
         }
     }
 
-    fn commit_prefix(&mut self, count: usize) {
+    /// Commits the first `count` records. Returns the files that have lost a name.
+    fn commit_prefix(&mut self, count: usize) -> Vec<FileId> {
+        let mut unlinked = Vec::new();
         let committed: Vec<_> = self.journal.drain(..count).collect();
         for record in committed {
             match record.item {
                 // Without the earlier writes, the new length could expose zeros in their place.
                 Record::Resize(id) => self.flush(id, record.sequence),
                 Record::Entries(difference) => {
-                    for EntryChange { path, new, .. } in difference {
-                        match new {
-                            Some(entry) => self.durable.insert(path, entry),
-                            None => self.durable.remove(&path),
-                        };
+                    for change in difference {
+                        unlinked.extend(self.commit_entry(change));
                     }
                 }
             }
         }
+        unlinked
+    }
+
+    /// Makes the change of an entry durable. Returns the file to which the entry referred before.
+    fn commit_entry(&mut self, EntryChange { path, new, .. }: EntryChange) -> Option<FileId> {
+        let old = match new {
+            Some(entry) => {
+                if let Target::File(id) = entry.target {
+                    self.file_mut(id).durable_names += 1;
+                }
+                self.durable.insert(path, entry)
+            }
+            None => self.durable.remove(&path),
+        };
+
+        let Target::File(id) = old?.target else {
+            return None;
+        };
+        self.file_mut(id).durable_names -= 1;
+        Some(id)
     }
 
     /// Makes the changes to a file durable, up to and including the sequence number `last`.
@@ -503,6 +539,16 @@ fn draw_torn_len(offset: u64, len: usize, file_len: u64, rng: &mut Rng) -> usize
         end -= end % SECTOR;
     }
     end.saturating_sub(offset) as usize
+}
+
+/// Iterates over the items of `tree` at `root` and below it.
+pub(super) fn subtree<'a, T>(
+    tree: &'a BTreeMap<PathBuf, T>,
+    root: &'a Path,
+) -> impl Iterator<Item = (&'a PathBuf, &'a T)> {
+    // Paths are ordered by their components, so a subtree is contiguous.
+    tree.range::<Path, _>((Bound::Included(root), Bound::Unbounded))
+        .take_while(move |(path, _)| path.starts_with(root))
 }
 
 /// Returns one name for each file in `entries`.

@@ -88,7 +88,8 @@ impl Machine {
     fn edit(&mut self, edit: impl FnOnce(&mut Entries)) {
         self.earlier_entries.push(self.entries.clone());
         edit(&mut self.entries);
-        self.model.set_entries(self.entries.clone());
+        self.model
+            .set_entries(&[PathBuf::new()], self.entries.clone());
     }
 
     fn open(&mut self, name: usize) -> (FileId, Vec<u8>) {
