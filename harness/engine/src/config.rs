@@ -85,6 +85,8 @@ pub struct EngineOptions {
     /// A limit on the retries of the progress phase, and on its load. With it, a lack of progress is
     /// only a suspicion, which a run without the limit must confirm.
     pub max_progress_wait: Duration,
+    /// `true` to send most requests to the nodes that did not refuse their last one.
+    pub sticky_clients: bool,
     /// `true` to empty a node's data directory when it restarts.
     pub wipe: bool,
     /// The maximum number of copies of one message in flight from one node to another. Exceeding it
@@ -140,6 +142,7 @@ impl Default for EngineOptions {
             max_operations: 10_000_000,
             max_events: None,
             max_progress_wait: Duration::MAX,
+            sticky_clients: false,
             wipe: false,
             storm_limit: crate::storm::DEFAULT_LIMIT,
             spawn_limit: 32,

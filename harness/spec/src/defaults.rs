@@ -352,6 +352,7 @@ impl RunSpec {
         let default = EngineOptions::default();
         EngineOptions {
             majority_phase: self.availability().contains(&Availability::Majority),
+            sticky_clients: self.sticky_clients == Some(true),
             wipe: self.wipe == Some(true),
             spares: self.spares.unwrap_or(0),
             restart: self.restart == Some(true),

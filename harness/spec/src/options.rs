@@ -246,6 +246,9 @@ options! {
     /// Run this program as each client, instead of a workload; --rate paces its requests
     Client("client") => client: PathBuf = PATH;
 
+    /// Send most requests to the nodes that served their last one, as clients that follow a leader do
+    StickyClients("sticky-clients") => sticky_clients: bool = SWITCH;
+
     /// Time out client requests after this long
     #[default = "5s, lin-kv: 1s, or ten latencies"]
     RpcTimeout("rpc-timeout") => rpc_timeout: Duration = POSITIVE_SECONDS;

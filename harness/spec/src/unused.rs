@@ -72,6 +72,10 @@ impl RunSpec {
             Key::Rate | Key::Concurrency | Key::ClientLatency => {
                 (self.has_operations(), "the run has no clients")
             }
+            Key::StickyClients => (
+                self.has_workload() || self.sticky_clients != Some(true),
+                "no workload chooses the nodes",
+            ),
             Key::Restart => (
                 self.builtin.is_none() || !self.sim(),
                 "a simulated built-in node never exits",

@@ -96,6 +96,7 @@ fn help(key: Key) -> Help {
         Key::Rate => Help::short(OPERATIONS).number("HZ"),
         Key::Concurrency => Help::short(OPERATIONS).number("CLIENTS"),
         Key::Client => Help::long(OPERATIONS).value("PROGRAM"),
+        Key::StickyClients => Help::long(OPERATIONS),
         Key::RpcTimeout => Help::long(OPERATIONS).number("TIME"),
         Key::Topology => Help::short(OPERATIONS).value("SHAPE"),
         Key::KeyCount => Help::long(OPERATIONS).number("N"),

@@ -132,14 +132,15 @@ prop_compose! {
         topology in maybe(topology()),
         (key_count, max_txn_length) in (maybe(1..usize::MAX), maybe(1..99_usize)),
         max_writes_per_key in maybe(1..u64::MAX),
-        (unique_values, no_cas, drain_only) in (switch(), switch(), switch()),
+        (unique_values, no_cas, drain_only, sticky_clients) in (switch(), switch(), switch(), switch()),
         priorities in list(select(vec![Priority::Urgent, Priority::Normal, Priority::Bulk])),
         sensitivities in list(select(vec![Sensitivity::Team, Sensitivity::Level(7), Sensitivity::Everyone])),
         (team_size, branching) in (maybe(1..u32::MAX), maybe(1..9_u32)),
     ) -> RunSpec {
         RunSpec {
             time_limit, rpc_timeout, rate, concurrency, client, topology, key_count, max_txn_length,
-            max_writes_per_key, unique_values, no_cas, drain_only, priorities, sensitivities, team_size, branching,
+            max_writes_per_key, unique_values, no_cas, drain_only, sticky_clients, priorities, sensitivities,
+            team_size, branching,
             ..RunSpec::default()
         }
     }

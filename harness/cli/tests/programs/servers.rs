@@ -86,6 +86,21 @@ fn only_the_exit_of_a_server_is_a_crash() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn replies_to_adapters_make_a_server_the_busiest() {
+    let project = template();
+    let pause = r#"fault = [{ kind = "pause", targets = "busiest", at = "0.5s", for = "0.1s" }]"#;
+    project.write("faults.toml", pause);
+    let run = simulate(
+        &project,
+        "-w lin-kv --bin ./adapter.py --node-count 1 --time-limit 1 --faults faults.toml",
+    );
+
+    let results: Value = serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
+    assert_eq!(results["faults"][0]["affected"], 1, "{run}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn sockets_of_adapters_use_the_links_of_clients() {
     let project = template();
     project.write(

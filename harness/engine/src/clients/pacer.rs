@@ -12,6 +12,10 @@ const IDLE_WAIT: Duration = Duration::from_millis(1);
 /// The longest delay of a live driver that later operations make up for. This limits their burst.
 const MAX_CATCH_UP: Duration = Duration::from_millis(200);
 
+/// The share of the requests for which sticky clients avoid the nodes that refuse. The others find a
+/// new leader, and show whether a deposed one still answers.
+const STICKINESS: f64 = 0.8;
+
 /// The schedule of invocations.
 pub(crate) struct Pacer {
     rate: Rate,
@@ -60,6 +64,13 @@ impl Pacer {
     /// Chooses one of `count` clients that are ready, and returns its position among them.
     pub(crate) fn choose_client(&mut self, count: usize) -> usize {
         self.rng.random_range(0..count)
+    }
+
+    /// Chooses one of the `free` slots, usually among the `preferred` ones if there are any.
+    pub(crate) fn choose_slot(&mut self, free: &[usize], preferred: &[usize]) -> usize {
+        let is_sticky = !preferred.is_empty() && self.rng.random_bool(STICKINESS);
+        let slots = if is_sticky { preferred } else { free };
+        slots[self.choose_client(slots.len())]
     }
 
     /// Schedules the operation after the one that was due. `is_in_flight` is `false` if that one

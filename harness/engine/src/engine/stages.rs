@@ -274,8 +274,10 @@ impl Engine {
             return programs.invoke_ready(now, position, operations, cluster, &mut self.cx);
         }
 
-        let free = operations.slots().free();
-        let slot = free[self.pacer.choose_client(free.len())];
+        let preferred = operations.preferred_slots();
+        let slot = self
+            .pacer
+            .choose_slot(operations.slots().free(), &preferred);
         operations.follow_membership(slot, cluster, &mut self.cx);
         if let Some(invocation) = operations.generate(slot) {
             operations.invoke(now, slot, invocation, Phase::Main, cluster, &mut self.cx);

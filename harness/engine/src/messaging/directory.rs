@@ -161,6 +161,12 @@ impl Directory {
         self.speakers[node].filter(|&speaker| speaker != ProcessId::of_node(node))
     }
 
+    /// Returns `true` if `endpoint` is the host of an adapter.
+    pub(crate) fn is_adapter(&self, endpoint: Endpoint) -> bool {
+        let mut adapters = (0..self.node_count()).filter_map(|node| self.adapter(node));
+        adapters.any(|adapter| self.endpoint(adapter) == endpoint)
+    }
+
     /// Returns the client that sends `init`, `topology` and `final`.
     pub(crate) fn control(&self) -> Endpoint {
         self.control

@@ -65,7 +65,7 @@ impl Senders {
     }
 }
 
-/// The messages between nodes in the [`WINDOW`] that ends with the latest such message.
+/// The messages from nodes to nodes or adapters in the [`WINDOW`] that ends with the latest such message.
 pub(super) struct Activity {
     /// Oldest first.
     recent: VecDeque<Burst>,
@@ -89,7 +89,7 @@ impl Activity {
         }
     }
 
-    /// Counts a message from `node` to another node.
+    /// Counts a message from `node` to another node or to an adapter.
     pub(super) fn record(&mut self, now: Time, node: Endpoint) {
         self.totals[node.index()] += 1;
         match self.recent.back_mut() {

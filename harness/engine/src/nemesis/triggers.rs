@@ -277,9 +277,12 @@ impl Nemesis {
         }
 
         let is_between_nodes = directory.is_node(packet.src) && directory.is_node(packet.dest);
+        // A follower that relays the log can be busier among the nodes, but client libraries prefer
+        // the leader.
         if let Some(activity) = &mut self.senders.activity
-            && is_between_nodes
+            && directory.is_node(packet.src)
             && packet.src != packet.dest
+            && (is_between_nodes || directory.is_adapter(packet.dest))
         {
             activity.record(now, packet.src);
         }

@@ -17,8 +17,8 @@ use swelkie_checkers::{
 };
 use swelkie_faults::ScheduledOperation;
 use swelkie_network::Endpoint;
-use swelkie_protocol::{Body, Rng, Time};
-use swelkie_workloads::progress::ProbeKind;
+use swelkie_protocol::{Body, ErrorCode, Rng, Time};
+use swelkie_workloads::progress::{ProbeKind, is_success};
 use swelkie_workloads::{GeneratorContext, Invocation, Workload};
 
 use super::programs::answer;
@@ -42,6 +42,8 @@ pub(crate) struct Operations {
     has_programs: bool,
     /// The indices of the nodes that receive operations.
     frontends: Vec<usize>,
+    /// The nodes that refused their latest request, or `None` unless clients are sticky.
+    refusing: Option<BTreeSet<usize>>,
     /// The timeout of a request.
     timeout: Duration,
     /// Number of operations that completed as `ok`, `fail` and `info`.
@@ -76,6 +78,7 @@ impl Operations {
             },
             has_programs: config.client_programs,
             frontends: cluster.fleet.frontends().to_vec(),
+            refusing: config.options.sticky_clients.then(BTreeSet::new),
             timeout: config.rpc_timeout,
             completed: [0; 3],
             peers: PeerMonitors::default(),
@@ -94,6 +97,17 @@ impl Operations {
 
     pub(crate) fn slots(&self) -> &Slots {
         &self.slots
+    }
+
+    /// Returns the free slots whose nodes did not refuse their latest request. Returns none unless
+    /// clients are sticky.
+    pub(crate) fn preferred_slots(&self) -> Vec<usize> {
+        let Some(refusing) = &self.refusing else {
+            return Vec::new();
+        };
+        let free = self.slots.free().iter().copied();
+        free.filter(|&slot| !refusing.contains(&self.slots.get(slot).node))
+            .collect()
     }
 
     /// Returns the monitors that must see the messages between nodes.
@@ -472,6 +486,16 @@ impl Operations {
         operation.completed = Some(now.nanos());
         self.workload.completed(operation);
         self.history.completions.push(op);
+
+        if let Some(refusing) = &mut self.refusing {
+            let conflict = CauseKind::from(ErrorCode::TxnConflict.name());
+            let is_conflict = operation.cause_kind() == Some(&conflict);
+            if is_conflict || is_success(operation, &*self.workload) {
+                refusing.remove(&operation.node);
+            } else {
+                refusing.insert(operation.node);
+            }
+        }
 
         let [ok, fail, info] = &mut self.completed;
         match outcome {
