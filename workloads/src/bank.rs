@@ -20,7 +20,7 @@ use crate::headline::{FinalReads, all_counted, plural};
 use crate::imported::ImportedHistory;
 use crate::options::Options;
 use crate::progress::{Probe, ProbeKind};
-use crate::properties::{FinalState, Properties};
+use crate::properties::{FinalState, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, require_null};
@@ -115,6 +115,10 @@ impl Workload for Bank {
             default_rate: 100.0,
             final_state: Some(FinalState::Shared),
             may_diverge_after_recovery: true,
+            search: SearchHints {
+                has_transactions: true,
+                ..SearchHints::default()
+            },
             ..Properties::default()
         }
     }

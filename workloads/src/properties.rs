@@ -70,6 +70,8 @@ pub enum Independence {
 pub struct SearchHints {
     /// `false` if nodes can execute operations without agreeing on an order.
     pub orders_operations: bool,
+    /// `true` if operations are transactions, whose isolation can fail without any fault.
+    pub has_transactions: bool,
     /// The largest number of operations that is cheap to execute and to check.
     pub max_operations: u32,
     /// What determines the keys that clients contend for.
@@ -82,6 +84,7 @@ impl Default for SearchHints {
     fn default() -> SearchHints {
         SearchHints {
             orders_operations: true,
+            has_transactions: false,
             max_operations: 1000,
             keys: Keys::Fixed,
             has_destructive_reads: false,

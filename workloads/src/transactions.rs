@@ -195,10 +195,12 @@ impl Workload for Transactions {
         Properties {
             search: SearchHints {
                 orders_operations: true,
+                has_transactions: true,
                 // Checking transactions can take a search.
                 max_operations: 2000,
                 keys: Keys::Shared {
-                    max_writes_per_key: &[],
+                    // Short-lived keys make inserts race with updates.
+                    max_writes_per_key: &[4, 4, 16],
                     max_txn_length: &[2, 4, 4, 6],
                 },
                 ..SearchHints::default()

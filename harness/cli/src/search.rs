@@ -1,9 +1,10 @@
 //! The progress display of `swelkie hunt` and `swelkie shrink`.
 
 use std::path::Path;
+use std::time::Duration;
 
-use swelkie::Harness;
-use swelkie::search::{Coverage, Event, Observer};
+use swelkie::search::{Coverage, DEFAULT_RUNS, Event, Observer};
+use swelkie::{Harness, Report};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_protocol::units::{exact_duration, short_duration};
 use swelkie_report::shell::quote;
@@ -43,8 +44,20 @@ impl Observer for SearchProgress<'_> {
                 ),
                 None => "profiling".to_owned(),
             }),
-            Event::Searching { coverage, findings } => {
-                line.set_status(|| headline(coverage, findings));
+            Event::Prolonged { estimate } => line.info(&format!(
+                "runs are slow, so the search takes about {} for up to {DEFAULT_RUNS} of them; \
+                 --budget sets another time",
+                rough_duration(estimate)
+            )),
+            Event::Searching { coverage, findings, remaining } => line.set_status(|| {
+                let remaining = rough_duration(remaining);
+                format!("about {remaining} left: {}", headline(coverage, findings))
+            }),
+            Event::Investigating { cause, report } => {
+                line.info(&format!("shrinking {}; Ctrl-C keeps the smallest run so far", safe(cause)));
+                if let Some(text) = explanation(cause, report) {
+                    line.info(&format!("  {}", safe(text)));
+                }
             }
             Event::Found { cause, after } => {
                 line.info(&format!("{}: {}", short_duration(after), safe(cause)));
@@ -57,6 +70,21 @@ impl Observer for SearchProgress<'_> {
 
     fn stop(&self) -> Option<i32> {
         self.signals.received()
+    }
+}
+
+/// Returns the first line of what `report` says about the cause with this `key`.
+fn explanation<'a>(key: &str, report: &'a Report) -> Option<&'a str> {
+    let cause = report.causes.iter().find(|cause| cause.key == key)?;
+    let first = report.anomalies.get(*cause.anomalies.first()?)?;
+    first.text.lines().next()
+}
+
+/// Formats an estimate in whole seconds, or from two minutes on in whole minutes.
+fn rough_duration(time: Duration) -> String {
+    match time.as_secs() {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds => format!("{} min", (seconds + 30) / 60),
     }
 }
 

@@ -35,8 +35,8 @@ interrupted.";
 pub(crate) struct ShrinkArguments {
     #[command(flatten)]
     selection: RunSelector,
-    /// Limit the time spent shrinking; a bare number means seconds [default: 1m, or 5m for a live
-    /// run]
+    /// Limit the time spent shrinking; a bare number means seconds [default: as long as it
+    /// makes progress, up to 5m]
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
     budget: Option<Duration>,
     /// Execute N runs in parallel, which does not change the result [default: one per core, or

@@ -13,6 +13,7 @@ use swelkie::search::{
 use swelkie::shards::{HuntShard, ShardResults};
 use swelkie::suite::{Results, RunOutcome};
 use swelkie::{ExitStatus, Harness, Key, RunSpec};
+use swelkie_drivers::programs::find_shim;
 use swelkie_drivers::traced;
 use swelkie_report::hunt::HuntSummary;
 use swelkie_report::summary::safe;
@@ -60,8 +61,8 @@ help: pass --sim to see the command that simulates them in a container";
     mut_arg("shrink", |argument| argument.hide(true)),
 )]
 pub(crate) struct HuntArguments {
-    /// Limit the total time for searching and shrinking; a bare number means seconds [default: 1m,
-    /// or 5m for live runs]
+    /// Limit the total time for searching and shrinking; a bare number means seconds [default:
+    /// search for 1m (5m if live) or 50 runs, up to 10m, and then shrink for up to 5m]
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
     budget: Option<Duration>,
     /// Stop searching after the first run that fails, and shrink it
@@ -125,6 +126,7 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
     let runner = Runner::new(&suite, &arguments.runner, harness)?;
     if !arguments.runner.quiet {
         terminal::note_if_unoptimized();
+        note_shim(&spec);
     }
     let report = search(&hunt, &spec, &runner, arguments.runner.quiet)?;
 
@@ -132,6 +134,30 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
     // Unlike a suite, a hunt tolerates some undecided runs.
     results.exit_status = report.exit_status();
     publish(&report, &results, &spec, harness, runner)
+}
+
+/// Says how to avoid a version manager's shim, if the programs of `spec` start through one.
+fn note_shim(spec: &RunSpec) {
+    // A PATH for the nodes is probably the remedy already.
+    if spec
+        .env
+        .iter()
+        .flatten()
+        .any(|variable| variable.name == "PATH")
+    {
+        return;
+    }
+    let search_path = std::env::var_os("PATH");
+    let mut programs = spec.bin.iter().chain(&spec.server).flatten();
+    if let Some(shim) =
+        programs.find_map(|program| find_shim(&program.path, search_path.as_deref()))
+    {
+        terminal::note(&format!(
+            "every start of a node runs {}, a version manager's shim, which can make a hunt several \
+             times slower; put the directory of the real program first in PATH",
+            safe(&shim.to_string_lossy())
+        ));
+    }
 }
 
 /// Executes the hunt of `spec`. A shard also records its results.

@@ -29,7 +29,7 @@ pub use command::{DATA, NodeCommand, SEED, SHARED, node_seed};
 pub(crate) use files::{NodeFiles, copy_entries, create_data_dir, create_node_files};
 pub(crate) use lines::{LineReader, line_input};
 pub(crate) use logs::LogBatch;
-pub use resolve::{ProgramError, resolve_argument, resolve_program, resolve_wrapped};
+pub use resolve::{ProgramError, find_shim, resolve_argument, resolve_program, resolve_wrapped};
 pub(crate) use stderr::StderrLog;
 pub(crate) use wire::push_line;
 

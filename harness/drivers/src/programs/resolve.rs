@@ -133,6 +133,28 @@ pub fn resolve_argument(argument: &OsStr, caller_dir: &Path) -> OsString {
     argument.to_owned()
 }
 
+/// Returns the shim of a version manager through which the program `name` starts, if any: the program
+/// itself, or the interpreter that its line `#!/usr/bin/env …` finds in `search_path`.
+#[must_use]
+pub fn find_shim(name: &Path, search_path: Option<&OsStr>) -> Option<PathBuf> {
+    let mut program = find(name.as_os_str(), Path::new("."), search_path).ok()?;
+    // The managers pyenv, rbenv, nodenv, asdf and mise all use this name for the directory.
+    let is_shim = |path: &Path| {
+        path.parent()
+            .is_some_and(|parent| parent.ends_with("shims"))
+    };
+
+    if !is_shim(&program) {
+        let mut start = [0; 256];
+        let length = fs::File::open(&program).ok()?.read(&mut start).ok()?;
+        let start = String::from_utf8_lossy(&start[..length]);
+        let mut words = start.lines().next()?.strip_prefix("#!")?.split_whitespace();
+        let interpreter = words.find(|word| !word.ends_with("/env") && !word.starts_with('-'))?;
+        program = find(interpreter.as_ref(), Path::new("/"), search_path).ok()?;
+    }
+    is_shim(&program).then_some(program)
+}
+
 /// Returns the absolute path of the regular file `name`, from `caller_dir` or else from the
 /// directories in `search_path`.
 fn find(
@@ -268,6 +290,26 @@ mod tests {
         let path = dir.join(name);
         fs::write(&path, text).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+    }
+
+    #[test]
+    fn shim_is_found_through_the_shebang_line() {
+        let dir = tempfile::tempdir().unwrap();
+        let [shims, real] = ["shims", "real"].map(|name| dir.path().join(name));
+        for directory in [&shims, &real] {
+            fs::create_dir(directory).unwrap();
+            write_file(directory, "python9", b"#!/bin/sh\n", 0o755);
+        }
+        write_file(dir.path(), "node", b"#!/usr/bin/env -S python9 -u\n", 0o755);
+
+        let node = dir.path().join("node");
+        let expected = Some(shims.join("python9"));
+        assert_eq!(find_shim(&node, Some(shims.as_ref())), expected);
+        assert_eq!(
+            find_shim("python9".as_ref(), Some(shims.as_ref())),
+            expected
+        );
+        assert_eq!(find_shim(&node, Some(real.as_ref())), None);
     }
 
     /// Resolves `name` in a directory that contains one file of each kind. Returns a relative path.

@@ -32,4 +32,4 @@ pub use hunt::{
 pub use observer::{Event, Observer};
 pub use shrink::{FailingRun, ShrinkError, Shrunk, shrink};
 pub use swarm::DRAWN_OPTIONS;
-pub use trial::SearchOptions;
+pub use trial::{DEFAULT_RUNS, SearchOptions};

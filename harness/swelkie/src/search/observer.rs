@@ -3,6 +3,8 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use swelkie_store::report::Report;
+
 use super::coverage::Coverage;
 use crate::run::Watcher;
 
@@ -31,12 +33,20 @@ pub enum Event<'a> {
         /// The real time that profiling waits for live nodes to recover, if it does.
         recovery_wait: Option<Duration>,
     },
+    /// A hunt without a budget has profiled the node, and expects to need more than the usual time
+    /// for its [runs](super::DEFAULT_RUNS). This is reported once, as soon as it shows.
+    Prolonged {
+        /// The expected length of the search.
+        estimate: Duration,
+    },
     /// A hunt completed a run.
     Searching {
         /// The statistics of all runs so far.
         coverage: &'a Coverage,
         /// The number of causes of failure so far.
         findings: usize,
+        /// The expected time until the search ends, unless it runs out of seeds first.
+        remaining: Duration,
     },
     /// A hunt found a new cause of failure.
     Found {
@@ -44,6 +54,13 @@ pub enum Event<'a> {
         cause: &'a str,
         /// The time since the first run started.
         after: Duration,
+    },
+    /// A hunt is about to shrink the first run of a cause.
+    Investigating {
+        /// The key of the cause.
+        cause: &'a str,
+        /// The report of that run.
+        report: &'a Report,
     },
     /// A run produced a log line, as requested by `--log-net-send` and similar options.
     Line(&'a str),

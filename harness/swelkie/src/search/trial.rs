@@ -17,19 +17,33 @@ use crate::scratch;
 /// The number of live runs per core. Live nodes mostly sleep.
 const LIVE_RUNS_PER_CORE: usize = 3;
 
+/// The number of runs that a search makes by default, even if they take longer than its usual time.
+pub const DEFAULT_RUNS: u64 = 50;
+
 /// The resources of a hunt or of shrinking.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SearchOptions {
-    /// The wall-time limit. `None` means 1 minute, or 5 minutes for live runs.
+    /// The wall-time limit. With `None`, a hunt searches for a minute (five if it is live) or for
+    /// [`DEFAULT_RUNS`] runs, whichever takes longer, but for at most ten minutes. Shrinking goes on
+    /// for up to five minutes, unless it makes no progress for as long as a hunt would search.
     pub budget: Option<Duration>,
     /// The number of parallel runs. `None` means one per core, or three per core if they are live.
     pub jobs: Option<usize>,
 }
 
 impl SearchOptions {
-    pub(super) fn budget(&self, spec: &RunSpec) -> Duration {
+    /// Returns the user's budget, or else the time that a search of cheap runs takes.
+    pub(super) fn nominal_budget(&self, spec: &RunSpec) -> Duration {
         let minutes = if spec.sim() { 1 } else { 5 };
         self.budget.unwrap_or(Duration::from_secs(60 * minutes))
+    }
+
+    /// Returns the limit of a search. `max` applies unless the user has set a budget.
+    pub(super) fn limit(&self, spec: &RunSpec, max: Duration) -> Limit {
+        Limit {
+            min: self.nominal_budget(spec),
+            max: self.budget.unwrap_or(max),
+        }
     }
 
     pub(super) fn jobs(&self, spec: &RunSpec) -> usize {
@@ -40,6 +54,33 @@ impl SearchOptions {
             LIVE_RUNS_PER_CORE * cores
         };
         self.jobs.unwrap_or(default).max(1)
+    }
+}
+
+/// The range of the wall time of a search. Within it, the search lasts for [`DEFAULT_RUNS`] runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Limit {
+    pub min: Duration,
+    pub max: Duration,
+}
+
+impl Limit {
+    pub(super) fn exactly(time: Duration) -> Limit {
+        Limit {
+            min: time,
+            max: time,
+        }
+    }
+
+    /// Returns `true` if a search must end once it has made that many `runs` in that `time`.
+    pub(super) fn is_reached(self, time: Duration, runs: u64) -> bool {
+        time >= self.max || (time >= self.min && runs >= DEFAULT_RUNS)
+    }
+
+    /// Predicts the length of a search that makes that many `runs` in that `time`.
+    pub(super) fn estimate(self, time: Duration, runs: u64) -> Duration {
+        let time = time.mul_f64(DEFAULT_RUNS as f64 / runs.max(1) as f64);
+        time.max(self.min).min(self.max)
     }
 }
 
@@ -127,4 +168,33 @@ pub(super) fn run_parallel(jobs: usize, work: &(dyn Fn(usize) -> bool + Sync)) {
 pub(super) fn two_digits(number: f64) -> f64 {
     // Scaling by a power of ten would not always give the double that is nearest to the decimal.
     format!("{number:.1e}").parse().expect("a number")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn default_search_waits_for_enough_runs_but_a_budget_does_not() {
+        let spec = RunSpec::builder("echo").sim(true).build();
+        let max = Duration::from_secs(600);
+        let default = SearchOptions::default().limit(&spec, max);
+        for (seconds, runs, expected) in [
+            (59, 999, false),
+            (60, 50, true),
+            (599, 49, false),
+            (600, 1, true),
+        ] {
+            let time = Duration::from_secs(seconds);
+            assert_eq!(default.is_reached(time, runs), expected, "{seconds}");
+        }
+        let estimates =
+            [1, 20, 999].map(|seconds| default.estimate(Duration::from_secs(seconds), 5));
+        assert_eq!(estimates.map(|time| time.as_secs()), [60, 200, 600]);
+
+        let budget = Some(Duration::from_secs(90));
+        let given = SearchOptions { budget, jobs: None }.limit(&spec, max);
+        assert!(given.is_reached(Duration::from_secs(90), 1));
+        assert!(!given.is_reached(Duration::from_secs(89), 999));
+    }
 }

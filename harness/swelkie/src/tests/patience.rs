@@ -167,6 +167,25 @@ fn cluster_is_not_shrunk_to_one_that_never_works() {
 }
 
 #[test]
+fn profiling_run_is_a_test_if_its_faults_are_allowed() {
+    use FaultKind::{Pause, Restart};
+
+    let store = tempfile::tempdir().unwrap();
+    for (kinds, expected) in [
+        (vec![Pause, Restart], vec!["profiling"]),
+        (vec![Pause], vec![]),
+    ] {
+        let spec = RunSpec::builder("echo").builtin("tested").nemesis(kinds);
+        let report = search::hunt(&spec.store(store.path()).build(), options::<NeedsPeer>());
+        let findings = report.unwrap().findings;
+        assert_eq!(
+            Vec::from_iter(findings.iter().map(|finding| &finding.pattern)),
+            expected
+        );
+    }
+}
+
+#[test]
 fn stuck_is_not_shrunk_to_slow() {
     let store = tempfile::tempdir().unwrap();
     let options = options::<Sluggish<true>>();
@@ -195,6 +214,22 @@ impl Observer for OneStep {
     fn stop(&self) -> Option<i32> {
         self.0.get().copied()
     }
+}
+
+#[test]
+fn interrupt_keeps_a_smaller_run_that_needs_confirmation() {
+    let store = tempfile::tempdir().unwrap();
+    let options = options::<Sluggish<true>>();
+    let time_limit = Duration::from_secs(12);
+    let spec = restarts(2).time_limit(time_limit);
+    let spec = spec.store(store.path()).build();
+    let report = options.harness.run(&spec).unwrap();
+
+    let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
+    let observer = OneStep::default();
+    let shrunk = search::shrink(&stored, &options.harness, &options.search, &observer).unwrap();
+    assert!(!shrunk.is_complete);
+    assert!(shrunk.spec.time_limit() < time_limit);
 }
 
 #[test]

@@ -8,8 +8,8 @@ use swelkie_protocol::Time;
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 
-use super::failure::Failure;
 use crate::search::profile::Cost;
+use crate::search::trial::Limit;
 
 // The range of the limit on the events of one run of programs, with a budget of up to a minute.
 const MIN_EVENTS: f64 = 100_000.0;
@@ -28,17 +28,8 @@ const BASELINES_PER_RUN: u64 = 10;
 pub(super) const MIN_RECOVERY_FACTOR: u64 = 3;
 const MAX_RECOVERY_FACTOR: u64 = 10;
 
-/// The number of budgets that profiling may take.
-const PROFILING_BUDGETS: u32 = 3;
-/// The time that profiling may take however small the budget is.
-const MIN_PROFILING_LIMIT: Duration = Duration::from_secs(180);
-
-/// Returns the time after which a hunt with the `requested` budget gives up profiling.
-pub(super) fn profiling_limit(requested: Duration) -> Duration {
-    requested
-        .saturating_mul(PROFILING_BUDGETS)
-        .max(MIN_PROFILING_LIMIT)
-}
+/// The longest time for profiling, and for a search, unless the user allows more.
+pub(super) const MAX_SEARCH_TIME: Duration = Duration::from_secs(600);
 
 /// Returns the number of events after which a run is cut short. Live runs have no limit.
 pub(super) fn event_limit(run: &RunSpec, cost: Cost, requested: Duration) -> Option<u64> {
@@ -90,44 +81,33 @@ pub(super) fn long_recovery(failed: &Report, event_limit: u64) -> Duration {
     failed.spec.recovery().timeout.saturating_mul(factor as u32)
 }
 
-/// The time for the search and for shrinking together.
+/// The time for the search.
 #[derive(Clone, Copy)]
 pub(super) struct SearchBudget {
-    /// The time that profiling has left.
-    pub available: Duration,
-    /// The time that the user has allowed for the whole hunt.
-    pub requested: Duration,
+    pub limit: Limit,
+    /// The time that profiling has left of the user's budget, which shrinking must share. Without a
+    /// budget, shrinking has its own time.
+    pub available: Option<Duration>,
 }
 
 impl SearchBudget {
-    /// Returns the time for the search, once it has found these `failures`. The rest is for
-    /// shrinking them.
+    /// Returns the limit of the search, once it has found a failure if `needs_shrinking` is set.
     ///
-    /// The search gets at least half of the requested time, even if profiling took more than that.
-    pub(super) fn search_time<'a>(self, failures: impl Iterator<Item = &'a Failure>) -> Duration {
-        let reserved = failures.map(|failure| self.shrinking_time(failure)).max();
-        (self.available - reserved.unwrap_or_default()).max(self.requested / 2)
-    }
-
-    fn shrinking_time(self, failure: &Failure) -> Duration {
-        if failure.is_expected() {
-            self.available / 10
-        } else {
-            self.available / 3
+    /// The search gets at least half of the user's budget, even if profiling took more than that.
+    pub(super) fn search_limit(self, needs_shrinking: bool) -> Limit {
+        let Some(mut time) = self.available else {
+            return self.limit;
+        };
+        if needs_shrinking {
+            time -= time / 3;
         }
+        Limit::exactly(time.max(self.limit.max / 2))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::search::Hazard;
-
-    fn failure(hazard: Option<Hazard>) -> Failure {
-        let mut failure = Failure::of_kind("lost");
-        failure.hazard = hazard;
-        failure
-    }
 
     #[test]
     fn long_run_of_an_expensive_node_is_no_storm() {
@@ -146,21 +126,18 @@ mod tests {
 
     #[test]
     fn search_gets_at_least_half_of_the_budget() {
-        let bug = failure(None);
-        let expected = failure(Some(Hazard::DisklessCrash));
-        for (available, failures, seconds) in [
-            (60, &[][..], 60),
-            (60, &[&expected], 54),
-            (60, &[&expected, &bug], 40),
-            (36, &[&bug], 30),
-            (0, &[], 30),
+        for (available, needs_shrinking, seconds) in [
+            (60, false, 60),
+            (60, true, 40),
+            (36, true, 30),
+            (0, false, 30),
         ] {
             let budget = SearchBudget {
-                available: Duration::from_secs(available),
-                requested: Duration::from_secs(60),
+                limit: Limit::exactly(Duration::from_secs(60)),
+                available: Some(Duration::from_secs(available)),
             };
-            let time = budget.search_time(failures.iter().copied());
-            assert_eq!(time, Duration::from_secs(seconds));
+            let expected = Limit::exactly(Duration::from_secs(seconds));
+            assert_eq!(budget.search_limit(needs_shrinking), expected);
         }
     }
 }

@@ -255,6 +255,11 @@ impl Failure {
     }
 }
 
+/// Returns `true` if a run has a failure that no lack of time can explain.
+pub(in crate::search) fn violates_safety(report: &Report) -> bool {
+    Failure::all(report).any(|failure| !failure.may_be_late && !failure.is_liveness())
+}
+
 fn anomalies_of<'a>(cause: &'a Cause, report: &'a Report) -> impl Iterator<Item = &'a Anomaly> {
     cause
         .anomalies

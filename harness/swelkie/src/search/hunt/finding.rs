@@ -19,10 +19,10 @@ use crate::error::RunError;
 use crate::harness::Harness;
 use crate::paths::slug;
 use crate::plan::Plan;
-use crate::search::observer::{Observer, StopWatcher};
+use crate::search::observer::{Event, Observer, StopWatcher};
 use crate::search::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
 use crate::search::swarm::{Stage, Swarm};
-use crate::search::trial::{Rules, run_parallel};
+use crate::search::trial::{Limit, Rules, run_parallel};
 use crate::suite::lock;
 
 /// The number of times that an unreliable finding is repeated, to measure how often it reproduces.
@@ -124,22 +124,25 @@ pub(super) struct Investigator<'a> {
 }
 
 impl Investigator<'_> {
-    /// Shrinks the lead at `index` for at most `budget`, stores the minimized run, and adds the
+    /// Shrinks the lead at `index` within the `limit`, stores the minimized run, and adds the
     /// finding to `hunt` unless the lead turns out to repeat another one.
     ///
     /// Returns an error only if there is no regression test. Other errors are recorded in `hunt`.
     pub(super) fn investigate(
         &self,
         index: usize,
-        budget: Duration,
+        limit: Limit,
         hunt: &mut HuntReport,
     ) -> Result<(), RunError> {
         let lead = &self.leads[index];
         let cause = &lead.failure.key;
+        let report = &lead.report;
+        self.observer
+            .on_event(Event::Investigating { cause, report });
 
         // The number keeps the names distinct, because several leads can have the same cause.
         let file_name = format!("{}-{}.toml", index + 1, slug(cause));
-        let (shrunk, error) = self.shrink(lead, budget, self.directory.join(file_name))?;
+        let (shrunk, error) = self.shrink(lead, limit, self.directory.join(file_name))?;
         if let Some(error) = error {
             hunt.record_error(&error);
         }
@@ -160,7 +163,7 @@ impl Investigator<'_> {
         });
 
         let needs_reordering = self
-            .needs_reordering(&lead.failure, &shrunk, budget)
+            .needs_reordering(&lead.failure, &shrunk, limit.min.min(limit.max))
             .unwrap_or_else(|error| {
                 hunt.record_error(&error);
                 false
@@ -219,7 +222,7 @@ impl Investigator<'_> {
     fn shrink(
         &self,
         lead: &Lead,
-        budget: Duration,
+        limit: Limit,
         file: PathBuf,
     ) -> Result<(Shrunk, Option<RunError>), RunError> {
         let run = lead.first_run;
@@ -237,7 +240,7 @@ impl Investigator<'_> {
             &lead.failure.key,
             self.harness,
             self.jobs,
-            budget,
+            limit,
             self.observer,
         );
         trials.long_recovery = lead.failure.outlasted_recovery;

@@ -28,7 +28,7 @@ use crate::search::coverage::Coverage;
 use crate::search::observer::{Event, Observer, StopWatcher};
 use crate::search::shrink::{FailingRun, Setup};
 use crate::search::swarm::{Draw, Stage, Swarm};
-use crate::search::trial::{Rules, run_trial_with};
+use crate::search::trial::{Limit, Rules, run_trial_with};
 use crate::suite::{Executor, RunResult, TestCase, lock};
 
 /// The results of the runs so far.
@@ -48,9 +48,10 @@ struct State {
     dropped: BTreeSet<RunId>,
     /// `true` once any run has failed, even if it is pending.
     has_failure: bool,
-    /// The time after which the search ends. It is `None` until a run has completed, because one
-    /// run must do so however small the budget is.
-    search_time: Option<Duration>,
+    /// The number of completed runs, even if they are pending.
+    completed: u64,
+    /// `true` once the observer knows that the search takes longer than usual.
+    is_prolonged: bool,
 }
 
 /// What a run adds to the [`Tally`].
@@ -131,6 +132,10 @@ impl<'a> Hunter<'a> {
         if self.fail_fast && !leads.is_empty() {
             return true;
         }
+        // A profiling run is repeated only if it has failed, and the first run has not shown why.
+        if self.stages[run.stage] == Stage::Profiling {
+            return self.swarm.profile.failed_run.is_none() || !leads.is_empty();
+        }
         // The faults that the user asked for are never avoided.
         if self.swarm.given.nemesis.is_some() {
             return false;
@@ -197,7 +202,7 @@ impl<'a> Hunter<'a> {
     }
 
     fn event_limit(&self, spec: &RunSpec) -> Option<u64> {
-        event_limit(spec, self.swarm.profile.cost, self.budget.requested)
+        event_limit(spec, self.swarm.profile.cost, self.budget.limit.min)
     }
 
     /// Executes a run, with the reruns that it takes to [settle](outcome::settle) it. Returns the
@@ -304,13 +309,8 @@ impl<'a> Hunter<'a> {
 
         // The time for shrinking is reserved at once, because an earlier run may take long.
         let mut state = lock(&self.state);
-        let search_time = self.budget.search_time(failures.iter());
-        state.search_time = Some(
-            state
-                .search_time
-                .map_or(search_time, |time| time.min(search_time)),
-        );
         state.has_failure |= !failures.is_empty();
+        state.completed += 1;
 
         let entry = state.pending.iter_mut().rfind(|(id, _)| *id == run);
         let (_, completed) = entry.expect("the run was admitted");
@@ -334,11 +334,12 @@ impl<'a> Hunter<'a> {
                 state.dropped.insert(run);
             } else {
                 self.add_to_tally(&mut state.tally, run, completed);
+                self.report_progress(state);
             }
         }
     }
 
-    /// Adds a run to the `tally`, and tells the observer about new leads and the progress.
+    /// Adds a run to the `tally`, and tells the observer about new leads.
     fn add_to_tally(&self, tally: &mut Tally, run: RunId, completed: CompletedRun) {
         let known_count = tally.leads.len();
         tally.coverage.merge(&completed.coverage);
@@ -359,10 +360,41 @@ impl<'a> Hunter<'a> {
                 after: lead.found_after,
             });
         }
+    }
+
+    fn report_progress(&self, state: &mut State) {
+        let elapsed = self.start.elapsed();
+        let estimate = self.limit(state).estimate(elapsed, state.completed);
+        // The first few runs say little about the others.
+        if elapsed >= self.budget.limit.min / 2 {
+            self.announce(state, estimate);
+        }
         self.observer.on_event(Event::Searching {
-            coverage: &tally.coverage,
-            findings: tally.leads.len(),
+            coverage: &state.tally.coverage,
+            findings: state.tally.leads.len(),
+            remaining: estimate.saturating_sub(elapsed),
         });
+    }
+
+    /// Predicts the length of the search from the `time` that a number of profiling `runs` took.
+    /// Returns the estimate.
+    pub(super) fn predict(&self, time: Duration, runs: u64) -> Duration {
+        let mut state = lock(&self.state);
+        let estimate = self.limit(&state).estimate(time, runs);
+        self.announce(&mut state, estimate);
+        estimate
+    }
+
+    /// Tells the observer, once, that the search takes longer than usual, if the `estimate` says so.
+    fn announce(&self, state: &mut State, estimate: Duration) {
+        if estimate > self.budget.limit.min && !state.is_prolonged {
+            state.is_prolonged = true;
+            self.observer.on_event(Event::Prolonged { estimate });
+        }
+    }
+
+    fn limit(&self, state: &State) -> Limit {
+        self.budget.search_limit(state.has_failure)
     }
 }
 
@@ -417,9 +449,11 @@ impl Executor for Hunter<'_> {
     fn is_finished(&self) -> bool {
         let state = lock(&self.state);
         let has_failed_fast = self.fail_fast && !state.tally.leads.is_empty();
-        let is_expired = state
-            .search_time
-            .is_some_and(|time| self.start.elapsed() >= time);
+        // One run must complete however small the budget is.
+        let is_expired = state.completed > 0
+            && self
+                .limit(&state)
+                .is_reached(self.start.elapsed(), state.completed);
         is_expired || has_failed_fast || self.has_error.load(Ordering::Relaxed)
     }
 }
@@ -449,12 +483,15 @@ mod tests {
     fn judge(drawn: &RunSpec, max_events: u64) -> (Report, Vec<Failure>) {
         let swarm = Swarm {
             given: &RunSpec::default(),
-            profile: &Profile::default(),
+            profile: &Profile {
+                is_valid: true,
+                ..Profile::default()
+            },
         };
         let harness = Harness::default();
         let budget = SearchBudget {
-            available: Duration::ZERO,
-            requested: Duration::ZERO,
+            limit: Limit::exactly(Duration::ZERO),
+            available: None,
         };
         let hunter = Hunter::new(swarm, &[], &harness, budget, false, &());
         hunter.settle(drawn, Some(max_events), &mut ()).unwrap()
@@ -473,6 +510,21 @@ mod tests {
         assert_eq!(report.exit_status, ExitStatus::Inconclusive);
         assert_eq!(report.headline, "too many events with seed 7");
         assert_eq!(report.run.events.total, 101);
+    }
+
+    #[test]
+    fn run_whose_faults_leave_no_time_for_operations_is_lengthened() {
+        let schedule = "fault = [{ kind = 'kill', targets = 'all', at = '0s', for = '3s' }]";
+        let drawn = RunSpec::builder("echo")
+            .builtin("echo")
+            .sim(true)
+            .time_limit(Duration::from_secs(3))
+            .faults(swelkie_faults::parse("faults", schedule).unwrap())
+            .build();
+
+        let (report, _) = judge(&drawn, 100_000);
+        assert_eq!(report.exit_status, ExitStatus::Success);
+        assert_eq!(report.spec.time_limit(), Duration::from_secs(6));
     }
 
     #[test]

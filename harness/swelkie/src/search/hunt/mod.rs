@@ -27,14 +27,15 @@ use serde::{Deserialize, Serialize};
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 
-use self::budget::{SearchBudget, profiling_limit};
+use self::budget::{MAX_SEARCH_TIME, SearchBudget};
 use self::finding::Investigator;
 use self::hunter::{Hunter, Tally};
 use super::coverage::Coverage;
 use super::observer::{Event, Observer, StopWatcher};
 use super::profile::{MAX_LIVE_RECOVERY, Profile};
+use super::shrink::MAX_SHRINKING_TIME;
 use super::swarm::{Stage, Swarm};
-use super::trial::SearchOptions;
+use super::trial::{Limit, SearchOptions};
 use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::paths::create_numbered_directory;
@@ -42,6 +43,7 @@ use crate::plan::Plan;
 use crate::shards::Shard;
 use crate::suite::{self, RunOutcome, RunResult, Seeds, Stress, SuiteLimits, TestCase};
 
+pub(super) use failure::violates_safety;
 pub use finding::{Finding, Reproduction};
 pub use hazard::Hazard;
 
@@ -169,7 +171,8 @@ impl Hunt {
         };
         let budget = self.budget(start);
 
-        let (runs, tally) = self.search(swarm, budget.remaining(), observer);
+        let available = budget.map(Budget::remaining);
+        let (runs, tally) = self.search(swarm, available, start.elapsed(), observer);
         let is_budget_too_short = self.has_too_few_runs(swarm, &runs, &tally);
         let mut report = HuntReport {
             findings: Vec::new(),
@@ -192,21 +195,26 @@ impl Hunt {
                 jobs: self.options.jobs(&self.spec),
                 observer,
             };
-            investigate_all(&investigator, budget, &mut report)?;
+            let budget = budget.unwrap_or(Budget {
+                start: Instant::now(),
+                total: MAX_SHRINKING_TIME,
+            });
+            let patience = self.options.nominal_budget(&self.spec);
+            investigate_all(&investigator, budget, patience, &mut report)?;
             report.directory = Some(directory);
         }
         report.signal = observer.stop();
         Ok(report)
     }
 
-    /// Returns the budget of a hunt that began at `start`, and has just profiled the node.
-    fn budget(&self, start: Instant) -> Budget {
-        let mut total = self.options.budget(&self.spec);
+    /// Returns the user's budget for a hunt that began at `start`, and has just profiled the node.
+    fn budget(&self, start: Instant) -> Option<Budget> {
+        let mut total = self.options.budget?;
         if !self.spec.sim() {
             // Profiling can take longer than the whole budget, which would leave nothing to search.
             total = total.saturating_add(start.elapsed());
         }
-        Budget { start, total }
+        Some(Budget { start, total })
     }
 
     /// Profiles the node in a hunt that began at `start`. Returns `None` if that takes too long.
@@ -226,7 +234,7 @@ impl Hunt {
         let needs_recovery_time = self.spec.recovery.is_none();
         let recovery_wait = (needs_recovery_time && !spec.sim()).then_some(MAX_LIVE_RECOVERY);
 
-        let limit = profiling_limit(self.options.budget(&self.spec));
+        let limit = MAX_SEARCH_TIME.max(self.options.budget.unwrap_or_default());
         let mut is_expired = false;
         let mut watcher = StopWatcher(|| {
             observer.on_event(Event::Profiling { recovery_wait });
@@ -238,17 +246,19 @@ impl Hunt {
         Ok((!is_expired).then_some(profile))
     }
 
-    /// Executes runs until the seeds or the search's part of the `budget` are exhausted.
+    /// Executes runs until the seeds or the time are exhausted. `available` is the rest of the user's
+    /// budget.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     fn search(
         &self,
         swarm: Swarm,
-        budget: Duration,
+        available: Option<Duration>,
+        profiling_time: Duration,
         observer: &dyn Observer,
     ) -> (Vec<RunResult>, Tally) {
         let budget = SearchBudget {
-            available: budget,
-            requested: self.options.budget(&self.spec),
+            limit: self.options.limit(&self.spec, MAX_SEARCH_TIME),
+            available,
         };
         let hunter = Hunter::new(
             swarm,
@@ -258,6 +268,10 @@ impl Hunt {
             self.fail_fast,
             observer,
         );
+        // Each job would make as many runs as profiling has made in that time.
+        let jobs = self.options.jobs(&self.spec) as u64;
+        let search_time = hunter.predict(profiling_time, jobs * swarm.profile.runs);
+
         if !swarm.profile.stores_nothing() || self.spec.nemesis.is_some() {
             let runs = self.execute(&self.tests, &hunter, observer);
             return hunter.finish(runs);
@@ -266,7 +280,6 @@ impl Hunt {
         // A node that stores nothing is expected to lose data in a crash, and each such failure
         // costs a control run. Its other bugs matter more.
         let start = Instant::now();
-        let search_time = budget.search_time(std::iter::empty());
         let early_tests = self.tests_with_duration(|given| {
             Some(given.unwrap_or(Duration::MAX).min(search_time) / CRASH_FREE_DIVISOR)
         });
@@ -316,19 +329,19 @@ impl Hunt {
     /// Returns `true` if the search found nothing, but ran out of time before that meant much.
     fn has_too_few_runs(&self, swarm: Swarm, runs: &[RunResult], tally: &Tally) -> bool {
         let coverage = &tally.coverage;
-        let requested = self
-            .tests
-            .iter()
-            .try_fold(0, |sum, test| test.len()?.checked_add(sum));
+        let requested = std::iter::zip(&self.stages, &self.tests)
+            .filter(|(stage, _)| **stage != Stage::Profiling)
+            .try_fold(0, |sum, (_, test)| test.len()?.checked_add(sum));
+        let has_all_runs = requested.is_some_and(|requested| coverage.runs >= requested);
         let has_error = runs
             .iter()
             .any(|run| matches!(run.outcome, RunOutcome::Error { .. }));
-        if !tally.leads.is_empty() || has_error || requested == Some(coverage.runs) {
+        if !tally.leads.is_empty() || has_error || has_all_runs {
             return false;
         }
 
-        let drawn = swarm.draw(Stage::Swarm, self.spec.seed().0);
-        if drawn.kinds.is_empty() {
+        let mut draws = (0..MIN_RUNS).map(|seed| swarm.draw(Stage::Swarm, seed));
+        if draws.all(|draw| draw.kinds.is_empty()) {
             coverage.runs < MIN_RUNS
         } else {
             !is_enough(coverage)
@@ -377,14 +390,20 @@ fn stage_test(stage: Stage, first_run: &RunSpec, options: &HuntOptions) -> TestC
 }
 
 /// Investigates the leads in order, and adds the findings to `report`. Each lead may use all of the
-/// time that remains, because one minimized run helps more than several large ones.
+/// time that remains, because one minimized run helps more than several large ones. It is given up
+/// if shrinking makes no progress for the `patience`.
 fn investigate_all(
     investigator: &Investigator,
     budget: Budget,
+    patience: Duration,
     report: &mut HuntReport,
 ) -> Result<(), RunError> {
     for index in 0..investigator.leads.len() {
-        if let Err(error) = investigator.investigate(index, budget.remaining(), report) {
+        let limit = Limit {
+            min: patience,
+            max: budget.remaining(),
+        };
+        if let Err(error) = investigator.investigate(index, limit, report) {
             if report.findings.is_empty() {
                 return Err(error);
             }
@@ -396,7 +415,7 @@ fn investigate_all(
     Ok(())
 }
 
-/// The wall time of a whole hunt.
+/// A wall time that several phases of a hunt share.
 #[derive(Clone, Copy)]
 struct Budget {
     start: Instant,

@@ -1,15 +1,16 @@
 //! Settles what a drawn run means for a hunt.
 //!
-//! The hunt has guessed the run's recovery time and latency, and must not blame the nodes for a bad
+//! The hunt has guessed the run's length, recovery time and latency, and must not blame the nodes for a bad
 //! guess. It therefore repeats some runs with other values. It never changes a verdict: an
 //! [`Outcome`] is the report of one of those runs, as `swelkie test` would have judged it.
 
 use std::time::Duration;
 
-use swelkie_checkers::Validity;
+use swelkie_checkers::{AnomalyKind, Validity};
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::short_duration;
 use swelkie_spec::RunSpec;
+use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, Warning, WarningKind};
 
 use super::budget::{MIN_RECOVERY_FACTOR, is_storm, long_recovery};
@@ -23,6 +24,9 @@ use crate::search::swarm::Swarm;
 pub(super) enum Rerun {
     /// The nodes have not converged, but may only be late.
     LongerRecovery(Duration),
+    /// The faults have left too little time for some kind of operation to succeed. They end at the
+    /// same times in a longer run.
+    LongerRun(Duration),
     /// A storm has cut the run short. Messages that cause each other make fewer rounds on a slower
     /// network.
     HigherLatency(Duration),
@@ -93,6 +97,7 @@ pub(super) fn settle(
                 }
                 report = repeated;
             }
+            Rerun::LongerRun(_) => report = repeated,
             Rerun::HigherLatency(_) => first_storm = Some(std::mem::replace(&mut report, repeated)),
             Rerun::ShorterRecovery { waited, .. } => {
                 let failures =
@@ -127,6 +132,11 @@ fn next_rerun(swarm: Swarm, report: &Report, max_events: u64, earlier: &[Rerun])
         return may_be_late.then(|| Rerun::LongerRecovery(long_recovery(report, max_events)));
     }
 
+    let has_drawn_length = swarm.given.time_limit.is_none() && swarm.given.faults.is_none();
+    if earlier.is_empty() && has_drawn_length && swarm.profile.is_valid && is_unexercised(report) {
+        return Some(Rerun::LongerRun(report.spec.time_limit() * 2));
+    }
+
     if !is_storm(report, swarm.profile.cost)
         || matches!(earlier.last(), Some(Rerun::ShorterRecovery { .. }))
     {
@@ -149,6 +159,15 @@ fn next_rerun(swarm: Swarm, report: &Report, max_events: u64, earlier: &[Rerun])
     })
 }
 
+/// Returns `true` if a run with faults is undecided only because too few operations succeeded.
+fn is_unexercised(report: &Report) -> bool {
+    let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
+    report.exit_status == ExitStatus::Inconclusive
+        && report.run.events.exceeded_limit.is_none()
+        && !report.faults.is_empty()
+        && kinds.all(AnomalyKind::is_unexercised)
+}
+
 impl Rerun {
     /// Returns the trial that follows the one with the `latest` report.
     fn trial(self, drawn: &RunSpec, latest: &Report, mut max_events: u64) -> Trial {
@@ -158,6 +177,7 @@ impl Rerun {
                 spec.recovery = Some(recovery);
                 max_events = max_events.saturating_mul(MIN_RECOVERY_FACTOR + 1);
             }
+            Rerun::LongerRun(time_limit) => spec.time_limit = Some(time_limit),
             Rerun::HigherLatency(latency) => {
                 spec.latency = Some(latency);
                 spec.recovery = drawn.recovery;
@@ -229,6 +249,7 @@ impl Outcome {
 /// Returns a `drawn` run with the changes under which the search has produced its `report`.
 pub(super) fn as_judged(drawn: RunSpec, report: &Report) -> RunSpec {
     RunSpec {
+        time_limit: report.spec.time_limit,
         recovery: report.spec.recovery,
         latency: report.spec.latency,
         ..drawn

@@ -1,4 +1,5 @@
-//! The runs from which a profile is derived. Their verdicts are not findings.
+//! The runs from which a profile is derived. They guess at timeouts, so their verdicts are not
+//! findings, but the hunt repeats a run that has violated safety.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,6 +16,7 @@ use swelkie_protocol::units::HumanDuration;
 use swelkie_spec::{Concurrency, Keep, RunSpec};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
+use swelkie_store::report::Report;
 
 use super::delays::Delays;
 use super::journal::Traffic;
@@ -25,12 +27,16 @@ use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 
 use crate::run::Watcher;
+use crate::search::hunt::violates_safety;
 use crate::search::trial::{Rules, run_trial_with};
 
 /// The factor by which the time limit grows when a run that showed too little is repeated.
 const RETRY_TIME_FACTOR: u32 = 6;
 /// The factor by which pauses grow if the cluster did not fail over during the first ones.
 const RETRY_PAUSE_FACTOR: u32 = 8;
+
+/// The number of events in a run of programs from which profiling makes do with fewer runs.
+const EXPENSIVE_EVENTS: u64 = 20_000;
 
 /// The largest number of nodes that are paused in turn.
 const MAX_PAUSED_NODES: usize = 5;
@@ -87,6 +93,13 @@ pub(super) struct Losses {
     pub rare_logs: BTreeSet<String>,
 }
 
+/// A calibration run that has violated safety.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::search) struct FailedRun {
+    pub spec: RunSpec,
+    pub kinds: Vec<FaultKind>,
+}
+
 /// The parts of a run's records that a profile is derived from.
 struct Records {
     exit_status: ExitStatus,
@@ -117,6 +130,10 @@ pub(super) struct Calibration<'a> {
     delays: Delays,
     /// The cost of the run without faults, once it is known.
     cost: Option<Cost>,
+    /// The number of runs so far.
+    pub runs: u64,
+    /// See [`Profile::failed_run`].
+    pub failed_run: Option<FailedRun>,
     harness: &'a Harness,
     watcher: &'a mut dyn Watcher,
 }
@@ -150,22 +167,25 @@ impl<'a> Calibration<'a> {
             fault_free,
             delays,
             cost: None,
+            runs: 0,
+            failed_run: None,
             harness,
             watcher,
         })
     }
 
     /// Executes a run without faults. If it is undecided, for example because no leader was elected
-    /// in time, or if the timers of sockets hardly fired, it is repeated once
-    /// with a longer time limit.
+    /// in time, or if the timers of sockets hardly fired in a cheap run, it is repeated once with a
+    /// longer time limit.
     pub(super) fn run_baseline(&mut self) -> Result<Baseline, RunError> {
         let mut spec = self.fault_free.clone();
-        let mut records = self.run(spec.clone())?;
+        let mut records = self.run(&spec)?;
         // More time for operations cannot help a run that ended before its time limit.
         if records.exit_status == ExitStatus::Inconclusive && records.has_reached_limit {
             spec.time_limit = Some(spec.time_limit() * RETRY_TIME_FACTOR);
-            records = self.run(spec)?;
+            records = self.run(&spec)?;
         } else if records.has_reached_limit
+            && !self.is_expensive(records.events.total)
             && !records.traffic.segments.is_empty()
             && records.traffic.timer_intervals.len() < MIN_TIMER_INTERVALS
         {
@@ -174,7 +194,7 @@ impl<'a> Calibration<'a> {
             if let Some(Rate::PerSecond(rate)) = &mut spec.rate {
                 *rate /= f64::from(RETRY_TIME_FACTOR);
             }
-            records = self.run(spec)?;
+            records = self.run(&spec)?;
         }
 
         let local_operations = local_operations(&records.attempts);
@@ -209,6 +229,10 @@ impl<'a> Calibration<'a> {
         })
     }
 
+    fn is_expensive(&self, events: u64) -> bool {
+        self.fault_free.simulates_programs() && events >= EXPENSIVE_EVENTS
+    }
+
     /// Pauses each node in turn for the `expected` failover time. The first node for which that was
     /// not enough is then paused alone, for much longer.
     ///
@@ -230,14 +254,16 @@ impl<'a> Calibration<'a> {
         let limit = self.given.time_limit.unwrap_or(Duration::MAX);
         let lengths = lengths.into_iter().map(|length| length.min(limit));
 
-        let mut nodes = self.fault_free.nodes();
+        let all_nodes = self.fault_free.nodes();
+        let tiers = self.fault_free.tiers(&all_nodes);
+        let mut nodes = all_nodes.clone();
         nodes.truncate(MAX_PAUSED_NODES);
 
         let mut losses = Losses::default();
         let mut outages = Vec::new();
         for length in lengths.dedup().filter(|length| !length.is_zero()) {
             let pauses = plan_pauses(nodes, baseline.startup_time, length);
-            let records = self.run(self.pausing_spec(&pauses))?;
+            let records = self.run(&self.pausing_spec(&pauses))?;
             let first_fault = records.zero + pauses[0].start;
             losses
                 .rare_logs
@@ -258,6 +284,11 @@ impl<'a> Calibration<'a> {
                 losses.failover = typical_outage(&outages, baseline);
                 break;
             };
+            // No time is long enough to replace the only backend of its kind.
+            let is_alone = tiers.iter().any(|tier| *tier == [node.as_str()]);
+            if is_alone && !self.fault_free.is_frontend(&node) {
+                break;
+            }
             nodes = vec![node];
         }
         Ok(losses)
@@ -291,10 +322,12 @@ impl<'a> Calibration<'a> {
     /// Isolates one node during all operations, and returns the time until the final reads agree.
     ///
     /// Returns zero if there is no recovery time for faults to adapt to: the workload has no final
-    /// reads, or the nodes never agree.
+    /// reads, or the nodes never agree. Nodes that agree on an order have little to catch up on, so
+    /// they are not measured if runs are expensive.
     pub(super) fn measure_recovery(&mut self, profile: &Profile) -> Result<Duration, RunError> {
         let mut spec = self.fault_free.clone();
-        if !spec.has_final_reads() {
+        let is_ordered = spec.workload_properties().search.orders_operations;
+        if !spec.has_final_reads() || (is_ordered && self.is_expensive(profile.cost.total)) {
             return Ok(Duration::ZERO);
         }
 
@@ -316,7 +349,10 @@ impl<'a> Calibration<'a> {
         }
 
         let rules = self.rules(&spec);
-        let milestones = run_trial_with(spec, rules, self.harness, self.watcher)?.milestones;
+        let report = run_trial_with(spec.clone(), rules, self.harness, self.watcher)?;
+        self.record(&spec, &report);
+
+        let milestones = report.milestones;
         Ok(match (milestones.healed, milestones.recovered) {
             (Some(healed), Some(recovered)) => recovered.since(healed),
             _ => Duration::ZERO,
@@ -349,8 +385,24 @@ impl<'a> Calibration<'a> {
         rules
     }
 
+    /// Counts a run, and remembers the first that is worth repeating as a test.
+    fn record(&mut self, spec: &RunSpec, report: &Report) {
+        self.runs += 1;
+
+        let kinds = report.faults.iter().map(|fault| fault.scope.action);
+        let kinds = kinds.unique().collect_vec();
+        let named = self.given.nemesis.as_ref();
+        let is_allowed = self.given.faults.is_none()
+            && named.is_none_or(|named| kinds.iter().all(|kind| named.contains(kind)));
+        if self.failed_run.is_none() && is_allowed && violates_safety(report) {
+            let spec = spec.clone();
+            self.failed_run = Some(FailedRun { spec, kinds });
+        }
+    }
+
     /// Executes a run in a temporary store, and reads its records.
-    fn run(&mut self, mut spec: RunSpec) -> Result<Records, RunError> {
+    fn run(&mut self, original: &RunSpec) -> Result<Records, RunError> {
+        let mut spec = original.clone();
         let store = tempfile::tempdir()?;
         spec.store = Some(store.path().to_owned());
         spec.keep = Some(Keep::All);
@@ -359,6 +411,7 @@ impl<'a> Calibration<'a> {
             .rules(&spec)
             .plan(&spec, self.harness)?
             .run(self.watcher)?;
+        self.record(original, &report);
 
         let directory = report.run.directory.clone();
         let directory = directory.unwrap_or_else(|| store.path().to_owned());

@@ -12,8 +12,8 @@ use swelkie_protocol::{Header, NodeId, Time};
 use swelkie_spec::RunSpec;
 use swelkie_store::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
 
-use super::MessageRole;
 use super::kinds::{MessageKind, Segment, TagOffsets, Transmission};
+use super::{MessageRole, median};
 
 /// The maximum number of message types that one run contributes.
 const MAX_TYPES: usize = 64;
@@ -25,10 +25,10 @@ const REACTION_TIME: Duration = Duration::from_millis(2);
 /// The reaction time in a live run, in which computing and syncing take time.
 const LIVE_REACTION_TIME: Duration = Duration::from_millis(30);
 
-/// The number of regular intervals that make a type of message periodic.
+/// The number of regular intervals that make a timer periodic.
 const MIN_PERIODS: usize = 3;
-/// The factor by which the longest of those intervals may exceed the shortest.
-const PERIOD_TOLERANCE: f64 = 1.1;
+/// The factor by which those intervals may differ, which allows for a jitter of half the period.
+const PERIOD_TOLERANCE: f64 = 2.5;
 
 /// A summary of the messages that the nodes sent in one run.
 ///
@@ -93,28 +93,24 @@ impl Traffic {
         }
     }
 
-    /// Returns the longest regular interval at which a node sends one type of message, or zero.
+    /// Returns the longest regular interval at which timers send one type of message, or any
+    /// message. Returns zero if there is none.
     pub(super) fn longest_period(&self) -> Duration {
-        let mut longest = Duration::ZERO;
+        let mut periods = Vec::from_iter(regular_period(&self.timer_intervals));
         for sent in self.node_messages.values() {
-            // One sender stands for all. A broadcast counts once.
-            let [sender, _] = sent[0].link;
-            let intervals = sent
-                .iter()
-                .filter(|sent| sent.link[0] == sender)
+            // A timer may choose any recipient, and its type of message may also serve as an answer.
+            let timed = sent.iter().filter(|sent| sent.is_timed);
+            let by_sender = timed.sorted_by_key(|sent| (sent.link[0], sent.time));
+            let intervals = by_sender
                 .tuple_windows()
+                .filter(|(earlier, later)| earlier.link[0] == later.link[0])
                 .map(|(earlier, later)| later.time.since(earlier.time))
+                // A broadcast counts once.
                 .filter(|&interval| interval > REACTION_TIME)
-                .sorted()
                 .collect_vec();
-            if let [min, .., max] = intervals[..]
-                && intervals.len() >= MIN_PERIODS
-                && max <= min.mul_f64(PERIOD_TOLERANCE)
-            {
-                longest = longest.max(min);
-            }
+            periods.extend(regular_period(&intervals));
         }
-        longest
+        periods.into_iter().max().unwrap_or_default()
     }
 
     /// Returns the role of each type of message between nodes.
@@ -132,6 +128,18 @@ impl Traffic {
         }
         roles
     }
+}
+
+/// Returns the median of `intervals`, if those between the quartiles are similar. Others may be
+/// due to the startup.
+pub(super) fn regular_period(intervals: &[Duration]) -> Option<Duration> {
+    let sorted = intervals.iter().copied().sorted().collect_vec();
+    let outliers = sorted.len().saturating_sub(1) / 4;
+    let [min, .., max] = sorted[outliers..sorted.len() - outliers] else {
+        return None;
+    };
+    let is_regular = sorted.len() >= MIN_PERIODS && max <= min.mul_f64(PERIOD_TOLERANCE);
+    median(&sorted).filter(|_| is_regular)
 }
 
 /// The state of reading a journal.
@@ -260,6 +268,7 @@ impl JournalReader {
             link: [sender, peer],
             time: now,
             is_response: self.nodes[sender].last_sender == recipient,
+            is_timed: self.nodes[sender].last_sender.is_none(),
         };
         if message.is_segment {
             self.traffic
@@ -370,12 +379,33 @@ mod tests {
             for millis in times {
                 let transmission = Transmission {
                     time: Time::ZERO + Duration::from_millis(millis),
+                    is_timed: true,
                     ..Transmission::default()
                 };
                 traffic.count_between_nodes(Some(&kind.into()), transmission);
             }
         }
         assert_eq!(traffic.longest_period(), Duration::from_secs(2));
+    }
+
+    #[test]
+    fn timer_with_jitter_and_random_targets_has_a_period() {
+        let mut traffic = Traffic::default();
+        let mut time = Time::ZERO;
+        for round in 0..30 {
+            time = time + Duration::from_millis([700, 1000, 1300][round % 3]);
+            // Probes and their answers look alike.
+            for (delay, is_timed) in [(0, true), (40, false)] {
+                let transmission = Transmission {
+                    link: [0, 1 + round % 2],
+                    time: time + Duration::from_millis(delay),
+                    is_response: !is_timed,
+                    is_timed,
+                };
+                traffic.count_between_nodes(Some(&"packet".into()), transmission);
+            }
+        }
+        assert_eq!(traffic.longest_period(), Duration::from_secs(1));
     }
 
     #[test]

@@ -106,6 +106,8 @@ pub(super) struct Transmission {
     pub time: Time,
     /// `true` if the message directly followed a delivery from its recipient.
     pub is_response: bool,
+    /// `true` if no message from any node prompted the message.
+    pub is_timed: bool,
 }
 
 /// The body of a segment in the journal.

@@ -28,13 +28,13 @@ use tracing::info;
 
 use self::calibration::{Baseline, Calibration, Losses};
 use self::delays::Delays;
-use self::journal::Traffic;
+use self::journal::{Traffic, regular_period};
 use self::kinds::TagOffsets;
 use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::run::Watcher;
 
-pub(super) use calibration::{BACKLOG_OPERATIONS, MAX_LIVE_RECOVERY};
+pub(super) use calibration::{BACKLOG_OPERATIONS, FailedRun, MAX_LIVE_RECOVERY};
 pub(super) use kinds::MessageKind;
 
 /// The factor by which a rare type of message is less frequent than the most common type.
@@ -55,7 +55,7 @@ const ELECTION_TOLERANCE: u32 = 3;
 const MIN_TIMER_INTERVALS: usize = 8;
 
 /// The properties of a node to which a hunt adapts its runs.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Profile {
     /// The time in which the cluster reacts to a fault, such as an election timeout or a gossip
     /// interval.
@@ -63,7 +63,7 @@ pub(super) struct Profile {
     /// The time within which nodes may expect to hear from each other. It is shorter than the time
     /// scale if a failover takes many heartbeats.
     pub message_scale: Duration,
-    /// The period of the slowest regular type of message, or zero. Timeouts may be multiples of it.
+    /// The period of the slowest timer that sends regularly, or zero. Timeouts may be multiples of it.
     pub longest_period: Duration,
     /// The mean latency of the slowest link in the user's schedule, or zero if it sets none.
     pub scheduled_latency: Duration,
@@ -73,6 +73,8 @@ pub(super) struct Profile {
     pub startup_time: Duration,
     /// `true` if the loss of a node interrupts the service for a while, as that of a leader does.
     pub has_failover: bool,
+    /// `true` if many requests are refused without any fault, as followers refuse them.
+    pub rejects_requests: bool,
     /// The time that the nodes took to agree after a partition during [`BACKLOG_OPERATIONS`], or
     /// zero if they did not. This reveals slow retries and small batches.
     pub recovery_time: Duration,
@@ -98,6 +100,12 @@ pub(super) struct Profile {
     /// A regular expression for each kind of line that the nodes log rarely.
     pub rare_logs: Vec<String>,
     pub cost: Cost,
+    /// The number of calibration runs.
+    pub runs: u64,
+    /// `true` if the run without faults was valid.
+    pub is_valid: bool,
+    /// The first calibration run that has violated safety under faults that the user allows.
+    pub failed_run: Option<FailedRun>,
 }
 
 /// The cost of a run without faults, in [events](swelkie_engine::EventCount).
@@ -129,6 +137,7 @@ impl Default for Profile {
             overrides_latency: false,
             startup_time: Duration::ZERO,
             has_failover: false,
+            rejects_requests: false,
             recovery_time: Duration::ZERO,
             peer_messages: BTreeMap::new(),
             roles: BTreeMap::new(),
@@ -141,6 +150,9 @@ impl Default for Profile {
             uses_sockets: false,
             rare_logs: Vec::new(),
             cost: Cost::default(),
+            runs: 0,
+            is_valid: false,
+            failed_run: None,
         }
     }
 }
@@ -186,7 +198,9 @@ impl Profile {
         let mut profile = Profile {
             startup_time: baseline.startup_time,
             is_diskless: baseline.is_diskless,
+            rejects_requests: baseline.rejects_requests,
             cost: baseline.cost,
+            is_valid: baseline.exit_status == ExitStatus::Success,
             ..Profile::unmeasured(given)?
         };
 
@@ -225,12 +239,13 @@ impl Profile {
         profile.has_failover = timing.failover.is_some();
 
         let shares_state = profile.has_peer_traffic || !profile.peer_messages.is_empty();
-        let is_valid = baseline.exit_status == ExitStatus::Success;
-        if given.recovery.is_none() && is_cluster && shares_state && is_valid {
+        if given.recovery.is_none() && is_cluster && shares_state && profile.is_valid {
             profile.recovery_time = calibration.measure_recovery(&profile)?;
         }
 
+        profile.runs = calibration.runs;
         info!(?profile, "profiling finished");
+        profile.failed_run = calibration.failed_run;
         Ok(profile)
     }
 
@@ -304,6 +319,8 @@ impl Profile {
 struct Timing {
     /// The period of the timers that send messages.
     period: Option<Duration>,
+    /// `true` if those timers send regularly without faults.
+    is_regular: bool,
     /// The time until the first timer of a cluster that did not work before, which is usually an
     /// election timeout.
     election: Option<Duration>,
@@ -320,6 +337,7 @@ impl Timing {
         let has_waited = !baseline.startup_time.is_zero() || baseline.response_times.is_empty();
         Timing {
             period: median(&traffic.timer_intervals).or(traffic.first_timer),
+            is_regular: regular_period(&traffic.timer_intervals).is_some(),
             election: traffic.first_timer.filter(|_| has_waited),
             startup: baseline.startup_time,
             response: median(&baseline.response_times).unwrap_or_default(),
@@ -340,7 +358,8 @@ impl Timing {
     /// A retry timer rarely has anything to send without faults, so its period seems much too long.
     /// With faults, one timer per message seems much too short, so there is a lower limit.
     fn add_retry_timers(&mut self, traffic: &Traffic) {
-        if traffic.timer_intervals.len() >= MIN_TIMER_INTERVALS
+        if !self.is_regular
+            && traffic.timer_intervals.len() >= MIN_TIMER_INTERVALS
             && let Some(interval) = median(&traffic.timer_intervals)
         {
             let retry = interval.max(Profile::DEFAULT_TIME_SCALE);

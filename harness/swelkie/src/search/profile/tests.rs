@@ -115,6 +115,19 @@ fn timer_that_rarely_sends_is_measured_under_faults() {
 }
 
 #[test]
+fn timer_that_always_sends_is_not_replaced_by_a_faster_one() {
+    let mut timing = Timing {
+        period: Some(millis(1000)),
+        is_regular: true,
+        ..Timing::default()
+    };
+    let mut traffic = Traffic::default();
+    traffic.timer_intervals = vec![millis(200); 20];
+    timing.add_retry_timers(&traffic);
+    assert_eq!(timing.time_scale(), millis(1000));
+}
+
+#[test]
 fn messages_that_need_faults_are_rare() {
     let mut profile = Profile::default();
     let mut traffic = Traffic::default();

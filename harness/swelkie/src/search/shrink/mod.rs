@@ -51,6 +51,9 @@ pub(super) use trials::{Trials, shows_cause};
 /// The file name of the regression test, in the directory of the original run.
 const REGRESSION_TEST: &str = "regression.toml";
 
+/// The longest time for shrinking, unless the user has set a budget.
+pub(super) const MAX_SHRINKING_TIME: Duration = Duration::from_secs(300);
+
 /// The reason why a run was not shrunk.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -145,9 +148,9 @@ pub fn shrink(
     let (harness, _) = &stored_harness(&run.report, harness);
     let setup = stored_setup(run, harness)?;
     let is_simulated = setup.spec.sim();
-    let budget = options.budget(&setup.spec);
+    let limit = options.limit(&setup.spec, MAX_SHRINKING_TIME);
     let jobs = options.jobs(&setup.spec);
-    let trials = Trials::new(&cause.key, harness, jobs, budget, observer);
+    let trials = Trials::new(&cause.key, harness, jobs, limit, observer);
 
     observer.on_event(Event::Reproducing);
     let reproduced = trials.reproduce(setup);
@@ -158,6 +161,7 @@ pub fn shrink(
     let Some(original) = reproduced? else {
         let cause = cause.key.clone();
         if trials.should_stop() {
+            let budget = limit.max;
             return Err(ShrinkError::BudgetTooShort { cause, budget });
         }
         return Err(ShrinkError::NotReproduced {

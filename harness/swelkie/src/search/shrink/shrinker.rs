@@ -45,10 +45,11 @@ enum Step {
 
 /// The steps in their order. The first ones are cheap, or make later trials faster or likelier to
 /// fail. The last ones only make the result easier to read.
-const STEPS: [Step; 21] = [
+const STEPS: [Step; 22] = [
     Step::Reduce(reduce::pin_damage),
     Step::Reduce(reduce::remove_unrelated_faults),
     Step::Shorten(times::truncate),
+    Step::Reduce(lower_high_rate),
     Step::Reduce(reduce::remove_unrelated_faults),
     Step::Reduce(reduce::simplify_latency),
     Step::Reduce(reduce::remove_random_faults),
@@ -114,6 +115,16 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
         Shrinker { trials, effort }.repeat_steps(&mut failing, &mut on_change);
     }
     smallest
+}
+
+/// Lowers the rate of a run with many operations, which make every trial slow. In a smaller run, they
+/// help the failure to survive the other steps.
+fn lower_high_rate(run: &FailingRun) -> Vec<Setup> {
+    if run.operation_count() > MAX_LISTED_OPERATIONS as u64 {
+        reduce::lower_rate(run)
+    } else {
+        Vec::new()
+    }
 }
 
 fn is_small(run: &FailingRun) -> bool {

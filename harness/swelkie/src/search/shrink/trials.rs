@@ -18,7 +18,7 @@ use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::run::Watcher;
 use crate::search::observer::{Event, Observer, StopWatcher};
-use crate::search::trial::{Rules, run_parallel, run_trial, run_trial_with};
+use crate::search::trial::{Limit, Rules, run_parallel, run_trial, run_trial_with};
 use crate::suite::lock;
 
 /// The number of attempts at a candidate whose failure may depend on luck.
@@ -46,15 +46,25 @@ pub(in crate::search) struct Trials<'a> {
     max_events: Option<u64>,
     harness: &'a Harness,
     jobs: usize,
-    budget: Duration,
+    /// The limit on the time without progress. Its maximum also applies to the whole search.
+    limit: Limit,
     observer: &'a dyn Observer,
     start: Instant,
+    stall: Mutex<Stall>,
     runs: AtomicU64,
     /// The simulated candidates that missed their goal.
     rejected: Mutex<BTreeSet<SetupKey>>,
     latest_recording: Mutex<Option<(SetupKey, Arc<Recording>)>>,
     /// The first failure of the harness or the machine, which stops the search.
     error: Mutex<Option<RunError>>,
+}
+
+/// The period since a candidate last failed.
+struct Stall {
+    start: Instant,
+    runs: u64,
+    /// `true` once the period has reached the limit. A run that was under way does not change that.
+    is_final: bool,
 }
 
 /// A form of a setup that can be compared.
@@ -112,13 +122,13 @@ enum Attempt {
 }
 
 impl<'a> Trials<'a> {
-    /// Prepares for `jobs` parallel runs, and starts the clock of the wall-time `budget`.
+    /// Prepares for `jobs` parallel runs, and starts the clock of the `limit`.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub(in crate::search) fn new(
         cause: &'a str,
         harness: &'a Harness,
         jobs: usize,
-        budget: Duration,
+        limit: Limit,
         observer: &'a dyn Observer,
     ) -> Trials<'a> {
         Trials {
@@ -128,9 +138,14 @@ impl<'a> Trials<'a> {
             max_events: None,
             harness,
             jobs,
-            budget,
+            limit,
             observer,
             start: Instant::now(),
+            stall: Mutex::new(Stall {
+                start: Instant::now(),
+                runs: 0,
+                is_final: false,
+            }),
             runs: AtomicU64::new(0),
             rejected: Mutex::default(),
             latest_recording: Mutex::default(),
@@ -143,11 +158,25 @@ impl<'a> Trials<'a> {
         self.runs.load(Ordering::Relaxed)
     }
 
-    /// Returns `true` if the search was canceled, has had an error, or has exhausted its budget.
+    /// Returns `true` if the search was canceled, has had an error, or has reached its limit.
     pub(super) fn should_stop(&self) -> bool {
         self.observer.stop().is_some()
             || lock(&self.error).is_some()
-            || self.start.elapsed() >= self.budget
+            || self.start.elapsed() >= self.limit.max
+            || self.has_stalled()
+    }
+
+    fn has_stalled(&self) -> bool {
+        let mut stall = lock(&self.stall);
+        stall.is_final |= self.limit.is_reached(stall.start.elapsed(), stall.runs);
+        stall.is_final
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    fn record_progress(&self) {
+        let mut stall = lock(&self.stall);
+        stall.start = Instant::now();
+        stall.runs = 0;
     }
 
     /// Removes and returns the error that has stopped the search, if any.
@@ -181,9 +210,9 @@ impl<'a> Trials<'a> {
 
     /// Returns the result of a hasty search, or `None` if more time lets its cluster recover.
     ///
-    /// The budget does not cancel these runs, because all of the search would be lost.
+    /// Neither the budget nor an interrupt cancels these runs, because all of the search would be lost.
     pub(super) fn confirm(&self, mut failing: FailingRun) -> Option<FailingRun> {
-        let watcher = &mut StopWatcher(|| self.observer.stop());
+        let watcher = &mut ();
         if may_have_given_up_early(&failing) {
             failing.report = self.rerun(failing.setup.trial_spec(), watcher)?;
         }
@@ -295,6 +324,7 @@ impl<'a> Trials<'a> {
             match attempt {
                 Attempt::Failed(failing) => {
                     self.count_run();
+                    self.record_progress();
                     self.observer.on_event(Event::Shrinking {
                         runs: self.runs(),
                         size: &failing,
@@ -358,6 +388,7 @@ impl<'a> Trials<'a> {
 
     fn count_run(&self) {
         self.runs.fetch_add(1, Ordering::Relaxed);
+        lock(&self.stall).runs += 1;
     }
 
     fn watcher(&self) -> impl Watcher {

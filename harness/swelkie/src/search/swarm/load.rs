@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 use swelkie_engine::Rate;
+use swelkie_network::Latency;
 use swelkie_protocol::Rng;
 use swelkie_spec::{Concurrency, RunSpec};
 use swelkie_workloads::{Keys, SearchHints};
 
 use super::random::{log_uniform, pick, pick_weighted, round_time};
 use super::scenario::Scenario;
-use super::{Stage, Swarm};
+use super::{SMALL_CLUSTER, Stage, Swarm};
 use crate::search::profile::Profile;
 use crate::search::trial::two_digits;
 
@@ -34,11 +35,17 @@ const MAX_LENGTHENING: f64 = 4.0;
 
 /// The smallest number of operations of a scenario.
 const MIN_OPERATIONS: f64 = 25.0;
+const BURST_OPERATIONS: Range<f64> = 100.0..400.0;
 /// The smallest number of operations of a bulk run.
 const MIN_BULK_OPERATIONS: f64 = 700.0;
 /// The probability that all operations of a bulk run arrive within a time scale or two, which
 /// overflows batches and per-tick counters.
 const FLOOD_CHANCE: f64 = 0.2;
+
+/// The share of the runs of a transactional workload that have contention instead of faults.
+const CONTENTION_CHANCE: f64 = 0.3;
+/// The highest latency between adapters and servers. The timeouts of client libraries are unknown.
+const MAX_CLIENT_LATENCY: f64 = 0.01;
 
 // The ranges of the mean latency, in message scales.
 const LATENCY_SCALES: Range<f64> = 0.002..0.12;
@@ -50,6 +57,9 @@ const MIN_TIMEOUT_SCALES: f64 = 5.0;
 /// A timeout with which a request outlives several leaders, in time scales.
 const LONG_TIMEOUT_SCALES: f64 = 15.0;
 const LONG_TIMEOUT_CHANCE: f64 = 0.35;
+
+/// The probability that clients ask all nodes alike, although most of them refuse.
+const UNSTICKY_CHANCE: f64 = 0.25;
 
 /// The probability that a run of a queue dequeues only in its final drain.
 const DRAIN_ONLY_CHANCE: f64 = 0.4;
@@ -64,6 +74,8 @@ pub(super) enum Shape {
     Brief,
     /// Operations that overlap, on one key or a few.
     Burst,
+    /// Clients that are always busy with a few keys, and no faults.
+    Contention,
     /// Thousands of operations, which reach snapshots, full buffers and counters that wrap.
     Bulk,
     /// A long run with one long fault, during which retries run out and timeouts expire.
@@ -78,6 +90,7 @@ impl Shape {
             Shape::Steady => "steady",
             Shape::Brief => "brief",
             Shape::Burst => "burst",
+            Shape::Contention => "contention",
             Shape::Bulk => "bulk",
             Shape::LongOutage => "long-outage",
             Shape::Scenario(Scenario::Bridge { .. }) => "bridge",
@@ -115,9 +128,22 @@ impl Swarm<'_> {
         match stage {
             // The search waits for the profile, and real time is expensive.
             Stage::FaultFree if !self.given.sim() => self.simple_load(50.0 / 3.0),
-            Stage::FaultFree => self.simple_load(50.0),
+            // If profiling has not failed under a light load, there is no need to try that again.
+            Stage::FaultFree
+                if self.profile.is_valid
+                    && self.profile.failed_run.is_none()
+                    && self.may_contend() =>
+            {
+                self.contention_load()
+            }
+            Stage::FaultFree | Stage::Profiling => self.simple_load(50.0),
             Stage::Single(_) => self.simple_load(15.0),
             Stage::Swarm => {
+                let is_optional = self.hints().has_transactions && self.given.nemesis.is_none();
+                if is_optional && self.may_contend() && rng.random_bool(CONTENTION_CHANCE) {
+                    return self.contention_load();
+                }
+
                 let shape = self.draw_shape(rng);
                 self.load(shape, &self.draw_extent(shape, rng))
             }
@@ -125,13 +151,40 @@ impl Swarm<'_> {
     }
 
     /// Returns the load of a simple stage that lasts for a number of message scales.
-    fn simple_load(self, scales: f64) -> Load {
+    pub(super) fn simple_load(self, scales: f64) -> Load {
         let extent = Extent {
             length: scales * self.message_scale(),
             operations: 60.0,
             latency: self.message_scale() / 20.0,
         };
         self.load(Shape::Steady, &extent)
+    }
+
+    /// Returns `true` if the user's options leave the hunt to choose the load of a run without faults.
+    fn may_contend(self) -> bool {
+        let given = self.given;
+        let is_unrestricted =
+            given.rate.is_none() && given.time_limit.is_none() && given.faults.is_none();
+        is_unrestricted && given.has_workload() && given.sim()
+    }
+
+    /// Returns a load with one operation per latency, so that several are in progress at any time.
+    fn contention_load(self) -> Load {
+        // Isolation may fail only once in a thousand transactions.
+        let hints = self.hints();
+        let operations = if hints.has_transactions {
+            f64::from(hints.max_operations)
+        } else {
+            BURST_OPERATIONS.end
+        };
+        let latency = (self.message_scale() / 20.0).min(MAX_CLIENT_LATENCY);
+        Load {
+            shape: Shape::Contention,
+            time_limit: operations * latency + 1.5 * self.profile.startup_time.as_secs_f64(),
+            rate: two_digits(1.0 / latency),
+            latency,
+            fault_scale: self.scale(),
+        }
     }
 
     fn draw_shape(self, rng: &mut Rng) -> Shape {
@@ -163,7 +216,7 @@ impl Swarm<'_> {
 
     fn draw_extent(self, shape: Shape, rng: &mut Rng) -> Extent {
         let latency_scales = match shape {
-            Shape::Burst => BURST_LATENCY_SCALES,
+            Shape::Burst | Shape::Contention => BURST_LATENCY_SCALES,
             Shape::Steady | Shape::Brief | Shape::LongOutage | Shape::Scenario(_) => LATENCY_SCALES,
             Shape::Bulk => BULK_LATENCY_SCALES,
         };
@@ -181,10 +234,10 @@ impl Swarm<'_> {
                 paces = log_uniform(rng, 4.0, 14.0);
                 operations = log_uniform(rng, 25.0, 120.0);
             }
-            Shape::Burst => {
+            Shape::Burst | Shape::Contention => {
                 // An operation takes a few latencies, so up to about ten of them overlap.
                 let interval = latency * log_uniform(rng, 0.4, 4.0);
-                operations = log_uniform(rng, 100.0, 400.0);
+                operations = log_uniform(rng, BURST_OPERATIONS.start, BURST_OPERATIONS.end);
                 paces = (operations * interval / self.pace()).min(MAX_BURST_PACES);
             }
             Shape::Bulk => {
@@ -303,10 +356,21 @@ impl Swarm<'_> {
         (timeout > default).then(|| round_time(timeout))
     }
 
-    /// Draws the number of clients, their patience, and the keys that they use.
-    pub(super) fn vary_clients(self, options: &mut RunSpec, shape: Shape, rng: &mut Rng) {
+    /// Draws the number of clients, their latency and patience, and the keys that they use.
+    pub(super) fn vary_clients(self, options: &mut RunSpec, load: &Load, rng: &mut Rng) {
+        let shape = load.shape;
         let clients_per_node = pick(rng, self.client_counts(shape));
         options.concurrency = Some(Concurrency::PerNode(clients_per_node));
+        options
+            .sticky_clients
+            .take_if(|_| shape != Shape::Contention && rng.random_bool(UNSTICKY_CHANCE));
+
+        // Without latency, a server executes all statements of a transaction at one instant.
+        let needs_overlap = self.hints().has_transactions || shape == Shape::Contention;
+        if needs_overlap && self.given.server.is_some() && self.given.faults.is_none() {
+            let mean = round_time(load.latency.min(MAX_CLIENT_LATENCY));
+            options.client_latency = Some(Latency::exponential(mean));
+        }
 
         let long_timeout = round_time(LONG_TIMEOUT_SCALES * self.scale());
         let default = round_time(self.default_timeout());
@@ -324,6 +388,8 @@ impl Swarm<'_> {
         let key_counts: &[usize] = match shape {
             Shape::Burst => &[1, 2, 3, 5],
             Shape::Scenario(_) => &[2, 2, 3, 5],
+            // With fewer keys, most transactions would abort.
+            Shape::Contention => &[5, 10],
             _ => &[2, 4, 10, 10],
         };
         if let Keys::Shared {
@@ -350,14 +416,16 @@ impl Swarm<'_> {
             return match shape {
                 Shape::Burst | Shape::Bulk | Shape::Scenario(_) => &[2, 4, 8],
                 Shape::Steady | Shape::Brief | Shape::LongOutage => &[1, 4, 8],
+                Shape::Contention if self.nodes(SMALL_CLUSTER).len() == 1 => &[10, 16],
+                Shape::Contention => &[4, 8],
             };
         }
 
         // With many keys, a lost write is likely to be read before it is overwritten, and some
         // clients are free during a failover.
         match (shape, self.profile.has_failover) {
-            (Shape::Burst, false) => &[2, 2, 3],
-            (Shape::Burst, true) => &[2, 3, 8, 16, 16],
+            (Shape::Burst | Shape::Contention, false) => &[2, 2, 3],
+            (Shape::Burst | Shape::Contention, true) => &[2, 3, 8, 16, 16],
             (Shape::Bulk, _) => &[4, 8],
             (Shape::Scenario(_), false) => &[8, 16, 16],
             (_, false) => &[2, 4, 16],

@@ -141,7 +141,7 @@ impl Mix {
             Shape::Scenario(scenario) => mix.scenario = Some(scenario),
             Shape::LongOutage => mix.long_outage = chooser.pick(&LONG_OUTAGES),
             Shape::Bulk => mix.long_outage = chooser.choose(BULK_OUTAGE_CHANCE, &LONG_OUTAGES),
-            Shape::Steady | Shape::Brief | Shape::Burst => {}
+            Shape::Steady | Shape::Brief | Shape::Burst | Shape::Contention => {}
         }
 
         let has_lone_outage =

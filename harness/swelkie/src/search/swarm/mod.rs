@@ -48,20 +48,22 @@ use self::mix::Mix;
 use self::random::{log_uniform, pick_weighted, round_time};
 use self::scenario::Scenario;
 use self::schedule::{MAX_CLOCK_STEP, ScheduleBuilder, Setting};
-use super::profile::{BACKLOG_OPERATIONS, Profile};
+use super::profile::{BACKLOG_OPERATIONS, FailedRun, Profile};
 
 /// The options whose defaults a hunt replaces.
-pub const DRAWN_OPTIONS: [Key; 14] = [
+pub const DRAWN_OPTIONS: [Key; 16] = [
     Key::NodeCount,
     Key::TimeLimit,
     Key::Rate,
     Key::Concurrency,
+    Key::StickyClients,
     Key::RpcTimeout,
     Key::KeyCount,
     Key::MaxWritesPerKey,
     Key::MaxTxnLength,
     Key::Latency,
     Key::LatencyDist,
+    Key::ClientLatency,
     Key::NemesisInterval,
     Key::DiskLatency,
     Key::Recovery,
@@ -98,6 +100,8 @@ fn is_opt_in(kind: FaultKind) -> bool {
 /// The usual number of nodes, which is the smallest that tolerates a failure.
 const SMALL_CLUSTER: usize = 3;
 const LARGE_CLUSTER: usize = 5;
+/// The other numbers of nodes, whose quorums are special cases. They take turns in every tenth seed.
+const UNUSUAL_CLUSTERS: [usize; 3] = [4, 7, 2];
 
 /// Returns the probability of a large cluster, which doubles the cost of a run.
 fn large_cluster_chance(shape: Shape) -> f64 {
@@ -106,6 +110,7 @@ fn large_cluster_chance(shape: Shape) -> f64 {
         Shape::Scenario(Scenario::Bridge { .. } | Scenario::Flapping { .. }) => 0.2,
         Shape::Scenario(_) => 0.04,
         Shape::Steady | Shape::Brief | Shape::Burst | Shape::Bulk | Shape::LongOutage => 0.15,
+        Shape::Contention => 0.0,
     }
 }
 
@@ -117,6 +122,8 @@ const EXPLORE_CHANCE: f64 = 0.1;
 pub(super) enum Stage {
     /// One run without faults.
     FaultFree,
+    /// The profiling run that has failed, if any.
+    Profiling,
     /// One run with a single fault.
     Single(FaultKind),
     /// Any number of runs, each with its own configuration.
@@ -128,6 +135,7 @@ impl Stage {
     pub(super) fn name(self) -> String {
         match self {
             Stage::FaultFree => "fault-free".to_owned(),
+            Stage::Profiling => "profiling".to_owned(),
             Stage::Single(kind) => format!("one {kind}"),
             Stage::Swarm => "swarm".to_owned(),
         }
@@ -158,7 +166,7 @@ impl Swarm<'_> {
     /// Returns the stages that apply to the user's options.
     pub(super) fn stages(self) -> Vec<Stage> {
         let available = self.available_kinds(self.nodes(SMALL_CLUSTER).len());
-        let mut stages = vec![Stage::FaultFree];
+        let mut stages = vec![Stage::FaultFree, Stage::Profiling];
         for kind in [FaultKind::Kill, FaultKind::Partition] {
             if available.contains(&kind) {
                 stages.push(Stage::Single(kind));
@@ -171,9 +179,19 @@ impl Swarm<'_> {
     /// Draws the run with `seed`. Changing the order of the draws changes the meaning of every
     /// seed.
     pub(super) fn draw(self, stage: Stage, seed: u64) -> Draw {
+        if stage == Stage::Profiling
+            && let Some(failed) = &self.profile.failed_run
+        {
+            return self.repeat(failed);
+        }
+
         let rng = &mut Seed(seed).fork("swarm");
         let load = self.draw_load(stage, rng);
-        let mut nodes = self.draw_nodes(stage, load.shape, rng);
+        let mut nodes = self.draw_nodes(stage, seed, load.shape, rng);
+        if load.shape == Shape::Contention {
+            return self.draw_contention(seed, &load, nodes.len(), rng);
+        }
+
         let operator = self.draw_operator(stage, seed, &mut nodes);
         let setting = self.setting(&nodes, &load);
         let mix = match &operator {
@@ -182,7 +200,7 @@ impl Swarm<'_> {
         };
 
         let pattern = match (stage, &operator) {
-            (Stage::FaultFree | Stage::Single(_), _) => "simple",
+            (Stage::FaultFree | Stage::Profiling | Stage::Single(_), _) => "simple",
             (Stage::Swarm, Some(operator)) if operator.is_alone => "operator",
             (Stage::Swarm, _) => load.shape.name(),
         };
@@ -224,7 +242,7 @@ impl Swarm<'_> {
             }
             let schedule = match stage {
                 Stage::Single(kind) => builder.single(kind),
-                Stage::FaultFree | Stage::Swarm => builder.random(&mix, self.gap()),
+                _ => builder.random(&mix, self.gap()),
             };
             spec.faults = Some(schedule.into());
         }
@@ -233,6 +251,41 @@ impl Swarm<'_> {
             kinds,
             has_service_fault,
             pattern,
+        }
+    }
+
+    /// Returns a profiling run, with the time to recover that any other run gets.
+    fn repeat(self, failed: &FailedRun) -> Draw {
+        let load = Load {
+            time_limit: failed.spec.time_limit().as_secs_f64(),
+            ..self.simple_load(1.0)
+        };
+        let recovery = round_time(self.recovery(&load, &Mix::default()));
+        let repeated = RunSpec {
+            recovery: Some(self.given.recovery.unwrap_or(recovery)),
+            ..failed.spec.clone()
+        };
+        Draw {
+            spec: RunSpec {
+                nemesis: None,
+                nemesis_interval: None,
+                ..repeated.or(self.given)
+            },
+            kinds: failed.kinds.clone(),
+            has_service_fault: false,
+            pattern: "profiling",
+        }
+    }
+
+    /// Draws a run without faults, which would only take time from the operations.
+    fn draw_contention(self, seed: u64, load: &Load, node_count: usize, rng: &mut Rng) -> Draw {
+        let mut spec = self.draw_options(Stage::Swarm, load, &Mix::default(), node_count, rng);
+        spec.seed = Some(Seed(seed));
+        Draw {
+            spec,
+            kinds: Vec::new(),
+            has_service_fault: false,
+            pattern: load.shape.name(),
         }
     }
 
@@ -367,17 +420,26 @@ impl Swarm<'_> {
         }
     }
 
-    /// Returns the names of the nodes. The swarm stage occasionally draws a large cluster, unless
-    /// the user's options may depend on the number of nodes.
-    fn draw_nodes(self, stage: Stage, shape: Shape, rng: &mut Rng) -> Vec<String> {
-        let is_large = stage == Stage::Swarm
-            && !self.may_name_nodes()
-            && rng.random_bool(large_cluster_chance(shape));
-        self.nodes(if is_large {
+    /// Returns the names of the nodes. The swarm stage occasionally draws another number of them,
+    /// unless the user's options may depend on that number.
+    fn draw_nodes(self, stage: Stage, seed: u64, shape: Shape, rng: &mut Rng) -> Vec<String> {
+        if stage != Stage::Swarm || self.may_name_nodes() {
+            return self.nodes(SMALL_CLUSTER);
+        }
+
+        let is_large = rng.random_bool(large_cluster_chance(shape));
+        let unusual = UNUSUAL_CLUSTERS[(seed / 10) as usize % UNUSUAL_CLUSTERS.len()];
+        // A bridge has a node on each side, and a corrupted node needs a quorum to repair it.
+        let needs_three = matches!(shape, Shape::Scenario(Scenario::Bridge { .. }))
+            || self.given.nemesis().contains(&FaultKind::Corrupt);
+        let count = if seed % 10 == 9 && (unusual > SMALL_CLUSTER || !needs_three) {
+            unusual
+        } else if is_large {
             LARGE_CLUSTER
         } else {
             SMALL_CLUSTER
-        })
+        };
+        self.nodes(count)
     }
 
     /// Returns `true` if files or roles may fit only one number of nodes.
@@ -387,7 +449,7 @@ impl Swarm<'_> {
 
     fn draw_mix(self, stage: Stage, run: &Setting, rng: &mut Rng) -> Mix {
         match stage {
-            Stage::FaultFree => Mix::default(),
+            Stage::FaultFree | Stage::Profiling => Mix::default(),
             Stage::Single(kind) => Mix {
                 series: vec![kind],
                 ..Mix::default()
@@ -431,6 +493,7 @@ impl Swarm<'_> {
             recovery: Some(round_time(self.recovery(load, mix))),
             // Nodes that have converged rarely diverge again.
             agreement: Some(round_time((3.0 * self.scale()).max(0.5))),
+            sticky_clients: self.profile.rejects_requests.then_some(true),
             ..RunSpec::default()
         };
         let properties = self.given.workload_properties();
@@ -447,7 +510,7 @@ impl Swarm<'_> {
 
     /// Draws the options that vary only in the swarm stage.
     fn vary_options(self, options: &mut RunSpec, load: &Load, rng: &mut Rng) {
-        self.vary_clients(options, load.shape, rng);
+        self.vary_clients(options, load, rng);
 
         // With varying latencies, a fault can strike when only some nodes have received a message.
         let shapes = [

@@ -343,6 +343,56 @@ fn some_runs_contend_for_one_key_and_a_few_are_large() {
 }
 
 #[test]
+fn thirty_seeds_cover_every_size_of_cluster() {
+    let specs = specs(&program("lin-kv").build(), &profile(200));
+    let sizes: BTreeSet<usize> = specs[..30].iter().map(|spec| spec.nodes().len()).collect();
+    assert!(sizes.is_superset(&[2, 3, 4, 7].into()), "{sizes:?}");
+}
+
+#[test]
+fn corruption_gets_at_least_three_nodes() {
+    let given = program("lin-kv").nemesis([FaultKind::Corrupt]).build();
+    let specs = specs(&given, &profile(200));
+    assert!(specs.iter().all(|spec| spec.nodes().len() >= 3));
+}
+
+#[test]
+fn clients_are_mostly_sticky_if_followers_refuse() {
+    for (rejects_requests, expected) in [(false, 0..1), (true, 130..170)] {
+        let profile = Profile {
+            rejects_requests,
+            ..profile(200)
+        };
+        let specs = specs(&program("lin-kv").build(), &profile);
+        let sticky = specs.iter().filter(|spec| spec.sticky_clients.is_some());
+        assert!(expected.contains(&sticky.count()));
+    }
+}
+
+#[test]
+fn every_hunt_starts_with_contention_and_transactions_return_to_it() {
+    let profile = &Profile {
+        is_valid: true,
+        ..profile(200)
+    };
+    for (workload, operations, expected) in
+        [("lin-kv", 400.0, 0..1), ("txn-list-append", 2000.0, 40..80)]
+    {
+        let given = &RunSpec {
+            server: Some(vec![swelkie_spec::NodePath::new("/bin/cat")]),
+            ..program(workload).build()
+        };
+        let first = Swarm { given, profile }.draw(Stage::FaultFree, 1).spec;
+        assert!(first.faults.is_none() && first.client_latency.is_some());
+        assert!(operations_in(&first, first.time_limit()) >= operations);
+
+        let specs = specs(given, profile);
+        let fault_free = specs.iter().filter(|spec| spec.faults.is_none());
+        assert!(expected.contains(&fault_free.count()));
+    }
+}
+
+#[test]
 fn only_an_expensive_startup_lengthens_runs() {
     let [usual, idle, busy, expensive] =
         [(0, 100), (3000, 100), (50_000, 100_000), (50_000, 10_000)].map(

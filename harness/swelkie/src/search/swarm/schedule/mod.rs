@@ -18,6 +18,7 @@ use swelkie_faults::{FaultKind, ScheduleSpec};
 use swelkie_protocol::units::HumanDuration;
 use swelkie_protocol::{CrashPoint, Rng};
 
+use super::SMALL_CLUSTER;
 use super::disk::DiskFaults;
 use super::load::Shape;
 use super::mix::Mix;
@@ -344,9 +345,15 @@ impl<'a> ScheduleBuilder<'a> {
     }
 
     /// Draws the time from the start of a fault that lasts for `duration` to the start of the next.
-    /// The result can be shorter than `duration`, so consecutive faults sometimes overlap.
+    /// Consecutive faults sometimes overlap, but a cluster that cannot spare a node is whole for about
+    /// half of the time.
     fn gap_after(&mut self, series: &Series, duration: f64) -> f64 {
-        series.typical_gap.max(0.8 * duration) * log_uniform(self.rng, 0.6, 1.7)
+        let durations = if self.run.nodes.len() < SMALL_CLUSTER {
+            2.0
+        } else {
+            0.8
+        };
+        series.typical_gap.max(durations * duration) * log_uniform(self.rng, 0.6, 1.7)
     }
 
     /// Returns the shortest time between repetitions that keeps their number within the limit.
@@ -433,12 +440,13 @@ impl<'a> ScheduleBuilder<'a> {
     /// Draws the names of the nodes that one fault affects.
     fn targets(&mut self, aim: Aim, start: &Start) -> Vec<String> {
         let mut targets = vec![self.target(aim, start)];
-        // A larger cluster must also tolerate the failure of two nodes.
-        if aim != Aim::All && self.run.nodes.len() > 3 && self.rng.random_bool(0.7) {
-            targets.push(pick(self.rng, self.run.nodes));
-            targets.dedup();
+        // A larger cluster must also tolerate the failure of up to half of its nodes.
+        for _ in 1..self.run.nodes.len() / 2 {
+            if aim != Aim::All && self.rng.random_bool(0.7) {
+                targets.push(pick(self.rng, self.run.nodes));
+            }
         }
-        targets
+        targets.into_iter().unique().collect()
     }
 
     /// Selects the processes of `targets`, or their links to other nodes.
