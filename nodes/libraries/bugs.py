@@ -2,20 +2,48 @@
 """Measure how often `swelkie hunt` finds the published bugs in bugs.toml.
 
 Prints each hunt to stderr, and a Markdown table to stdout. Fails if a fixed version has the finding,
-but not if a hunt misses a bug. Needs Python 3.11, pip and Cargo.
+but not if a hunt misses a bug. Needs Python 3.11, pip, Cargo and, for servers, micromamba.
 """
 
-import argparse, functools, json, os, re, shutil, signal, subprocess, sys, tempfile, tomllib
+import argparse, functools, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, tomllib
 from collections import Counter
 from operator import itemgetter
 from pathlib import Path
 
 LIBRARIES = Path(__file__).resolve().parent
+ADAPTERS = LIBRARIES.parent / "adapters"
+CLIENTS = ["flask==3.1.3", "gunicorn==27.0.1", "psycopg2-binary==2.9.13", "pymongo==4.10.1", "pymysql==1.2.4"]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", LIBRARIES / "../../target")).resolve()
 WORK = TARGET / "published-bugs"
 # The runs of a hunt have consecutive seeds, which must not overlap with those of the next hunt.
 SEED_SPACING = 10_000
 INCOMPLETE = 2
+
+def pip_install(directory, *packages):
+    if not directory.exists():
+        pip = [sys.executable, "-m", "pip", "install", "--quiet", "--target", directory]
+        subprocess.run([*pip, *packages], check=True)
+
+def python_flags(packages, *programs):
+    # The nodes must use the Python for which pip has chosen the wheels.
+    path = ":".join(map(str, [Path(sys.executable).parent, *programs, os.defpath]))
+    return [f"--env=PATH={path}", f"--env=PYTHONPATH={packages}"]
+
+@functools.cache
+def install_server(adapter, package, version):
+    """Install a version of a server. Return its initial data, and the flags that run the adapter."""
+    source = ADAPTERS / adapter
+    directory = WORK / f"{package}-{version}"
+    if not directory.exists():
+        create = ["micromamba", "create", "--quiet", "--yes", "--channel", "conda-forge"]
+        subprocess.run([*create, "--prefix", directory, f"{package}={version}"], check=True, stdout=sys.stderr)
+    pip_install(WORK / "clients", *CLIENTS)
+
+    data = directory / "initial-data"
+    if (source / "prepare.sh").exists() and not data.exists():
+        path = f"{directory / 'bin'}:{os.environ['PATH']}"
+        subprocess.run([source / "prepare.sh", data], env={**os.environ, "PATH": path}, check=True)
+    return data, ["--bin", source / "adapter.py", *python_flags(WORK / "clients", directory / "bin")]
 
 @functools.cache
 def install(node, library, version, features):
@@ -24,13 +52,8 @@ def install(node, library, version, features):
     directory = WORK / f"{library}-{version}"
 
     if (source / "node.py").exists():
-        if not directory.exists():
-            pip = [sys.executable, "-m", "pip", "install", "--quiet", "--target", directory]
-            subprocess.run([*pip, f"{library}=={version}"], check=True)
-        # The nodes must use the Python for which pip has chosen the wheels.
-        path = f"{Path(sys.executable).parent}:{os.defpath}"
-        environment = [f"--env=PATH={path}", f"--env=PYTHONPATH={directory}"]
-        return ["--bin", source / "node.py", *environment]
+        pip_install(directory, f"{library}=={version}")
+        return ["--bin", source / "node.py", *python_flags(directory)]
 
     # Build a copy, because selecting the version changes the lock file.
     shutil.copytree(source, directory, dirs_exist_ok=True, ignore=shutil.ignore_patterns("target"))
@@ -41,10 +64,17 @@ def install(node, library, version, features):
     output = TARGET / ("debug" if options.profile == "dev" else options.profile)
     return ["--bin", shutil.copy(output / f"{node}-node", directory)]
 
-def node_flags(bug, version):
+def node_flags(bug, variant, version=None):
+    """Return the flags for the `buggy` or the `fixed` variant."""
     library = bug["library"]
-    program = install(bug.get("node", library), library, version, bug.get("features", ""))
-    return ["-w", bug["workload"], *program, *bug.get("flags", "").split()]
+    version = version or bug[variant]
+    flags = shlex.split(bug.get("flags", "")) + shlex.split(bug.get(f"{variant}_flags", ""))
+    if "adapter" in bug:
+        data, program = install_server(bug["adapter"], library, version)
+        flags = [flag.format(adapters=ADAPTERS, data=data) for flag in flags]
+    else:
+        program = install(bug.get("node", library), library, version, bug.get("features", ""))
+    return ["-w", bug["workload"], *program, *flags]
 
 def command(subcommand, *flags):
     return [options.swelkie, subcommand, "--json", "--store", WORK / "store", *flags]
@@ -58,7 +88,7 @@ def run_hunt(*flags, until):
         progress = ""
         for line in process.stderr:
             progress += line
-            if until and all(cause in progress for cause in until):
+            if until and all(re.search(cause, progress) for cause in until):
                 process.terminate()
                 until = ()
 
@@ -67,45 +97,57 @@ def run_hunt(*flags, until):
         output.seek(0)
         return process.returncode, json.load(output)
 
-def hunt(name, bug, version, index, until=()):
-    """Return the exit status of a hunt, and its finding of the bug or `None`."""
+def hunt(name, bug, variant, index, until=()):
+    """Return the exit status of a hunt, and its finding of the bug or `None`, and its number of runs."""
     seed = index * SEED_SPACING
     flags = ["--nemesis", bug["nemesis"]] if "nemesis" in bug else []
-    flags += [f"--seed={seed}", *options.hunt_flags.split(), *node_flags(bug, version)]
+    flags += [f"--seed={seed}", *options.hunt_flags.split(), *node_flags(bug, variant)]
     status, report = run_hunt(*flags, until=until)
 
-    findings = {finding["cause"]: finding for finding in report["findings"]}
-    summary = f"{', '.join(findings) or 'nothing'} in {report['coverage']['runs']} runs"
-    print(f"{name}, {version}, seed {seed}: {summary}", file=sys.stderr)
-    return status, findings.get(bug["cause"])
+    coverage = report["coverage"]
+    causes = ", ".join(finding["cause"] for finding in report["findings"])
+    summary = f"{causes or 'nothing'} in {coverage['runs']} runs, {coverage['undecided']} undecided"
+    print(f"{name}, {variant}, seed {seed}: {summary}", file=sys.stderr)
+
+    matches = (finding for finding in report["findings"] if re.fullmatch(bug["cause"], finding["cause"]))
+    return status, next(matches, None), coverage["runs"]
 
 def measure(name, bug):
-    """Print the row of a bug. Return whether the fixed version was tested and lacks the finding."""
+    """Print the row of a bug. Return `False` if the fixed version has the finding, or was not tested."""
     release = itemgetter("library", "buggy")
     causes = tuple(other["cause"] for other in bugs.values() if release(other) == release(bug))
 
     # Only the first finding is minimized, and only its seed is repeated on the fixed version.
     findings = {}
+    runs = []
     for index in range(1, options.seeds + 1):
-        _, finding = hunt(name, bug, bug["buggy"], index, until=causes if findings else ())
+        _, finding, count = hunt(name, bug, "buggy", index, until=causes if findings or options.quick else ())
         if finding:
             findings[index] = finding
+            runs.append(count)
     first = min(findings, default=1)
-    fixed_status, fixed_finding = hunt(name, bug, bug["fixed"], first)
 
     patterns = Counter(finding["pattern"] for finding in findings.values())
+    if options.quick:
+        detail = str(statistics.median_high(runs)) if runs else ""
+    else:
+        detail = findings[first]["minimized"] if findings else ""
     cells = [
-        f"{bug['library']} {bug['buggy']}",
-        f"[{bug['summary']}]({bug['reference']})",
+        bug.get("name", f"{bug['library']} {bug['buggy']}"),
+        f"[{bug['summary']}]({bug['reference']})" if "reference" in bug else bug["summary"],
         f"{len(findings)} of {options.seeds}",
-        findings[first]["minimized"] if findings else "",
+        detail,
         ", ".join(pattern for pattern, _ in patterns.most_common()),
     ]
     print("|", " | ".join(cells), "|", flush=True)
+
+    if options.quick or "fixed" not in bug:
+        return True
+    fixed_status, fixed_finding, _ = hunt(name, bug, "fixed", first)
     return fixed_status != INCOMPLETE and not fixed_finding
 
-def run_example(name, bug, version):
-    flags = ["--sim", "--faults=-", *bug["example"]["flags"].split(), *node_flags(bug, version)]
+def run_example(name, bug, variant, version):
+    flags = ["--sim", "--faults=-", *bug["example"]["flags"].split(), *node_flags(bug, variant, version)]
     schedule = bug["example"]["schedule"]
     process = subprocess.run(command("test", *flags), input=schedule, capture_output=True, text=True)
     if process.returncode not in (0, 1, INCOMPLETE):
@@ -118,8 +160,8 @@ def run_example(name, bug, version):
 
 def check_example(name, bug):
     """Return whether the example shows the bug, and is valid with the fixed version."""
-    _, causes = run_example(name, bug, bug["buggy"])
-    fixed_status, _ = run_example(name, bug, bug["example"].get("fixed", bug["fixed"]))
+    _, causes = run_example(name, bug, "buggy", bug["buggy"])
+    fixed_status, _ = run_example(name, bug, "fixed", bug["example"].get("fixed", bug["fixed"]))
     return bug["cause"] in causes and fixed_status == 0
 
 parser = argparse.ArgumentParser(description=__doc__)
@@ -128,16 +170,19 @@ parser.add_argument("filter", nargs="?", default="", help="select the bugs whose
 parser.add_argument("--seeds", type=int, default=5, help="hunt this many times for each bug")
 parser.add_argument("--hunt-flags", default="", help="add flags, as in --hunt-flags='--budget 20s'")
 parser.add_argument("--profile", default="release", help="build nodes with this Cargo profile")
+parser.add_argument("--quick", action="store_true", help="end each hunt at its finding, and skip the fixed versions")
 parser.add_argument("--examples", action="store_true", help="run each bug's example, and no hunts")
 options = parser.parse_args()
 
 table = tomllib.loads((LIBRARIES / "bugs.toml").read_text())
 bugs = {name: bug for name, bug in table.items() if re.search(options.filter, name)}
+if options.examples:
+    bugs = {name: bug for name, bug in bugs.items() if "example" in bug}
 if not bugs:
     parser.error(f"no bug matches `{options.filter}`")
 
 if not options.examples:
-    print("| Library | Bug | Found | Minimized run | Found by |")
+    print(f"| System | Bug | Found | {'Median runs' if options.quick else 'Minimized run'} | Found by |")
     print("|---|---|---|---|---|")
 check = check_example if options.examples else measure
 if failed := [name for name, bug in bugs.items() if not check(name, bug)]:

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Creates the directory `data` for --initial-data, so that no run has to wait for initdb.
+# Creates the given directory, or else `data`, for --initial-data, so that no run has to wait for initdb.
 set -eu
-data=$(realpath "$(dirname "$0")")/data
+data=$(realpath "${1:-$(dirname "$0")/data}")
 
 # PostgreSQL refuses to run as root, and its own user may have no access to this directory.
 cd "$(mktemp -d)"
