@@ -47,3 +47,7 @@ pub use cluster::Cluster;
 pub use conditions::{Broadcast, Conditions, Origin};
 pub use swelkie_nodes::lab::Adjacency;
 pub use trial::{EndReason, Milestone, Reach, Trial, TrialTraffic};
+
+/// Advice for a user who names a program where the lab expects a strategy.
+pub const PROGRAM_HELP: &str = "the lab runs only strategies in Rust; to measure a program, use \
+    `swelkie compare --sim --contender './node.py ARGUMENT' --stress-count 5`";

@@ -57,7 +57,7 @@ pub(crate) struct ExperimentFlags {
     /// Override the experiment's seed
     #[arg(long)]
     seed: Option<u64>,
-    /// Run ten times as many trials, and include the experiment's slow cells
+    /// Run more trials for narrower intervals, and include the experiment's slow cells
     #[arg(long)]
     full: bool,
     /// Show these comma-separated metrics

@@ -168,6 +168,7 @@ impl MergedExperiment {
                 description: shard.description,
                 source: shard.source,
                 trials: shard.trials,
+                full_trials: shard.trials,
                 seed: Seed(shard.seed),
                 cells: Vec::new(),
                 searches: Vec::new(),

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Args;
+use swelkie::nodes::registry::SpecError;
 use swelkie::{ExitStatus, Harness, InputFile, Registry, Seed};
+use swelkie_lab::PROGRAM_HELP;
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 
 use super::{ExperimentFlags, RunFlags, execute};
@@ -102,7 +104,13 @@ impl ThresholdArguments {
     /// Returns an experiment that consists of the requested search.
     fn experiment(&self, registry: &Registry) -> Result<Experiment> {
         let spec = self.builtin.trim();
-        registry.resolve(spec).map_err(usage_error)?;
+        match registry.resolve(spec) {
+            Ok(_) => {}
+            Err(error @ SpecError::UnknownNode { similar: None, .. }) => {
+                bail_usage!("{error}\nhelp: {PROGRAM_HELP}");
+            }
+            Err(error) => return Err(usage_error(error)),
+        }
 
         let vary = &self.vary;
         let (name, assignments) = spec.split_once(':').unwrap_or((spec, ""));

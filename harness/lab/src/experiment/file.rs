@@ -23,6 +23,8 @@ pub(super) struct ExperimentFile {
     pub source: String,
     pub seed: u64,
     pub trials: Option<NonZeroU64>,
+    #[serde(rename = "full-trials")]
+    pub full_trials: Option<NonZeroU64>,
     pub defaults: Option<Spanned<Block>>,
     pub cells: Vec<Spanned<Block>>,
     pub threshold: Vec<Spanned<SearchBlock>>,

@@ -37,7 +37,7 @@ use load::Loader;
 /// The default number of trials per cell.
 const DEFAULT_TRIALS: u64 = 10_000;
 
-/// The factor by which `--full` multiplies the number of trials.
+/// The factor by which `--full` multiplies the number of trials by default.
 const FULL_TRIALS_FACTOR: u64 = 10;
 
 /// A parsed experiment file. See the [module documentation](self).
@@ -53,6 +53,8 @@ pub struct Experiment {
     pub source: String,
     /// The number of trials per cell.
     pub trials: u64,
+    /// The number of trials per cell with `--full`.
+    pub full_trials: u64,
     /// The seed from which all trial seeds are derived.
     pub seed: Seed,
     /// The cells, in file order.
@@ -86,13 +88,18 @@ impl Experiment {
         let defaults = default_block.map(Spanned::into_inner).unwrap_or_default();
         let loader = Loader::new(path, source, defaults, registry);
 
+        let trials = file.trials.map_or(DEFAULT_TRIALS, NonZeroU64::get);
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         Ok(Experiment {
             title: file.title.unwrap_or_else(|| name.to_string()),
             name: name.into_owned(),
             description: file.description,
             source: file.source,
-            trials: file.trials.map_or(DEFAULT_TRIALS, NonZeroU64::get),
+            trials,
+            full_trials: match file.full_trials {
+                Some(trials) => trials.get(),
+                None => trials.saturating_mul(FULL_TRIALS_FACTOR),
+            },
             seed: Seed(file.seed),
             cells: expand::cells(&loader, &file.cells)?,
             searches: expand::threshold_searches(&loader, &file.threshold)?,
@@ -125,17 +132,18 @@ impl Experiment {
             description: String::new(),
             source: String::new(),
             trials: 0,
+            full_trials: 0,
             seed,
             cells: Vec::new(),
             searches,
         })
     }
 
-    /// Applies `--full`. If `full` is set, runs ten times as many trials. Otherwise removes the
+    /// Applies `--full`. If `full` is set, runs more trials. Otherwise removes the
     /// cells and searches that are marked `full`.
     pub fn prepare(&mut self, full: bool) {
         if full {
-            self.trials *= FULL_TRIALS_FACTOR;
+            self.trials = self.full_trials;
         } else {
             self.cells.retain(|cell| !cell.full);
             self.searches.retain(|search| !search.cell.full);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use swelkie_faults as faults;
 use swelkie_network::Latency;
-use swelkie_nodes::registry::NodeEntry;
+use swelkie_nodes::registry::{NodeEntry, SpecError};
 use swelkie_protocol::diagnostic::{Diagnostic, Span, did_you_mean};
 use swelkie_protocol::units::{
     Unit, UnitError, parse_duration, parse_fraction, parse_rate, parse_size,
@@ -19,7 +19,7 @@ use super::matrix::Combination;
 use crate::cell::{
     Cell, CellError, CellTopology, ClockMode, ScheduleFile, Until, adjacency, node_ids,
 };
-use crate::{Origin, executable};
+use crate::{Origin, PROGRAM_HELP, executable};
 
 /// The maximum number of nodes, and of broadcasts, in a trial.
 const MAX_COUNT: u32 = 10_000_000;
@@ -121,7 +121,13 @@ impl<'a> CellParser<'a> {
                 CellError::TooLarge(_) => "broadcasts",
                 CellError::HorizonTooLong(_) => "horizon",
             };
-            self.error(key, error.to_string())
+            let diagnostic = self.error(key, error.to_string());
+            match error {
+                CellError::Strategy(SpecError::UnknownNode { similar: None, .. }) => {
+                    diagnostic.with_help(PROGRAM_HELP)
+                }
+                _ => diagnostic,
+            }
         })
     }
 

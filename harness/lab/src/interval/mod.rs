@@ -54,6 +54,15 @@ impl Interval {
         self.low <= value && value <= self.high
     }
 
+    /// Returns the part of the interval that a fraction can be in.
+    #[must_use]
+    pub fn of_fraction(self) -> Interval {
+        Interval {
+            low: self.low.clamp(0.0, 1.0),
+            high: self.high.clamp(0.0, 1.0),
+        }
+    }
+
     /// Returns half the distance between the bounds.
     #[must_use]
     pub(crate) fn half_width(self) -> f64 {

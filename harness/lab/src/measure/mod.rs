@@ -217,7 +217,15 @@ impl Measurements {
         };
 
         let moments = self.sums[sum.index()];
-        (moments.count > 0).then(|| Estimate::mean(moments, unit, confidence))
+        if moments.count == 0 {
+            return None;
+        }
+
+        let mut estimate = Estimate::mean(moments, unit, confidence);
+        if matches!(metric, Metric::Rejected | Metric::Coverage) {
+            estimate.interval = estimate.interval.of_fraction();
+        }
+        Some(estimate)
     }
 }
 

@@ -510,3 +510,43 @@ fn full_flag_multiplies_trials_by_ten() {
     let outputs = ["-j1", "--full"].map(|flag| lab_ok(directory.path(), &["five.toml", flag]));
     insta::assert_snapshot!(outputs.join("\n"));
 }
+
+#[test]
+fn full_flag_can_have_its_own_trials() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let experiment = "trials = 7\nfull-trials = 11\ndefaults = { strategy = 'flood' }";
+    fs::write(directory.path().join("few.toml"), experiment).expect("a file");
+    assert!(lab_ok(directory.path(), &["few.toml", "--full"]).contains(" 11\n"));
+}
+
+#[test]
+fn interval_of_a_fraction_stays_within_zero_and_one() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let experiment = "trials = 20\ndefaults = { strategy = 'sample:share=0.63', nodes = 5 }";
+    fs::write(directory.path().join("five.toml"), experiment).expect("a file");
+    let out = lab_ok(
+        directory.path(),
+        &["five.toml", "--metrics", "coverage,residue"],
+    );
+    assert!(out.contains(", 1.000]") && out.contains("[0, "), "{out}");
+}
+
+#[test]
+fn program_is_referred_to_compare() {
+    let directory = tempfile::tempdir().expect("a directory");
+    fs::write(
+        directory.path().join("my.toml"),
+        "defaults = { strategy = './my.py' }",
+    )
+    .expect("a file");
+    for arguments in [
+        &["my.toml"][..],
+        &["threshold", "--builtin", "./my.py", "--vary", "p"],
+    ] {
+        let output = combined_output(&lab(directory.path(), arguments));
+        assert!(
+            output.contains("swelkie compare --sim --contender"),
+            "{output}"
+        );
+    }
+}
