@@ -1,13 +1,15 @@
 //! `swelkie compare`: runs several nodes on one workload, as a suite with one test per node.
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use itertools::Itertools as _;
 use swelkie::suite::{self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile, SuiteKind};
-use swelkie::{ExitStatus, Harness, Key, Registry, RunSpec, ValueLabels};
+use swelkie::{ExitStatus, Harness, Key, NodePath, Registry, RunSpec, ValueLabels};
 
 use crate::arguments::TestArguments;
 use crate::error::{bail_usage, usage_error};
@@ -38,6 +40,7 @@ pub(crate) fn examples() -> String {
 Examples:
   swelkie compare --all --sort median
   swelkie compare --builtin flood --builtin sample:fanout=7 --bin ./my-node
+  swelkie compare --sim --contender 'p63=./node.py 0.63' --contender 'p90=./node.py 0.9' --stress-count 5
   swelkie compare --builtin flood-retry --builtin sample --nemesis partition,kill --stress-count 20
 
 The workload is defined by this suite. All options in `swelkie test --help` override it:
@@ -77,6 +80,10 @@ pub(crate) struct CompareArguments {
     /// Compare every gossip strategy, and show what each is good for
     #[arg(long, help_heading = TARGET)]
     all: bool,
+    /// Compare a program with arguments of its own, as in 'p63=./node.py 0.63'; the name is
+    /// optional (repeatable)
+    #[arg(long, help_heading = TARGET, value_name = "[NAME=]COMMAND", value_parser = parse_contender)]
+    contender: Vec<NamedCommand>,
     /// Run built-in nodes as real processes instead of simulating them
     #[arg(long, help_heading = TARGET, conflicts_with = Key::Sim.name())]
     live: bool,
@@ -96,9 +103,35 @@ fn metric_parser() -> impl TypedValueParser<Value = RankingMetric> {
         .map(|key| RankingMetric::from_key(&key).expect("clap accepts only the listed keys"))
 }
 
+/// The value of a `--contender`.
+#[derive(Clone, Debug)]
+struct NamedCommand {
+    name: String,
+    program: String,
+    arguments: Vec<String>,
+}
+
+fn parse_contender(text: &str) -> Result<NamedCommand, &'static str> {
+    // Any other `=` is part of a path or of an argument.
+    let is_name = |name: &str| !name.is_empty() && !name.contains([' ', '/', '\'', '"']);
+    let (name, command) = match text.split_once('=') {
+        Some((name, command)) if is_name(name) => (name, command),
+        _ => (text.trim(), text),
+    };
+
+    let mut words = shlex::split(command)
+        .ok_or("a quote is not closed")?
+        .into_iter();
+    Ok(NamedCommand {
+        name: name.to_owned(),
+        program: words.next().ok_or("expected a program and its arguments")?,
+        arguments: words.collect(),
+    })
+}
+
 /// A node to compare.
 struct Contender {
-    /// The value of its `--builtin` or `--bin`.
+    /// The value of its `--builtin` or `--bin`, or the name of its `--contender`.
     name: String,
     spec: RunSpec,
 }
@@ -156,8 +189,17 @@ impl CompareArguments {
         if contenders.is_empty() {
             bail_usage!(
                 "nothing to compare\n\
-                 help: pass --all, or any number of --bin and --builtin options (built-in nodes for broadcast: {})",
+                 help: pass --all, or any number of --bin, --contender and --builtin options (built-in nodes for broadcast: {})",
                 lists::nodes_for("broadcast", &harness.registry)
+            );
+        }
+
+        let names = contenders.iter().map(|contender| &contender.name);
+        let is_named = |name: &&String| self.contender.iter().any(|command| command.name == **name);
+        if let Some(name) = names.duplicates().find(is_named) {
+            bail_usage!(
+                "two contenders are called `{}`\nhelp: name each, as in --contender 'NAME=COMMAND'",
+                name.escape_debug()
             );
         }
 
@@ -191,7 +233,19 @@ impl CompareArguments {
                 ..shared.clone()
             },
         });
-        builtins.chain(programs).collect()
+        let commands = self.contender.iter().map(|command| {
+            let own = command.arguments.iter().map(OsString::from);
+            Contender {
+                name: command.name.clone(),
+                spec: RunSpec {
+                    bin: Some(vec![NodePath::new(&command.program)]),
+                    builtin: None,
+                    args: Some(own.chain(shared.args().to_vec()).collect()),
+                    ..shared.clone()
+                },
+            }
+        });
+        builtins.chain(programs).chain(commands).collect()
     }
 
     fn builtin(&self, name: String, shared: &RunSpec, registry: &Registry) -> Contender {
@@ -201,7 +255,7 @@ impl CompareArguments {
             ..shared.clone()
         };
         // In a mixed comparison, the options for programs apply only to the programs.
-        if !shared.bin().is_empty() {
+        if !shared.bin().is_empty() || !self.contender.is_empty() {
             for key in PROGRAM_OPTIONS {
                 spec.unset(key);
             }

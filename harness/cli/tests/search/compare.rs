@@ -182,6 +182,8 @@ fn usage_errors_are_reported_before_running() {
         "--builtin leader --builtin leader:team=5 --sensitivities team",
         "",
         "--builtin flod",
+        "--contender 'a=./x 1' --contender 'a=./x 2'",
+        "--contender a=",
         "--bin ./x",
         "--builtin flood --env A=b",
         "--builtin flood --sort speed",
@@ -197,4 +199,50 @@ fn usage_errors_are_reported_before_running() {
     insta::assert_snapshot!(redact(&errors));
     let entries = std::fs::read_dir(directory.path()).unwrap();
     assert_eq!(entries.count(), 0, "files were left behind");
+}
+
+#[test]
+fn contenders_have_their_own_names_and_arguments() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = r#"--contender 'own=sh -c "exit $0" 3' --contender 'sh -c "x=$0; exit $x"' --node-count 1 -- 4"#;
+    let out = text(&compare(directory.path(), line).stdout);
+    for (name, status) in [("own", 3), (r#"sh -c "x=$0; exit $x""#, 4)] {
+        let (_, rest) = out.split_once(&format!("FAILED  {name}:")).expect(&out);
+        let (_, rest) = rest.split_once("exited with status ").expect(&out);
+        assert!(rest.starts_with(&status.to_string()), "{out}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn script_of_the_guide_agrees_with_the_strategy_that_it_imitates_in_simulation() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_, script) = include_str!("../../../guide/lab.md")
+        .split_once("```python\n")
+        .unwrap();
+    let (script, _) = script.split_once("```").unwrap();
+    std::fs::write(directory.path().join("share.py"), script).unwrap();
+
+    let line = "--contender 'python3 share.py 0.63' --builtin sample:share=0.63,among=neighbours,back=no \
+                --sim --node-count 4 --time-limit 6 --stress-count 3 --seed 1 --no-report --json";
+    let json: Value = serde_json::from_slice(&compare(directory.path(), line).stdout).unwrap();
+    let [first, second] = [0, 1].map(|row| json["nodes"][row]["reached_all"].as_f64().unwrap());
+    assert!(first < 0.9 && (first - second).abs() < 0.1, "{json}");
+}
+
+#[test]
+fn fraction_that_reached_all_nodes_agrees_with_theory() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = "--builtin sample:fanout=3 --builtin flood --node-count 5 --topology total \
+                --time-limit 10 --stress-count 3 --seed 1 --json";
+    let json: Value = serde_json::from_slice(&compare(directory.path(), line).stdout).unwrap();
+    let interval = |row: usize| {
+        ["reached_all_low", "reached_all_high"].map(|key| json["nodes"][row][key].as_f64().unwrap())
+    };
+
+    let [low, high] = interval(0);
+    assert!(low > 0.99 && high == 1.0, "{json}");
+    // A node is missed only if each of the four others leaves it out.
+    let [low, high] = interval(1);
+    assert!((low..high).contains(&(63.0 / 64.0)) && low > 0.95, "{json}");
 }

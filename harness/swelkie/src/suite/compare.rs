@@ -9,6 +9,8 @@ use std::io;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
+use swelkie_lab::estimate::Estimate;
+use swelkie_lab::interval::{Confidence, Interval, Moments, Proportion};
 use swelkie_nodes::registry::NodeEntry;
 use swelkie_protocol::text::three_digits;
 use swelkie_report::summary::{self, SummaryWriter};
@@ -161,6 +163,9 @@ impl<'a> Ranking<'a> {
         if !self.results.tests.is_empty() {
             out.line("(msgs, bytes: between nodes, recovery included; ms: until the last read that missed a value)");
         }
+        if self.shows_reach() {
+            out.line("(reached all: the fraction of acknowledged values, with its 95% confidence interval)");
+        }
 
         for node in self.guaranteed() {
             write_failures_briefly(out, node);
@@ -186,14 +191,26 @@ impl<'a> Ranking<'a> {
     }
 
     fn metric_columns(&self) -> Vec<Column> {
-        RankingMetric::ALL
+        let mut columns: Vec<Column> = RankingMetric::ALL
             .into_iter()
             .map(|metric| {
                 Column::new(metric.column_title(), &self.results, |node| {
                     format_spread(measure(node, metric))
                 })
             })
-            .collect()
+            .collect();
+        if self.shows_reach() {
+            columns.push(Column::new("reached all", &self.results, |node| {
+                reached_all(node).map_or("–".to_owned(), |estimate| estimate.to_string())
+            }));
+        }
+        columns
+    }
+
+    /// Returns `true` if the table has the fraction of values that reached all nodes.
+    fn shows_reach(&self) -> bool {
+        let mut estimates = self.results.tests.iter().filter_map(reached_all);
+        self.kind == RankingKind::Comparison && estimates.any(|estimate| estimate.value < 1.0)
     }
 
     /// Returns the JSON of a suite, with the first seed and the ranking added.
@@ -359,6 +376,57 @@ fn measure(node: &TestResults, metric: RankingMetric) -> Option<Spread> {
     Spread::of(values)
 }
 
+/// Estimates the probability that an acknowledged value is in the final reads of all nodes.
+fn reached_all(node: &TestResults) -> Option<Estimate> {
+    let workload = node.test.spec.workload();
+    let mut runs = Vec::new();
+    for report in node
+        .summaries()
+        .filter_map(|summary| summary.report.as_ref())
+    {
+        let count = |name| report.metrics.count_of(&format!("{workload}.{name}"));
+        let acknowledged = count("acknowledged-count");
+        let lost = count("anomalies.lost");
+
+        // A run that failed for another reason may not have checked the final reads.
+        if acknowledged > 0 && (lost > 0 || report.validity == Validity::Valid) {
+            runs.push(Proportion {
+                successes: acknowledged.saturating_sub(lost),
+                trials: acknowledged,
+            });
+        }
+    }
+    pool(&runs)
+}
+
+/// Combines the proportions of several runs, or returns `None` if there are none.
+///
+/// The exact interval of their sum assumes independent values, but a fault or a fixed choice of
+/// peers decides about many values at once. The interval therefore also covers that of the mean of
+/// the runs, which are independent.
+fn pool(runs: &[Proportion]) -> Option<Estimate> {
+    const MILLION: f64 = 1e6;
+
+    let mut total = Proportion::default();
+    let mut fractions = Moments::default();
+    for &run in runs {
+        total += run;
+        fractions.record((run.estimate()? * MILLION).round() as i64);
+    }
+    total.estimate()?;
+
+    let mut estimate = Estimate::proportion(total, Confidence::P95);
+    if runs.len() > 1 {
+        let between_runs = Estimate::mean(fractions, 1.0 / MILLION, Confidence::P95).interval;
+        let both = Interval {
+            low: between_runs.low.min(estimate.interval.low),
+            high: between_runs.high.max(estimate.interval.high),
+        };
+        estimate.interval = both.of_fraction();
+    }
+    Some(estimate)
+}
+
 /// Orders valid nodes first, then by the median of `metric`, by messages, and by name.
 fn rank(a: &TestResults, b: &TestResults, metric: RankingMetric) -> Ordering {
     let a_is_valid = validity(a) == Validity::Valid;
@@ -404,23 +472,41 @@ fn fields(node: &TestResults) -> Vec<(String, Value)> {
         ("failed".to_owned(), json!(counts.failed)),
     ];
 
-    for metric in RankingMetric::ALL {
-        let key = metric.key();
+    let spreads = RankingMetric::ALL.map(|metric| {
         let spread = measure(node, metric);
-        let median = spread.map(|spread| spread.median);
-        let low = spread.map(|spread| spread.min);
-        let high = spread.map(|spread| spread.max);
-
-        fields.push((key.to_owned(), json!(median)));
-        fields.push((format!("{key}_low"), json!(low)));
-        fields.push((format!("{key}_high"), json!(high)));
+        (
+            metric.key(),
+            spread.map(|spread| [spread.median, spread.min, spread.max]),
+        )
+    });
+    let reach =
+        reached_all(node).map(|reach| [reach.value, reach.interval.low, reach.interval.high]);
+    for (key, numbers) in spreads.into_iter().chain([("reached_all", reach)]) {
+        for (index, suffix) in ["", "_low", "_high"].into_iter().enumerate() {
+            let number = numbers.map(|numbers| numbers[index]);
+            fields.push((format!("{key}{suffix}"), json!(number)));
+        }
     }
     fields
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Spread;
+    use super::*;
+
+    #[test]
+    fn runs_that_disagree_widen_the_interval() {
+        let interval = |successes: [u64; 4]| {
+            let runs = successes.map(|successes| Proportion {
+                successes,
+                trials: 1000,
+            });
+            pool(&runs).unwrap().to_string()
+        };
+        assert_eq!(interval([750; 4]), "0.750 [0.736, 0.764]");
+        assert_eq!(interval([1000, 1000, 1000, 0]), "0.75 [0, 1.00]");
+        assert_eq!(pool(&[]), None);
+    }
 
     #[test]
     fn median_min_max_of_samples() {
