@@ -1,6 +1,6 @@
 //! Relates the faults of a run to points in time, and cites them in explanations.
 
-use swelkie_checkers::Nanos;
+use swelkie_checkers::{Anomaly, History, Nanos};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{excerpt, list};
@@ -14,6 +14,31 @@ const MAX_CHARS: usize = 80;
 pub(crate) fn overlaps(fault: &FaultRecord, since: Nanos, until: Nanos) -> bool {
     fault.start.is_some_and(|start| start.nanos() <= until)
         && fault.end.is_none_or(|end| end.nanos() >= since)
+}
+
+/// Lists the descriptions of `events` in the order of their times. If there are too many, names
+/// those that are closest to the invocation or completion of an operation of `anomaly`.
+pub(crate) fn list_nearest(
+    events: Vec<(Time, String)>,
+    anomaly: &Anomaly,
+    history: &History,
+) -> String {
+    let operations = anomaly.operations.iter();
+    let evidence: Vec<Nanos> = operations
+        .filter_map(|&index| history.operations.get(index))
+        .flat_map(|operation| [operation.invoked, operation.end_time()])
+        .collect();
+    list(&nearest_first(events, &evidence), MAX_FAULTS)
+}
+
+fn nearest_first(mut events: Vec<(Time, String)>, evidence: &[Nanos]) -> Vec<String> {
+    events.sort_by_cached_key(|(time, _)| {
+        let distances = evidence.iter().map(|other| other.abs_diff(time.nanos()));
+        distances.min()
+    });
+    let named = events.len().min(MAX_FAULTS);
+    events[..named].sort_by_key(|&(time, _)| time);
+    events.into_iter().map(|(_, text)| text).collect()
 }
 
 /// Formats faults as `partition-1 (<summary>, 1.250 s to 3.000 s, affected 40 messages)`.
@@ -39,4 +64,16 @@ fn format_fault(fault: &FaultRecord) -> String {
 /// Escapes and truncates the name or summary of a fault for a terminal.
 pub(crate) fn escape(text: &str) -> String {
     excerpt(text, MAX_CHARS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_near_the_evidence_are_named_in_their_order() {
+        let events = [10, 40, 50, 60, 70, 96, 99].map(|time| (Time(time), time.to_string()));
+        let named = nearest_first(events.into(), &[0, 100]);
+        assert_eq!(list(&named, MAX_FAULTS), "10, 96, 99 and 4 more");
+    }
 }

@@ -2,7 +2,7 @@
 //!
 //! - [`store`] writes a run's files, and [`archive`] reads them back. No other crate parses these
 //!   files. [`regular_file`] opens them without blocking on a FIFO that a node left in their place.
-//! - [`journal`] parses the message journal, `messages.jsonl`.
+//! - [`journal`] reads the message journal, `messages.jsonl`.
 //! - [`timeline`] merges all records of a run into one ordered stream of events.
 //! - [`report`] defines `results.json`.
 //!

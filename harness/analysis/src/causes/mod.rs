@@ -31,6 +31,9 @@ use swelkie_store::report::{Cause, Reason};
 use crate::propagation::Propagation;
 use requests::RequestAnalysis;
 
+pub use missing::explain_stored_value;
+pub(crate) use missing::explain_values;
+
 /// The records of a run that are searched for causes.
 pub(crate) struct Records<'a> {
     /// The client history.

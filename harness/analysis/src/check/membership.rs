@@ -6,6 +6,7 @@ use swelkie_faults::{Change, FaultKind, Origin};
 use swelkie_protocol::text::list;
 use swelkie_store::report::{Warning, WarningKind};
 
+use crate::faults::list_nearest;
 use crate::propagation::is_missing_value;
 
 /// The maximum number of changes or nodes in a list.
@@ -26,10 +27,14 @@ pub(super) fn describe_changes(run: &FinishedRun, anomaly: &Anomaly) -> Option<S
         if let (Some(request), Some(end)) = (&fault.scope.request, fault.end)
             && request.change().is_some()
         {
-            changes.push(format!("{request} at {end}"));
+            changes.push((end, format!("{request} at {end}")));
         }
     }
-    (!changes.is_empty()).then(|| format!("Confirmed changes: {}.", list(&changes, MAX_LISTED)))
+    if changes.is_empty() {
+        return None;
+    }
+    let changes = list_nearest(changes, anomaly, &run.history);
+    Some(format!("Confirmed changes: {changes}."))
 }
 
 /// Returns the warnings about nodes that joined or left.

@@ -12,6 +12,7 @@ pub(crate) mod headline;
 mod majorities;
 mod membership;
 mod metrics;
+mod missing;
 mod outages;
 mod progress;
 mod rounds;
@@ -266,19 +267,6 @@ fn check_node_assertions(run: &FinishedRun) -> Verdict {
 
 /// Adds what the journal, the faults and the nodes' logs show about an anomaly to its text.
 fn add_evidence(run: &FinishedRun, analysis: &mut JournalAnalysis, anomaly: &mut Anomaly) {
-    if let Some(propagation) = &analysis.propagation
-        && let Some(path) = propagation.explain(anomaly, &run.faults, run.milestones.healed)
-    {
-        let _ = write!(anomaly.text, "\n{path}");
-    } else if let Some(crash) = takedowns::describe_crash(run, anomaly) {
-        let _ = write!(anomaly.text, "\n{crash}");
-    }
-    if let Some(changes) = membership::describe_changes(run, anomaly) {
-        let _ = write!(anomaly.text, "\n{changes}");
-    }
-    if let Some(faults) = sockets::describe_faults(run, anomaly) {
-        let _ = write!(anomaly.text, "\n{faults}");
-    }
     if anomaly.kind == AnomalyKind::MessageStorm
         && let (EndReason::Storm(evidence), Some(stats)) = (&run.end_reason, &analysis.storm)
     {
@@ -389,10 +377,20 @@ fn conclude(
     };
     let mut causes = find_causes(verdict, &records);
 
-    // Some causes quote an anomaly, and must not quote this addition.
-    for anomaly in &mut verdict.anomalies {
-        if let Some(takedowns) = takedowns::describe(run, anomaly) {
-            let _ = write!(anomaly.text, "\n{takedowns}");
+    // Some causes quote an anomaly, and must not quote these additions.
+    let explanations = missing::explain(verdict, &records);
+    for (index, anomaly) in verdict.anomalies.iter_mut().enumerate() {
+        let mut sentences = Vec::new();
+        if let Some(explanation) = explanations.get(&index) {
+            sentences.push(explanation.clone());
+        } else {
+            sentences.extend(takedowns::describe_crash(run, anomaly));
+            sentences.extend(membership::describe_changes(run, anomaly));
+            let faults = missing::describe_faults(run, anomaly);
+            sentences.extend(faults.or_else(|| takedowns::describe(run, anomaly)));
+        }
+        for sentence in sentences {
+            let _ = write!(anomaly.text, "\n{sentence}");
         }
     }
 

@@ -4,17 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
-use swelkie_checkers::{Anomaly, Validity, Verdict};
-use swelkie_engine::{
-    ClosedPort, Destination, DropReason, FailedAttempt, FaultRecord, FinishedRun,
-};
-use swelkie_protocol::Time;
+use swelkie_checkers::{Validity, Verdict};
+use swelkie_engine::{ClosedPort, Destination, DropReason, FailedAttempt, FinishedRun};
 use swelkie_protocol::text::{list, short};
-use swelkie_protocol::units::timestamp;
 use swelkie_store::report::{Warning, WarningKind};
-
-use crate::faults::{format_faults, overlaps};
-use crate::propagation::is_missing_value;
 
 /// The maximum number of nodes or addresses in a list.
 const MAX_LISTED: usize = 3;
@@ -53,39 +46,6 @@ pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
         warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
     }
     warnings
-}
-
-/// Returns a sentence about the faults since the first operation of a missing value, if the nodes
-/// talk over sockets. The path of the value is then unknown, so the sentence blames no fault.
-pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
-    if !run.sockets.is_between_nodes || !is_missing_value(anomaly) {
-        return None;
-    }
-    let operations = anomaly.operations.iter();
-    let since = operations
-        .filter_map(|&index| run.history.operations.get(index))
-        .map(|operation| operation.invoked)
-        .min()?;
-    let until = run.milestones.healed.unwrap_or(Time::MAX).nanos();
-
-    let effective = run.faults.iter().filter(|fault| fault.affected > 0);
-    let (active, others): (Vec<&FaultRecord>, Vec<&FaultRecord>) =
-        effective.partition(|fault| overlaps(fault, since, until));
-    let time = timestamp(since);
-    if !active.is_empty() {
-        let active = format_faults(&active);
-        return Some(format!("Faults in effect since {time}: {active}."));
-    }
-
-    // An earlier fault may have broken a connection for good.
-    let earlier = others.into_iter().filter(|fault| overlaps(fault, 0, since));
-    Some(match earlier.max_by_key(|fault| fault.end) {
-        Some(last) => format!(
-            "No fault was in effect since {time}. The last earlier fault: {}.",
-            format_faults(&[last])
-        ),
-        None => "No fault affected a node or a message.".to_owned(),
-    })
 }
 
 /// Returns advice for a failed node with real sockets, if the end of its `stderr` names an error

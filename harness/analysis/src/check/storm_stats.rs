@@ -6,7 +6,7 @@ use std::io::{self, BufRead};
 use swelkie_engine::storm::fingerprint::fingerprint;
 use swelkie_protocol::{Body, Time};
 
-use swelkie_store::journal::{Lines, MessageEvent};
+use swelkie_store::journal::{Lines, MessageEvent, Record};
 
 /// The maximum size difference in bytes between copies, which can differ in their message ids.
 const MAX_SIZE_DIFFERENCE: usize = 64;
@@ -46,7 +46,7 @@ impl StormStats {
 
         let mut lines = Lines::new(journal);
         while let Some(line) = lines.read()? {
-            let Some(record) = line.record() else {
+            let Some(record) = Record::parse(line.text) else {
                 continue;
             };
             let sent = match &record.event {

@@ -8,9 +8,9 @@ use swelkie_protocol::Time;
 use swelkie_protocol::text::{list, short};
 
 use super::stalls;
-use crate::propagation::is_missing_value;
+use crate::faults::list_nearest;
 
-/// The maximum number of faults, nodes or undone changes in a list.
+/// The maximum number of nodes or undone changes in a list.
 const MAX_LISTED: usize = 3;
 
 /// Returns a sentence about the crash of the node that was known to have a lost value, if it crashed.
@@ -31,11 +31,7 @@ pub(super) fn describe_crash(run: &FinishedRun, anomaly: &Anomaly) -> Option<Str
 /// Returns a sentence about the faults that took nodes down between the operations of `anomaly`, if
 /// there are any.
 pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
-    // The path of a missing value names its faults, as does the sentence about sockets.
-    let explains_missing = run.workload.properties().propagates || run.sockets.is_between_nodes;
-    let lists_its_faults = stalls::is_stall(anomaly)
-        || (explains_missing && is_missing_value(anomaly))
-        || anomaly.kind == AnomalyKind::NoProgress;
+    let lists_its_faults = stalls::is_stall(anomaly) || anomaly.kind == AnomalyKind::NoProgress;
     if lists_its_faults || anomaly.inconclusive {
         return None;
     }
@@ -83,11 +79,12 @@ pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
         if !undone.is_empty() {
             let _ = write!(clause, " ({})", list(&undone, MAX_LISTED));
         }
-        clauses.push(clause);
+        clauses.push((*time, clause));
     }
 
     if clauses.is_empty() {
         return None;
     }
-    Some(format!("{introduction}, {}.", list(&clauses, MAX_LISTED)))
+    let clauses = list_nearest(clauses, anomaly, &run.history);
+    Some(format!("{introduction}, {clauses}."))
 }

@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!   messages.jsonl ─► bodies ─► values ─┬─► first arrivals ─► metrics
-//!                                       └─► traces of selected values ─► Path ─► explanation
+//!                                       └─► traces of selected values ─► Path
 //! ```
 //!
 //! The result is exact for built-in nodes, whose message formats are known. For other programs, an
@@ -23,10 +23,8 @@ mod arrivals;
 mod bodies;
 mod breakdown;
 mod endpoints;
-mod explain;
 mod inference;
 mod manifest;
-mod pass;
 mod path;
 mod reader;
 #[cfg(test)]

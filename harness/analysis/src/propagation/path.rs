@@ -1,7 +1,5 @@
 //! The path of a value through the cluster, for explanations, HTML reports and exports.
 
-use std::iter::successors;
-
 use serde::Serialize;
 use swelkie_checkers::{Nanos, ValueId};
 use swelkie_engine::{DropReason, FaultRecord};
@@ -76,12 +74,6 @@ pub struct EndpointState {
 }
 
 impl EndpointState {
-    /// Returns `true` if the last incarnation received the value.
-    #[must_use]
-    pub fn has_value(&self) -> bool {
-        self.latest.is_some() && self.restarts_ns.is_empty()
-    }
-
     /// Returns `true` if messages with the value are in flight to this endpoint or were dropped.
     #[must_use]
     pub fn has_undelivered(&self) -> bool {
@@ -103,19 +95,6 @@ impl EndpointState {
 }
 
 impl Path {
-    /// Returns the chain of arrivals from the origin to the arrival with index `last`.
-    ///
-    /// # Panics
-    /// Panics if `last` is out of bounds.
-    #[must_use]
-    pub fn chain(&self, last: usize) -> Vec<&Arrival> {
-        let mut chain: Vec<&Arrival> = successors(Some(last), |&index| self.arrivals[index].parent)
-            .map(|index| &self.arrivals[index])
-            .collect();
-        chain.reverse();
-        chain
-    }
-
     /// Returns the index of the first arrival at an endpoint.
     #[must_use]
     pub fn first_arrival(&self, endpoint: usize) -> Option<usize> {

@@ -1,18 +1,17 @@
 //! The main pass over the journal, which records where values went.
 
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, Read as _};
 
 use swelkie_checkers::{Nanos, Value, ValueId};
 use swelkie_engine::{DropReason, Omitted};
 use swelkie_protocol::text::counted;
-use swelkie_store::journal::{InFlight, MessageEvent, Record, SentMessage};
+use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 
 use super::arrivals::{Arrivals, Delivery, MAX_CELLS, MessageCounts};
 use super::bodies::{self, RequestKind};
 use super::endpoints::Endpoints;
 use super::inference::{self, Carriers};
 use super::manifest::Manifest;
-use super::pass::for_each_record;
 use super::trace::{Leg, Loss, Traces};
 use super::values::AddedValues;
 use super::{Propagation, Query, Selection, is_missing_value};
@@ -98,8 +97,8 @@ fn read_journal<'a>(
         reader.carriers = Some(carriers);
     }
 
-    let pass = for_each_record(open()?, query.limit, |record| reader.on_record(record))?;
-    reader.defects.too_long = pass.too_long;
+    let pass = journal::read(open()?.take(query.limit.saturating_add(1)), reader)?;
+    reader.defects.too_long = pass.bytes > query.limit;
     reader.defects.malformed_lines = pass.malformed_lines;
     Ok(())
 }
@@ -160,7 +159,6 @@ struct PropagationReader<'a> {
     endpoints: Endpoints,
     /// The inferred carriers, or `None` for built-in nodes.
     carriers: Option<Carriers>,
-    in_flight: InFlight<PendingMessage>,
     arrivals: Arrivals,
     message_counts: MessageCounts,
     traces: Traces,
@@ -188,7 +186,6 @@ impl<'a> PropagationReader<'a> {
             endpoints,
             added,
             carriers: None,
-            in_flight: InFlight::default(),
             manifest: is_detailed.then(Manifest::new),
             losses: 0,
             parsed_values: Vec::new(),
@@ -197,85 +194,24 @@ impl<'a> PropagationReader<'a> {
         }
     }
 
-    fn on_record(&mut self, record: &Record) {
-        match &record.event {
-            MessageEvent::Send(message) if message.is_segment => self.defects.has_segments = true,
-            // A journal at its size limit records new values on delivery instead of on send.
-            MessageEvent::Send(message)
-                if message.body.is_none() && self.defects.omitted.is_some() => {}
-            MessageEvent::Send(message) => self.on_send(record, message),
-            MessageEvent::Deliver(message) => {
-                if let Some(message) = message {
-                    self.on_send(record, message);
-                }
-                self.on_deliver(record);
-            }
-            MessageEvent::Duplicate { .. } => self.on_duplicate(record),
-            MessageEvent::Drop { reason, fault, .. } => {
-                self.on_drop(record, *reason, fault.as_deref());
-            }
-            MessageEvent::Omit(omitted) => self.defects.omitted = Some(*omitted),
-        }
-    }
-
-    /// Extracts the values of a message, and starts tracking the message if it has any.
-    fn on_send(&mut self, record: &Record, message: &SentMessage) {
-        let Some(dest) = self.endpoints.index_of(&message.dest) else {
-            return;
-        };
-        let Some(body) = message.body else {
-            self.defects.bodies_missing = true;
-            return;
-        };
-
-        let src = self.endpoints.index_of(&message.src);
-        let is_well_formed = match src {
-            Some(src) => self.parse_peer_message(src, dest, body),
-            None => self.parse_request(record.id, dest, body),
-        };
-        if !is_well_formed {
-            self.defects.malformed_bodies += 1;
-        }
-        if !self.parsed_values.is_empty() {
-            self.track(record, &message.src, src, dest);
-        }
-    }
-
-    /// Starts to track the message that was parsed last. `src` is `None` if `sender` is a client.
-    fn track(&mut self, record: &Record, sender: &str, src: Option<u32>, dest: u32) {
+    /// Returns the state of the message that was parsed last. `src` is `None` if `sender` is a client.
+    fn track(&mut self, at: Stamp, sender: &str, src: Option<u32>, dest: u32) -> ValueMessage {
         self.parsed_values.sort_unstable();
         self.parsed_values.dedup();
         if let Some(manifest) = &mut self.manifest {
-            manifest.add(record.id, &self.parsed_values);
+            manifest.add(at.id, &self.parsed_values);
         }
         if src.is_some() {
             self.message_counts.with_values += 1;
         }
 
-        let pending = ValueMessage {
+        ValueMessage {
             src,
             dest,
-            sent: record.time,
+            sent: at.time,
             values: self.parsed_values.as_slice().into(),
-            legs: self.start_legs(record.time, sender, src, dest),
-        };
-        self.in_flight
-            .send(record.id, PendingMessage::Values(pending));
-    }
-
-    /// Finds the values in a client's request. Returns `false` if the body is malformed.
-    fn parse_request(&mut self, id: u64, dest: u32, body: &[u8]) -> bool {
-        self.parsed_values.clear();
-        self.last_builtin_body.clear();
-        let Some(kind) = bodies::parse_request(body, &self.added, &mut self.parsed_values) else {
-            return false;
-        };
-        match kind {
-            RequestKind::Init => self.in_flight.send(id, PendingMessage::Init { dest }),
-            RequestKind::Topology(topology) => self.endpoints.record_topology(topology),
-            RequestKind::Other => {}
+            legs: self.start_legs(at.time, sender, src, dest),
         }
-        true
     }
 
     /// Finds the values in a message from a node or service. Returns `false` if the body is
@@ -319,69 +255,6 @@ impl<'a> PropagationReader<'a> {
             });
         }
         legs
-    }
-
-    fn on_duplicate(&mut self, record: &Record) {
-        if let Some(PendingMessage::Values(message)) = self.in_flight.update(record) {
-            for leg in &message.legs {
-                self.traces.of_leg(leg).on_send(message.dest);
-            }
-        }
-    }
-
-    /// Records the start of an incarnation for an `init`, and otherwise the arrival of the values.
-    fn on_deliver(&mut self, record: &Record) {
-        let message = match self.in_flight.update(record) {
-            Some(PendingMessage::Values(message)) => message,
-            Some(PendingMessage::Init { dest }) => {
-                self.endpoints.incarnations[*dest as usize].push(record.time);
-                return;
-            }
-            None => return,
-        };
-        let delivery = Delivery {
-            message: record.id,
-            src: message.src,
-            dest: message.dest,
-            sent: message.sent,
-            delivered: record.time,
-        };
-
-        let mut has_new_value = false;
-        for &value in &message.values {
-            has_new_value |= self.arrivals.record(&delivery, value);
-        }
-        if has_new_value && message.src.is_some() {
-            self.message_counts.with_new_values += 1;
-        }
-
-        for leg in &message.legs {
-            let incarnation = self.endpoints.incarnations[message.dest as usize].len();
-            self.traces
-                .of_leg(leg)
-                .on_deliver(&delivery, incarnation, leg);
-        }
-    }
-
-    fn on_drop(&mut self, record: &Record, reason: DropReason, fault: Option<&str>) {
-        let Some(PendingMessage::Values(message)) = self.in_flight.update(record) else {
-            return;
-        };
-        for leg in &mut message.legs {
-            let trace = self.traces.of_leg(leg);
-            trace.on_drop(record.time, message.dest, reason, fault, leg);
-
-            // There is a manifest only if details were requested.
-            if self.manifest.is_some() {
-                self.losses += 1;
-                if self.losses <= MAX_LOSSES {
-                    trace.losses.push(Loss {
-                        message: record.id,
-                        endpoint: message.dest,
-                    });
-                }
-            }
-        }
     }
 
     /// Returns `true` if the paths explain a verdict. Metrics are then useful even without paths.
@@ -481,6 +354,128 @@ impl<'a> PropagationReader<'a> {
             }
         }
         discarded
+    }
+}
+
+impl Observer for PropagationReader<'_> {
+    type Message = PendingMessage;
+
+    /// Extracts the values of a message, and tracks the message if it has any or is an `init`.
+    fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<PendingMessage> {
+        if message.is_segment {
+            self.defects.has_segments = true;
+            return None;
+        }
+        let dest = self.endpoints.index_of(&message.dest)?;
+        let Some(body) = message.body else {
+            // A journal at its size limit records new values on delivery instead of on send.
+            self.defects.bodies_missing |= self.defects.omitted.is_none();
+            return None;
+        };
+
+        let src = self.endpoints.index_of(&message.src);
+        if let Some(src) = src {
+            self.defects.malformed_bodies += u64::from(!self.parse_peer_message(src, dest, body));
+        } else {
+            self.parsed_values.clear();
+            self.last_builtin_body.clear();
+            match bodies::parse_request(body, &self.added, &mut self.parsed_values) {
+                Some(RequestKind::Init) => return Some(PendingMessage::Init { dest }),
+                Some(RequestKind::Topology(topology)) => self.endpoints.record_topology(topology),
+                Some(RequestKind::Other) => {}
+                None => self.defects.malformed_bodies += 1,
+            }
+        }
+        if self.parsed_values.is_empty() {
+            return None;
+        }
+        Some(PendingMessage::Values(self.track(
+            at,
+            &message.src,
+            src,
+            dest,
+        )))
+    }
+
+    fn on_description(
+        &mut self,
+        at: Stamp,
+        described: &SentMessage,
+        _: Option<&PendingMessage>,
+    ) -> Option<PendingMessage> {
+        self.on_send(at, described)
+    }
+
+    fn on_duplicate(&mut self, _: Stamp, message: &mut PendingMessage, _: Option<&str>) {
+        if let PendingMessage::Values(message) = message {
+            for leg in &message.legs {
+                self.traces.of_leg(leg).on_send(message.dest);
+            }
+        }
+    }
+
+    /// Records the start of an incarnation for an `init`, and otherwise the arrival of the values.
+    fn on_deliver(&mut self, at: Stamp, message: &mut PendingMessage) {
+        let message = match message {
+            PendingMessage::Values(message) => message,
+            PendingMessage::Init { dest } => {
+                self.endpoints.incarnations[*dest as usize].push(at.time);
+                return;
+            }
+        };
+        let delivery = Delivery {
+            message: at.id,
+            src: message.src,
+            dest: message.dest,
+            sent: message.sent,
+            delivered: at.time,
+        };
+
+        let mut has_new_value = false;
+        for &value in &message.values {
+            has_new_value |= self.arrivals.record(&delivery, value);
+        }
+        if has_new_value && message.src.is_some() {
+            self.message_counts.with_new_values += 1;
+        }
+
+        for leg in &message.legs {
+            let incarnation = self.endpoints.incarnations[message.dest as usize].len();
+            self.traces
+                .of_leg(leg)
+                .on_deliver(&delivery, incarnation, leg);
+        }
+    }
+
+    fn on_drop(
+        &mut self,
+        at: Stamp,
+        message: &mut PendingMessage,
+        reason: DropReason,
+        fault: Option<&str>,
+    ) {
+        let PendingMessage::Values(message) = message else {
+            return;
+        };
+        for leg in &mut message.legs {
+            let trace = self.traces.of_leg(leg);
+            trace.on_drop(at.time, message.dest, reason, fault, leg);
+
+            // There is a manifest only if details were requested.
+            if self.manifest.is_some() {
+                self.losses += 1;
+                if self.losses <= MAX_LOSSES {
+                    trace.losses.push(Loss {
+                        message: at.id,
+                        endpoint: message.dest,
+                    });
+                }
+            }
+        }
+    }
+
+    fn on_omit(&mut self, _: Nanos, omitted: Omitted) {
+        self.defects.omitted = Some(omitted);
     }
 }
 

@@ -301,3 +301,60 @@ fn short_run_is_shown_whole_with_its_disk_calls_in_order() {
         assert!(!names.contains(&"remove"), "the removal failed");
     }
 }
+
+/// Runs `late_grant.py` with `fault`, and returns the lines of its timeline that have a vote.
+fn late_grant_votes(fault: &str) -> Vec<String> {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    let operations = "operation = [
+        { at = '0.1s', node = 'n0', f = 'write', value = '[0, 1]' },
+        { at = '0.2s', node = 'n0', f = 'write', value = '[0, 2]' },
+        { at = '2.5s', node = 'n0', f = 'read', value = '[0, null]' },
+    ]";
+    std::fs::write(
+        directory.join("schedule.toml"),
+        format!("{operations}\n{fault}"),
+    )
+    .unwrap();
+
+    let node = nodes_directory().join("late_grant.py");
+    let mut arguments = vec!["test", "--bin", node.to_str().unwrap()];
+    arguments.extend("-w lin-kv --sim --node-count 2 --time-limit 3 --seed 1".split(' '));
+    arguments.extend(["--faults", "schedule.toml", "--no-report", "--no-cas"]);
+    assert_eq!(swelkie(directory, &arguments).status.code(), Some(1));
+
+    let timeline = show(directory, "");
+    let votes = timeline.lines().filter(|line| line.contains("granted"));
+    votes.map(str::to_owned).collect()
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn message_that_differs_in_more_than_a_counter_is_not_routine() {
+    let votes = late_grant_votes("");
+    assert!(
+        votes.iter().any(|vote| vote.contains(r#""granted": 1"#)),
+        "{votes:#?}"
+    );
+    assert!(votes.len() < 15, "{votes:#?}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn delayed_and_duplicated_messages_are_shown_where_they_arrive_and_folded() {
+    for (kind, outcome) in [
+        ("kind = 'hold'", "delivered"),
+        ("kind = 'duplicate'\nprobability = '100%'", "duplicated"),
+    ] {
+        let fault = format!("[[fault]]\n{kind}\nfrom = 'n1'\nto = 'n0'\nat = '0.5s'\nfor = '1.9s'");
+        let votes = late_grant_votes(&fault);
+        let count = |parts: [&str; 2]| {
+            let has_parts = |line: &&String| parts.iter().all(|part| line.contains(part));
+            votes.iter().filter(has_parts).count()
+        };
+        // The refusals before the grant are one run, and those after it another.
+        assert_eq!(count([outcome, " similar"]), 2, "{votes:#?}");
+        assert_eq!(count(["receive", r#""granted": 1"#]), 1, "{votes:#?}");
+        assert!(votes.len() < 20, "{votes:#?}");
+    }
+}

@@ -157,17 +157,15 @@ c1 → n0        1.000 s            message 2
 
 reached       2 of 3 nodes
 redundant     1 delivery to nodes that already had the value: n0 1
-
-n1  lost the value: received at 1.100 s, restarted at 2.000 s (kill-1)
-    no message with the value was sent to this node again
-
-n2  never received the value
-    2 messages dropped: partition by partition-1, the first from n0, 1.100 s to 1.500 s
-        partition-1: partition n2 | n0 n1, 1.050 s to 3.000 s
+to n2         2 messages dropped: partition by partition-1, the first from n0,
+              1.100 s to 1.500 s
 
 last successful read of each node
 present on    n0 at 4.010 s
 missing on    n1 at 4.010 s
+
+n1 received value 7 at 1.100 s, was killed by kill-1 at 1.800 s, and restarted
+at 2.000 s without it.
 ",
     );
 }
@@ -185,10 +183,8 @@ acknowledged  1.010 s, after 10.0 ms
 
 The value never reached n2.
 
-n2  never received the value
-    2 messages dropped: partition by partition-1, the first from n0, 1.100 s to 1.500 s
-        partition-1: partition n2 | n0 n1, 1.050 s to 3.000 s
-    possible sender n0 had the value from 1.000 s
+to n2         2 messages dropped: partition by partition-1, the first from n0,
+              1.100 s to 1.500 s
 ",
     );
     let unknown = ValueTrace::read(&archive, "7", Some("n9"));
@@ -249,15 +245,12 @@ fn color_and_ascii_modes_preserve_the_text() {
 }
 
 #[test]
-fn read_before_a_restart_does_not_show_what_survived() {
-    let (_directory, archive) = store_run(true, MESSAGES);
-    let mut trace = ValueTrace::read(&archive, "7", Some("n1")).expect("the value exists");
-    for read in &mut trace.last_reads {
-        read.at_ns = 1_500_000_000;
-        read.contains_value = Some(true);
-    }
-    let text = follow::render(&trace, &TERMINAL, Detail::Abridged);
-    assert!(text.contains("n1  may have lost the value"), "{text}");
+fn only_a_final_read_shows_what_survived_a_restart() {
+    let (directory, archive) = store_run(true, MESSAGES);
+    let earlier_reads = &HISTORY[..HISTORY.find(r#"{"time":4000000000"#).unwrap()];
+    fs::write(directory.path().join("history.jsonl"), earlier_reads).unwrap();
+    let trace = ValueTrace::read(&archive, "7", Some("n1")).expect("the value exists");
+    assert_eq!(trace.explanation, [""; 0]);
 }
 
 #[test]
@@ -270,5 +263,5 @@ fn path_that_contradicts_a_read_is_withheld() {
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     let text = follow::render(&trace, &TERMINAL, Detail::Abridged);
     assert!(text.contains("path is unknown: n0 returned"), "{text}");
-    assert!(!text.contains("never received"), "{text}");
+    assert!(!text.contains("without it"), "{text}");
 }

@@ -371,11 +371,11 @@ pub fn warnings(out: &mut SummaryWriter, warnings: &[impl ToString]) {
 }
 
 /// Writes the fault table: when each fault was active and how many messages or nodes it affected.
-pub(super) fn write_faults(out: &mut SummaryWriter, faults: &[FaultRecord], detail: Detail) {
-    if faults.is_empty() {
+pub(super) fn write_faults(out: &mut SummaryWriter, report: &Report, detail: Detail) {
+    if report.faults.is_empty() {
         return;
     }
-    let (shown, rest) = detail.split(faults, MAX_FAULTS);
+    let (shown, rest) = split_faults(report, detail.limit(MAX_FAULTS));
 
     // The description of a partition names every node, so truncate it. `faults.toml` has all of it.
     let description_width = out
@@ -394,7 +394,7 @@ pub(super) fn write_faults(out: &mut SummaryWriter, faults: &[FaultRecord], deta
     out.table(left_aligned_columns, &rows);
 
     if !rest.is_empty() {
-        out.line(&out.paint(&describe_unlisted_faults(rest), FAINT));
+        out.line(&out.paint(&describe_unlisted_faults(&rest), FAINT));
     }
 
     for fault in shown {
@@ -405,7 +405,37 @@ pub(super) fn write_faults(out: &mut SummaryWriter, faults: &[FaultRecord], deta
     }
 }
 
-fn describe_unlisted_faults(faults: &[FaultRecord]) -> String {
+/// Returns the `count` faults that are closest to the first anomaly, and the others, in their order.
+/// Those that its cause names come first.
+fn split_faults(report: &Report, count: usize) -> (Vec<&FaultRecord>, Vec<&FaultRecord>) {
+    let blamed = report.causes.first().map_or(&[][..], |cause| &cause.faults);
+    let time = report
+        .anomalies
+        .first()
+        .and_then(|anomaly| anomaly.time)
+        .map(Time);
+
+    let mut ranked: Vec<(usize, &FaultRecord)> = report.faults.iter().enumerate().collect();
+    if let Some(time) = time {
+        ranked.sort_by_cached_key(|(_, fault)| {
+            // A fault that starts after the anomaly cannot have caused it.
+            let is_later = fault.start.is_none_or(|start| start > time);
+            let distance = fault
+                .end
+                .filter(|&end| end < time)
+                .map(|end| time.since(end));
+            (!blamed.contains(&fault.name), is_later, distance)
+        });
+    }
+    let rest = ranked.split_off(count.min(ranked.len()));
+    ranked.sort_by_key(|&(index, _)| index);
+
+    let [shown, rest] =
+        [ranked, rest].map(|part| part.into_iter().map(|(_, fault)| fault).collect());
+    (shown, rest)
+}
+
+fn describe_unlisted_faults(faults: &[&FaultRecord]) -> String {
     let mut line = format!("… and {} more in faults.toml", faults.len());
     let without_effect = faults.iter().filter(|fault| fault.affected == 0).count();
     if without_effect > 0 {

@@ -92,7 +92,7 @@ fn render(mut out: SummaryWriter, report: &Report, detail: Detail) -> String {
         for (label, text) in metrics::facts(report) {
             out.fact(label, &text);
         }
-        findings::write_faults(&mut out, &report.faults, detail);
+        findings::write_faults(&mut out, report, detail);
         out.blank_line();
     }
     write_footer(&mut out, report, detail);

@@ -88,16 +88,29 @@ test("failure opens at the events of its first anomaly", async () => {
   });
 });
 
-test("jumping to an anomaly shows the events of its timeline", async () => {
+test("report opens on the whole timeline of its first anomaly", async () => {
   const printed = JSON.parse(runSwelkie(["show", runDirectory("lostUpdates"), "--timeline", "--json"], 0));
-  const expected = printed.length + printed.filter(({ event }) => event === "message").length;
+  const messages = printed.filter(({ event }) => event === "message").length;
+  const expected = printed.length + messages;
   await withDiagram("lostUpdates", async (page) => {
     const listed = async () => Number(await page.locator(".entry").first().getAttribute("aria-setsize"));
+    assert.equal(await listed(), expected);
+    assert.equal(await page.locator(".entry").first().getAttribute("aria-posinset"), "1");
+    assert.match(await textOf(page, "#diagram .note"), new RegExp(`: ${messages} messages, filtered`));
+    assert.equal(await page.evaluate(() => location.hash), "#diagram");
+
+    await page.click("text=show unrelated events");
+    await settled(page);
+    await page.reload();
+    await ready(page);
+    await page.locator(".event-list").scrollIntoViewIfNeeded();
     const all = await listed();
+    assert.ok(all > expected, "a link keeps the unrelated events");
+
     await page.click("#anomalies .jump >> nth=0");
     await page.locator(`.entry[aria-setsize="${expected}"]`).first().waitFor();
     assert.match(await textOf(page, ".entry.evidence .time"), /^\d+\.\d{6}s$/);
-    assert.match(await textOf(page, "#diagram .note"), /: \d\d? messages, filtered/);
+    assert.match(await textOf(page, "#diagram .note"), new RegExp(`: ${messages} messages, filtered`));
     await saveScreenshot(page, "events-excerpt");
 
     await page.reload();
@@ -106,6 +119,15 @@ test("jumping to an anomaly shows the events of its timeline", async () => {
     assert.equal(await listed(), expected, "a link keeps the excerpt");
     await page.click("text=show unrelated events");
     await page.locator(`.entry[aria-setsize="${all}"]`).first().waitFor();
+  });
+});
+
+test("dense messages are drawn as their density", async () => {
+  await withDiagram("allFaults", async (page) => {
+    await page.click("text=whole run");
+    await settled(page);
+    assert.match(await textOf(page, "#diagram .note"), /zoom in to see individual messages$/);
+    await saveScreenshot(page, "events-dense");
   });
 });
 

@@ -5,11 +5,11 @@ use std::io::{self, BufReader};
 
 use rustc_hash::FxHashMap;
 use swelkie_checkers::Nanos;
-use swelkie_engine::{Omitted, services};
+use swelkie_engine::{DropReason, Omitted, services};
 use swelkie_protocol::{Header, NodeId};
 
 use super::messages::{MessageOutcome, Messages, NONE, Role, Row, Window};
-use crate::journal::{InFlight, Line, Lines, MessageEvent, Record, SentMessage};
+use crate::journal::{self, Observer, SentMessage, Stamp};
 use crate::layout::READ_BUFFER_SIZE;
 
 impl Messages {
@@ -25,16 +25,9 @@ impl Messages {
     pub fn read(file: File, nodes: &[String], window: &Window) -> io::Result<Messages> {
         let mut reader = MessageReader::new(nodes, *window);
         let source = BufReader::with_capacity(READ_BUFFER_SIZE, file.try_clone()?);
-        let mut lines = Lines::new(source);
-        while !reader.is_done()
-            && let Some(line) = lines.read()?
-        {
-            match line.record() {
-                Some(record) => reader.on_record(&record, &line),
-                None => reader.messages.omissions.lines += 1,
-            }
-        }
+        let pass = journal::read(source, &mut reader)?;
 
+        reader.messages.omissions.lines = pass.malformed_lines + u64::from(pass.is_truncated);
         reader.messages.file = Some(file);
         Ok(reader.messages)
     }
@@ -74,8 +67,8 @@ struct MessageReader {
     kinds: NameTable,
     reasons: NameTable,
     faults: NameTable,
-    /// The rows of each message in flight, with the original before its duplicates.
-    in_flight: InFlight<Vec<u32>>,
+    /// The number of rows that await their delivery or drop.
+    incomplete: usize,
     /// The row of each request.
     requests: FxHashMap<RequestKey, u32>,
 }
@@ -96,41 +89,8 @@ impl MessageReader {
             kinds: NameTable::default(),
             reasons: NameTable::default(),
             faults: NameTable::default(),
-            in_flight: InFlight::default(),
+            incomplete: 0,
             requests: FxHashMap::default(),
-        }
-    }
-
-    /// Returns `true` if the rest of the journal cannot change any row.
-    fn is_done(&self) -> bool {
-        self.is_past_window && self.in_flight.is_empty()
-    }
-
-    /// Adds a row for a sent or duplicated message, or completes the row of an earlier one.
-    fn on_record(&mut self, record: &Record, line: &Line) {
-        match &record.event {
-            MessageEvent::Send(message) => {
-                if self.admit(record.time) {
-                    self.on_send(record, message, line);
-                }
-            }
-            MessageEvent::Duplicate { .. } => self.on_duplicate(record),
-            MessageEvent::Deliver(_) => self.on_completion(record, MessageOutcome::Delivered),
-            MessageEvent::Drop { reason, fault, .. } => {
-                let reason = self
-                    .reasons
-                    .intern(reason.as_str(), &mut self.messages.reasons);
-                let fault = match fault {
-                    Some(name) => self.faults.intern(name, &mut self.messages.faults),
-                    None => NONE,
-                };
-                self.on_completion(record, MessageOutcome::Dropped { reason, fault });
-            }
-            // Each row shows whether it has a body.
-            MessageEvent::Omit(Omitted::Bodies) => {}
-            MessageEvent::Omit(omitted) => {
-                self.messages.omissions.messages = Some((record.time, *omitted));
-            }
         }
     }
 
@@ -147,40 +107,6 @@ impl MessageReader {
             self.messages.omissions.since = Some(time);
         }
         !self.is_past_window
-    }
-
-    /// Adds a row for a message. The row has the offset of the body within the journal, not a copy.
-    fn on_send(&mut self, record: &Record, message: &SentMessage, line: &Line) {
-        let row = self.messages.rows.len() as u32;
-        let src = self.intern_endpoint(&message.src);
-        let dest = self.intern_endpoint(&message.dest);
-
-        let header = message.body.and_then(parse_header);
-        let kind = header.as_ref().map_or("", |header| &header.kind);
-        let request = match &header {
-            Some(header) => self.link_to_request(header, src, dest, row),
-            None => None,
-        };
-
-        let size = message.body.map_or(0, |body| body.len() as u32);
-        self.messages.omissions.bodies += u64::from(message.body.is_none());
-        self.messages.rows.push(Row {
-            id: record.id,
-            sent: record.time,
-            completed: None,
-            src,
-            dest,
-            kind: self.kinds.intern(kind, &mut self.messages.kinds),
-            outcome: MessageOutcome::InFlight,
-            request: request.unwrap_or(NONE),
-            size,
-            wire_size: message
-                .segment()
-                .map_or(size, |segment| segment.bytes as u32),
-            is_duplicate: false,
-            body_offset: message.body.map(|body| line.offset_of(body)),
-        });
-        self.in_flight.send(record.id, vec![row]);
     }
 
     /// Returns the row of the request that the message in `row` replies to, and remembers the
@@ -200,27 +126,12 @@ impl MessageReader {
         request
     }
 
-    fn on_duplicate(&mut self, record: &Record) {
-        let Some(rows) = self.in_flight.update(record) else {
-            return;
-        };
-        let original = self.messages.rows[rows[0] as usize];
-        rows.push(self.messages.rows.len() as u32);
-        self.messages.rows.push(Row {
-            sent: record.time,
-            is_duplicate: true,
-            ..original
-        });
-    }
-
-    fn on_completion(&mut self, record: &Record, outcome: MessageOutcome) {
-        let Some(rows) = self.in_flight.update(record) else {
-            return;
-        };
+    fn complete(&mut self, at: Stamp, rows: &mut Vec<u32>, outcome: MessageOutcome) {
         // The journal does not tell copies apart, so they complete in the order of their rows.
         let row = &mut self.messages.rows[rows.remove(0) as usize];
-        row.completed = Some(record.time);
+        row.completed = Some(at.time);
         row.outcome = outcome;
+        self.incomplete -= 1;
     }
 
     fn intern_endpoint(&mut self, name: &str) -> u32 {
@@ -229,6 +140,82 @@ impl MessageReader {
             self.messages.roles.push(role(name));
         }
         index
+    }
+}
+
+impl Observer for MessageReader {
+    /// The rows of the copies in flight, with the original before its duplicates.
+    type Message = Vec<u32>;
+
+    /// Adds a row for a message. The row has the offset of the body within the journal, not a copy.
+    fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<Vec<u32>> {
+        if !self.admit(at.time) {
+            return None;
+        }
+        let row = self.messages.rows.len() as u32;
+        let src = self.intern_endpoint(&message.src);
+        let dest = self.intern_endpoint(&message.dest);
+
+        let header = message.body.and_then(parse_header);
+        let kind = header.as_ref().map_or("", |header| &header.kind);
+        let request = match &header {
+            Some(header) => self.link_to_request(header, src, dest, row),
+            None => None,
+        };
+
+        let size = message.body.map_or(0, |body| body.len() as u32);
+        self.messages.omissions.bodies += u64::from(message.body.is_none());
+        self.messages.rows.push(Row {
+            id: at.id,
+            sent: at.time,
+            completed: None,
+            src,
+            dest,
+            kind: self.kinds.intern(kind, &mut self.messages.kinds),
+            outcome: MessageOutcome::InFlight,
+            request: request.unwrap_or(NONE),
+            size,
+            wire_size: message
+                .segment()
+                .map_or(size, |segment| segment.bytes as u32),
+            is_duplicate: false,
+            body_offset: at.body_offset,
+        });
+        self.incomplete += 1;
+        Some(vec![row])
+    }
+
+    fn on_duplicate(&mut self, at: Stamp, rows: &mut Vec<u32>, _: Option<&str>) {
+        let original = self.messages.rows[rows[0] as usize];
+        rows.push(self.messages.rows.len() as u32);
+        self.messages.rows.push(Row {
+            sent: at.time,
+            is_duplicate: true,
+            ..original
+        });
+        self.incomplete += 1;
+    }
+
+    fn on_deliver(&mut self, at: Stamp, rows: &mut Vec<u32>) {
+        self.complete(at, rows, MessageOutcome::Delivered);
+    }
+
+    fn on_drop(&mut self, at: Stamp, rows: &mut Vec<u32>, reason: DropReason, fault: Option<&str>) {
+        let messages = &mut self.messages;
+        let reason = self.reasons.intern(reason.as_str(), &mut messages.reasons);
+        let fault = fault.map_or(NONE, |name| self.faults.intern(name, &mut messages.faults));
+        self.complete(at, rows, MessageOutcome::Dropped { reason, fault });
+    }
+
+    fn on_omit(&mut self, time: Nanos, omitted: Omitted) {
+        // Each row shows whether it has a body.
+        if omitted != Omitted::Bodies {
+            self.messages.omissions.messages = Some((time, omitted));
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        self.is_past_window && self.incomplete == 0
     }
 }
 

@@ -1,20 +1,20 @@
-//! A streaming parser for the message journal, `messages.jsonl`.
+//! The reader of the message journal, `messages.jsonl`.
 //!
 //! ```text
-//!   {"event":"send","id":12,"src":"n0","dest":"n1","body":{…}}  ─► InFlight::send(12, state)
-//!   {"event":"deliver","id":12}                                 ─► InFlight::update ─► state
+//!   {"event":"send","id":12,"src":"n0","dest":"n1","body":{…}}  ─► Observer::on_send ─► state
+//!   {"event":"deliver","id":12}                                 ─► Observer::on_deliver(state)
 //! ```
 //!
 //! A `send` record contains the endpoints and the body. Deliveries, drops and duplicates refer to
-//! it by id. Callers keep the state that they need in an [`InFlight`] map, so memory use depends
-//! on the number of messages in flight and not on the size of the file. The last line may be
-//! truncated, in which case it has no record.
+//! it by id. [`read`] keeps the state that an [`Observer`] needs of each message, so memory use
+//! depends on the number of messages in flight and not on the size of the file. The last line may
+//! be truncated, in which case it has no record.
 
-mod in_flight;
+mod reader;
 
 use std::io::{self, BufRead};
 
-pub use in_flight::InFlight;
+pub use reader::{Observer, Pass, Reader, Stamp, read};
 pub use swelkie_engine::journal::{MessageEvent, Record, SentMessage};
 
 /// A reader that yields the lines of a journal.
@@ -59,21 +59,14 @@ impl<R: BufRead> Lines<R> {
     }
 }
 
-impl<'a> Line<'a> {
-    /// Parses the line. Returns `None` if it is not a valid record.
-    #[must_use]
-    pub fn record(&self) -> Option<Record<'a>> {
-        Record::parse(self.text)
-    }
-
+impl Line<'_> {
     /// Returns the offset in the journal of `part`, which must be a slice of this line.
-    pub(crate) fn offset_of(&self, part: &[u8]) -> u64 {
+    fn offset_of(&self, part: &[u8]) -> u64 {
         self.offset + (part.as_ptr().addr() - self.text.as_ptr().addr()) as u64
     }
 
     /// Returns `true` if the line lacks its newline, which only the last line can.
-    #[must_use]
-    pub fn is_truncated(&self) -> bool {
+    fn is_truncated(&self) -> bool {
         !self.text.ends_with(b"\n")
     }
 }

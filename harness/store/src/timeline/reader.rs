@@ -4,11 +4,13 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 use std::sync::Arc;
 
+use swelkie_checkers::Nanos;
 use swelkie_engine::journal::{EventRecord, HistoryRecord, LoggedEvent};
+use swelkie_engine::{DropReason, Omitted};
 use swelkie_protocol::{Header, Time};
 
 use super::{Event, EventKind, Message};
-use crate::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
+use crate::journal::{Line, Lines, Observer, Reader, SentMessage, Stamp};
 use crate::layout::{EVENTS, HISTORY, MESSAGES, READ_BUFFER_SIZE};
 use crate::regular_file;
 
@@ -20,7 +22,7 @@ pub struct Timeline {
     history: Source<Event>,
     messages: Source<Event>,
     event_log: Source<EventRecord>,
-    in_flight: InFlight<Arc<Message>>,
+    reader: Reader<Arc<Message>>,
 }
 
 impl Timeline {
@@ -29,7 +31,7 @@ impl Timeline {
             history: Source::open(&directory.join(HISTORY))?,
             messages: Source::open(&directory.join(MESSAGES))?,
             event_log: Source::open(&directory.join(EVENTS))?,
-            in_flight: InFlight::default(),
+            reader: Reader::default(),
         })
     }
 
@@ -67,10 +69,13 @@ impl Timeline {
 
     /// Reads the next record of each file whose previous record has been taken.
     fn fill_sources(&mut self) -> io::Result<()> {
-        self.history.fill(parse_history_line)?;
-        self.messages
-            .fill(|line| parse_message_line(line, &mut self.in_flight))?;
-        self.event_log.fill(EventRecord::parse)
+        self.history.fill(|line| parse_history_line(line.text))?;
+        self.messages.fill(|line| {
+            let mut latest = LatestEvent(None);
+            self.reader.feed(line, &mut latest);
+            latest.0
+        })?;
+        self.event_log.fill(|line| EventRecord::parse(line.text))
     }
 
     /// Takes the next event of the history or of the message journal, whichever is earlier.
@@ -118,14 +123,14 @@ impl<T> Source<T> {
     }
 
     /// Reads lines until there is a next record or the file ends.
-    fn fill(&mut self, mut parse: impl FnMut(&[u8]) -> Option<T>) -> io::Result<()> {
+    fn fill(&mut self, mut parse: impl FnMut(Line) -> Option<T>) -> io::Result<()> {
         while self.next.is_none()
             && let Some(lines) = &mut self.lines
         {
             match lines.read()? {
                 Some(line) => {
                     self.line_number += 1;
-                    self.next = parse(line.text);
+                    self.next = parse(line);
                 }
                 None => self.lines = None,
             }
@@ -156,71 +161,78 @@ fn parse_history_line(line: &[u8]) -> Option<Event> {
     Some(event)
 }
 
-/// Parses a line of the message journal. Returns `None` if it is malformed, or if it refers to a
-/// message about which nothing is known.
-fn parse_message_line(line: &[u8], in_flight: &mut InFlight<Arc<Message>>) -> Option<Event> {
-    let record = Record::parse(line)?;
-    let time = Time(record.time);
-    let tracked = in_flight.update(&record).cloned();
+/// The event of a line of the message journal. There is none if the line is malformed, or if it
+/// refers to a message about which nothing is known.
+struct LatestEvent(Option<Event>);
 
-    let kind = match record.event {
-        MessageEvent::Send(sent) => {
-            let message = new_message(record.id, Some(time), sent);
-            in_flight.send(record.id, Arc::clone(&message));
-            EventKind::Send(message)
-        }
-        MessageEvent::Duplicate { fault } => EventKind::Duplicate {
-            message: tracked?,
-            fault: fault.map(String::from),
-        },
-        MessageEvent::Deliver(None) => EventKind::Deliver(tracked?),
-        // Past the size limit, a first delivery has the body that its send lacks.
-        MessageEvent::Deliver(Some(delivered)) => {
-            let sent = tracked.and_then(|message| message.sent);
-            EventKind::Deliver(new_message(record.id, sent, delivered))
-        }
-        MessageEvent::Drop {
-            reason,
-            fault,
-            endpoints,
-        } => EventKind::Drop {
-            message: match tracked {
-                Some(message) => message,
-                None => message_between(record.id, endpoints?.map(String::from)),
-            },
-            reason,
-            fault: fault.map(String::from),
-        },
-        MessageEvent::Omit(omitted) => EventKind::Omit(omitted),
-    };
-    Some(Event { time, kind })
+impl LatestEvent {
+    fn set(&mut self, time: Nanos, kind: EventKind) {
+        let time = Time(time);
+        self.0 = Some(Event { time, kind });
+    }
 }
 
-fn new_message(id: u64, sent: Option<Time>, message: SentMessage) -> Arc<Message> {
+impl Observer for LatestEvent {
+    type Message = Arc<Message>;
+
+    fn on_send(&mut self, at: Stamp, sent: &SentMessage) -> Option<Arc<Message>> {
+        let message = new_message(at.id, Some(Time(at.time)), sent);
+        self.set(at.time, EventKind::Send(Arc::clone(&message)));
+        Some(message)
+    }
+
+    fn on_description(
+        &mut self,
+        at: Stamp,
+        described: &SentMessage,
+        known: Option<&Arc<Message>>,
+    ) -> Option<Arc<Message>> {
+        let sent = known.and_then(|message| message.sent);
+        Some(new_message(at.id, sent, described))
+    }
+
+    fn on_duplicate(&mut self, at: Stamp, message: &mut Arc<Message>, fault: Option<&str>) {
+        let message = Arc::clone(message);
+        let fault = fault.map(String::from);
+        self.set(at.time, EventKind::Duplicate { message, fault });
+    }
+
+    fn on_deliver(&mut self, at: Stamp, message: &mut Arc<Message>) {
+        self.set(at.time, EventKind::Deliver(Arc::clone(message)));
+    }
+
+    fn on_drop(
+        &mut self,
+        at: Stamp,
+        message: &mut Arc<Message>,
+        reason: DropReason,
+        fault: Option<&str>,
+    ) {
+        let kind = EventKind::Drop {
+            message: Arc::clone(message),
+            reason,
+            fault: fault.map(String::from),
+        };
+        self.set(at.time, kind);
+    }
+
+    fn on_omit(&mut self, time: Nanos, omitted: Omitted) {
+        self.set(time, EventKind::Omit(omitted));
+    }
+}
+
+fn new_message(id: u64, sent: Option<Time>, message: &SentMessage) -> Arc<Message> {
     let body = message
         .body
         .map(|body| String::from_utf8_lossy(body).into_owned());
     Arc::new(Message {
         id,
-        src: message.src.into_owned(),
-        dest: message.dest.into_owned(),
+        src: message.src.as_ref().to_owned(),
+        dest: message.dest.as_ref().to_owned(),
         sent,
         kind: body.as_deref().and_then(message_type),
         is_segment: message.is_segment,
         body,
-    })
-}
-
-/// Returns a message of which the journal records only the endpoints.
-fn message_between(id: u64, [src, dest]: [String; 2]) -> Arc<Message> {
-    Arc::new(Message {
-        id,
-        src,
-        dest,
-        sent: None,
-        kind: None,
-        is_segment: false,
-        body: None,
     })
 }
 

@@ -11,8 +11,10 @@
 
 use std::io::{self, BufRead};
 
+use swelkie_checkers::Nanos;
+use swelkie_engine::Omitted;
 use swelkie_protocol::{Header, NodeId, Time};
-use swelkie_store::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
+use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 
 /// A line that was written to a node's stdin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,22 +80,12 @@ pub fn read_input(
     let mut reader = InputReader {
         node,
         incarnation,
-        in_flight: InFlight::default(),
         recording: RecordedInput::default(),
     };
 
-    let mut lines = Lines::new(messages);
-    let mut number = 0;
-    while let Some(line) = lines.read()? {
-        number += 1;
-        match line.record() {
-            Some(record) => reader.record(&record),
-            None if line.is_truncated() => break,
-            None => {
-                let text = format!("line {number} is not a valid journal record");
-                return Err(io::Error::new(io::ErrorKind::InvalidData, text));
-            }
-        }
+    if let Some(number) = journal::read(messages, &mut reader)?.first_malformed {
+        let text = format!("line {number} is not a valid journal record");
+        return Err(io::Error::new(io::ErrorKind::InvalidData, text));
     }
     Ok(reader.recording)
 }
@@ -101,28 +93,24 @@ pub fn read_input(
 struct InputReader<'a> {
     node: &'a str,
     incarnation: u32,
-    in_flight: InFlight<Incoming>,
     recording: RecordedInput,
 }
 
-impl InputReader<'_> {
-    fn record(&mut self, record: &Record) {
-        match &record.event {
-            // Socket traffic does not pass through stdin and stdout.
-            MessageEvent::Send(message) if message.is_segment => {}
-            MessageEvent::Send(message) => self.on_send(record, message),
-            MessageEvent::Omit(_) => self.recording.omitted = true,
-            MessageEvent::Deliver(_) => self.on_deliver(record),
-            MessageEvent::Duplicate { .. } | MessageEvent::Drop { .. } => {
-                self.in_flight.update(record);
-            }
-        }
+impl Observer for InputReader<'_> {
+    type Message = Incoming;
+
+    fn on_omit(&mut self, _: Nanos, _: Omitted) {
+        self.recording.omitted = true;
     }
 
-    fn on_send(&mut self, record: &Record, message: &SentMessage) {
+    fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<Incoming> {
+        // Socket traffic does not pass through stdin and stdout.
+        if message.is_segment {
+            return None;
+        }
         if message.src == self.node && self.recording.is_at(self.incarnation) {
             self.recording.outputs.push(SentOutput {
-                time: Time(record.time),
+                time: Time(at.time),
                 dest: message.dest.to_string(),
                 body: message
                     .body
@@ -130,17 +118,13 @@ impl InputReader<'_> {
             });
         }
 
-        if message.dest == self.node {
-            let line = message.body.map(|body| wire_line(record.id, message, body));
-            let init = starts_incarnation(message);
-            self.in_flight.send(record.id, Incoming { line, init });
-        }
+        (message.dest == self.node).then(|| Incoming {
+            line: message.body.map(|body| wire_line(at.id, message, body)),
+            init: starts_incarnation(message),
+        })
     }
 
-    fn on_deliver(&mut self, record: &Record) {
-        let Some(incoming) = self.in_flight.update(record) else {
-            return;
-        };
+    fn on_deliver(&mut self, at: Stamp, incoming: &mut Incoming) {
         if incoming.init {
             self.recording.incarnations += 1;
         }
@@ -151,7 +135,7 @@ impl InputReader<'_> {
         match &incoming.line {
             None => self.recording.without_body += 1,
             Some(line) => self.recording.deliveries.push(Delivery {
-                time: Time(record.time),
+                time: Time(at.time),
                 line: line.clone(),
             }),
         }

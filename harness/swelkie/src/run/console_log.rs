@@ -2,11 +2,13 @@
 //!
 //! The output is derived from the journal, so it always matches what is recorded, in that order.
 
+use swelkie_checkers::Nanos;
+use swelkie_engine::Omitted;
 use swelkie_engine::journal::{Activity, Batch, EventRecord, LoggedEvent, ProcessEvent};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_spec::RunSpec;
-use swelkie_store::journal::{InFlight, MessageEvent, Record, SentMessage};
+use swelkie_store::journal::{Line, Observer, Reader, SentMessage, Stamp};
 
 /// The length at which bodies and destinations are truncated.
 const MAX_LENGTH: usize = 1000;
@@ -22,8 +24,7 @@ pub(super) struct ConsoleLog {
     source: Option<String>,
     /// The number of lines of the message journal that have been read.
     messages_read: u64,
-    /// The formatted text of each message in flight.
-    in_flight: InFlight<String>,
+    reader: Reader<String>,
 }
 
 impl ConsoleLog {
@@ -35,7 +36,7 @@ impl ConsoleLog {
             logs_stderr: spec.log_stderr(),
             source,
             messages_read: 0,
-            in_flight: InFlight::default(),
+            reader: Reader::default(),
         }
     }
 
@@ -72,47 +73,59 @@ impl ConsoleLog {
         lines: impl Iterator<Item = &'a [u8]>,
         emit: &mut dyn FnMut(Time, &str),
     ) {
-        for line in lines {
+        let mut printer = MessagePrinter {
+            logs_sends: self.logs_sends,
+            logs_deliveries: self.logs_deliveries,
+            source: self.source.as_deref(),
+            emit,
+        };
+        for text in lines {
             self.messages_read += 1;
-            if !self.logs_sends && !self.logs_deliveries {
-                continue;
-            }
-            let record = Record::parse(line).expect("the journal has only valid records");
-            if let Some(text) = self.observe(&record) {
-                emit(Time(record.time), &text);
+            if self.logs_sends || self.logs_deliveries {
+                self.reader.feed(Line { offset: 0, text }, &mut printer);
             }
         }
     }
+}
 
-    /// Updates the messages in flight. Returns the log line for `record`, if it has one.
-    fn observe(&mut self, record: &Record) -> Option<String> {
-        match &record.event {
-            MessageEvent::Send(message) if !self.includes(&message.src) => None,
-            MessageEvent::Send(message) => {
-                let text = format_message(record.id, message);
-                let line = self.logs_sends.then(|| format!("send {text}"));
-                if self.logs_deliveries {
-                    self.in_flight.send(record.id, text);
-                }
-                line
-            }
-            MessageEvent::Deliver(message) if self.logs_deliveries => {
-                let text = match self.in_flight.update(record) {
-                    Some(text) => text.clone(),
-                    // Without a record of the send, only the delivery can describe the message.
-                    // Most deliveries lack that description, and then get no line.
-                    None => format_message(record.id, message.as_ref()?),
-                };
-                Some(format!("recv {text}"))
-            }
-            MessageEvent::Omit(omission) => Some(format!("from now on, {omission}")),
-            MessageEvent::Deliver(_)
-            | MessageEvent::Duplicate { .. }
-            | MessageEvent::Drop { .. } => {
-                self.in_flight.update(record);
-                None
-            }
+/// Emits the lines about messages.
+struct MessagePrinter<'a> {
+    logs_sends: bool,
+    logs_deliveries: bool,
+    source: Option<&'a str>,
+    emit: &'a mut dyn FnMut(Time, &str),
+}
+
+impl Observer for MessagePrinter<'_> {
+    /// The formatted message.
+    type Message = String;
+
+    fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<String> {
+        let text = self.on_description(at, message, None)?;
+        if self.logs_sends {
+            (self.emit)(Time(at.time), &format!("send {text}"));
         }
+        Some(text)
+    }
+
+    fn on_description(
+        &mut self,
+        at: Stamp,
+        message: &SentMessage,
+        _: Option<&String>,
+    ) -> Option<String> {
+        let is_included = self.source.is_none_or(|source| source == message.src);
+        is_included.then(|| format_message(at.id, message))
+    }
+
+    fn on_deliver(&mut self, at: Stamp, text: &mut String) {
+        if self.logs_deliveries {
+            (self.emit)(Time(at.time), &format!("recv {text}"));
+        }
+    }
+
+    fn on_omit(&mut self, time: Nanos, omitted: Omitted) {
+        (self.emit)(Time(time), &format!("from now on, {omitted}"));
     }
 }
 

@@ -139,7 +139,7 @@ fn operations_and_propagation_are_read_back() {
     let propagation = Propagation::from_archive(&archive, &operations, Selection::All, 1 << 30);
     let propagation = propagation.unwrap();
     let path = propagation.path(0).expect("the value has no path");
-    assert!(path.endpoints[4].has_value() && path.exact);
+    assert!(path.endpoints[4].latest.is_some() && path.exact);
 }
 
 #[test]

@@ -4,14 +4,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use swelkie_checkers::{Nanos, Outcome, Value};
+use swelkie_checkers::{History, Nanos, Outcome, Value};
 use swelkie_engine::{DropReason, FaultRecord};
 use swelkie_protocol::text::{counted, list, short};
 use swelkie_protocol::units::timestamp;
 
 use super::classify::{Evidence, LossCause};
 use super::outages::{Outage, Outages};
-use crate::causes::Records;
 use crate::faults::format_faults;
 use crate::propagation::{Arrival, EndpointState, INFERRED_CAVEAT, Path, Propagation};
 
@@ -60,7 +59,8 @@ pub(super) struct Group<'a> {
     /// Never empty.
     pub cases: &'a [Case<'a>],
     pub propagation: &'a Propagation,
-    pub records: &'a Records<'a>,
+    pub history: &'a History,
+    pub faults: &'a [FaultRecord],
     pub outages: &'a Outages<'a>,
 }
 
@@ -127,8 +127,7 @@ impl<'a> Group<'a> {
 
     /// Returns the faults that dropped the messages.
     fn dropping_faults(&self) -> Vec<&'a FaultRecord> {
-        self.records
-            .faults
+        self.faults
             .iter()
             .filter(|fault| {
                 self.losses()
@@ -398,7 +397,7 @@ impl<'a> Group<'a> {
 
     /// Returns the time at which the node that lost a value acknowledged its add, if it did.
     fn acknowledgment_time(&self, loss: Loss) -> Option<Nanos> {
-        let add = self.records.history.operations.iter().find(|operation| {
+        let add = self.history.operations.iter().find(|operation| {
             operation.input == Value::Interned(loss.path.value_id)
                 && operation.node == loss.evidence.node
                 && operation.outcome == Outcome::Ok

@@ -1,15 +1,18 @@
 //! Explains values that are missing from final reads by tracing the messages that contained them.
 //!
 //! `classify` finds the reason why one value is missing on one node. This module groups the values
-//! by reason, and `describe` explains each group with the times of one example.
+//! by reason, and `describe` explains each group with the times of one example. The text of an
+//! anomaly and `swelkie show --follow-value` have the same explanation, for a group of one value.
 
 mod classify;
 mod describe;
 mod outages;
+mod stored;
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{AnomalyKind, MissingValue};
+use swelkie_checkers::{AnomalyKind, History, MissingValue};
+use swelkie_engine::FaultRecord;
 
 use super::Records;
 use super::values::ValueCause;
@@ -17,6 +20,8 @@ use crate::propagation::Propagation;
 use classify::{Classifier, Evidence, LossCause};
 use describe::{Case, Group};
 use outages::Outages;
+
+pub use stored::explain_stored_value;
 
 /// The cases, by their reason and the kind of their anomaly.
 type Groups<'a> = BTreeMap<(LossCause, AnomalyKind), Vec<Case<'a>>>;
@@ -43,7 +48,8 @@ pub(super) fn find(
             cause,
             cases: &cases,
             propagation,
-            records,
+            history: records.history,
+            faults: records.faults,
             outages: &outages,
         };
         causes.push(ValueCause {
@@ -57,6 +63,57 @@ pub(super) fn find(
         });
     }
     causes
+}
+
+/// Explains each of the `missing` values on its own, in one paragraph for each of its causes. The
+/// later paragraphs may follow from the first. A value without a path has none.
+pub(crate) fn explain_values(
+    missing: &[&MissingValue],
+    propagation: &Propagation,
+    history: &History,
+    faults: &[FaultRecord],
+) -> Vec<Vec<String>> {
+    let mut explanations = vec![Vec::new(); missing.len()];
+    // The explanations assume that a node reads what it has stored.
+    if faults.iter().any(|fault| fault.damage().next().is_some()) {
+        return explanations;
+    }
+
+    let outages = Outages::new(propagation, history, faults);
+    let classifier = Classifier::new(missing, history, propagation, &outages);
+    for (value, paragraphs) in missing.iter().zip(&mut explanations) {
+        let Some(path) = propagation.path(value.value) else {
+            continue;
+        };
+        let mut nodes = classifier.classify(&path, &value.nodes);
+        nodes.sort_by_key(|node| {
+            (
+                node.cause,
+                node.is_unconfirmed,
+                node.outages.len(),
+                node.arrival,
+            )
+        });
+
+        // Each node that lost the value has restarts of its own.
+        for same in nodes.chunk_by(|a, b| a.cause == b.cause && a.cause != LossCause::LostOnRestart)
+        {
+            let case = Case {
+                path: path.clone(),
+                nodes: same.to_vec(),
+            };
+            let group = Group {
+                cause: same[0].cause,
+                cases: &[case],
+                propagation,
+                history,
+                faults,
+                outages: &outages,
+            };
+            paragraphs.push(group.describe() + ".");
+        }
+    }
+    explanations
 }
 
 /// Gives each of the `missing` values that has a path one cause, and groups the values by cause.

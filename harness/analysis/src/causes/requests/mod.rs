@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
 use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
-use swelkie_store::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
+use swelkie_engine::{DropReason, Omitted};
+use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 use swelkie_store::report::Cause;
 
 use blocked::{PendingRequest, WaitTracker};
@@ -51,25 +52,14 @@ impl RequestAnalysis {
         let mut reader = RequestReader {
             is_node,
             is_service,
-            in_flight: InFlight::default(),
+            is_incomplete: false,
             waits: WaitTracker::default(),
             services: ServiceTracker::default(),
         };
-        let mut lines = Lines::new(open()?);
-        while let Some(line) = lines.read()? {
-            let Some(record) = line.record() else {
-                continue;
-            };
-            match &record.event {
-                MessageEvent::Send(message) => reader.on_send(record.time, record.id, message),
-                MessageEvent::Deliver(_) => reader.on_deliver(&record),
-                MessageEvent::Drop { fault, .. } => reader.on_drop(&record, fault.as_deref()),
-                MessageEvent::Duplicate { .. } => {
-                    reader.in_flight.update(&record);
-                }
-                // An incomplete journal proves nothing.
-                MessageEvent::Omit(_) => return Ok(RequestAnalysis::default()),
-            }
+        journal::read(open()?, &mut reader)?;
+        // An incomplete journal proves nothing.
+        if reader.is_incomplete {
+            return Ok(RequestAnalysis::default());
         }
 
         Ok(RequestAnalysis {
@@ -106,8 +96,7 @@ impl RequestAnalysis {
 struct RequestReader<'a> {
     is_node: &'a dyn Fn(&str) -> bool,
     is_service: &'a dyn Fn(&str) -> bool,
-    /// The requests and replies in flight. A message is taken when its first copy is delivered.
-    in_flight: InFlight<Option<RpcMessage>>,
+    is_incomplete: bool,
     waits: WaitTracker,
     services: ServiceTracker,
 }
@@ -116,47 +105,64 @@ impl RequestReader<'_> {
     fn is_server(&self, name: &str) -> bool {
         (self.is_node)(name) || (self.is_service)(name)
     }
+}
 
-    fn on_send(&mut self, time: Nanos, id: u64, sent: &SentMessage) {
+impl Observer for RequestReader<'_> {
+    /// A request or a reply, which is taken when its first copy is delivered.
+    type Message = Option<RpcMessage>;
+
+    fn on_send(&mut self, at: Stamp, sent: &SentMessage) -> Option<Self::Message> {
         if !self.is_server(&sent.src) {
             if RpcMessage::parse(sent).is_some_and(|request| request.kind == "init") {
                 self.services.on_start(&sent.dest);
             }
-            return;
+            return None;
         }
         // Any message from a node to a client counts as a reply.
         if !self.is_server(&sent.dest) {
             self.waits.on_reply_to_client(&sent.src);
-            return;
+            return None;
         }
-        let Some(message) = RpcMessage::parse(sent) else {
-            return;
-        };
 
+        let message = RpcMessage::parse(sent)?;
         if message.is_reply {
-            self.services.on_reply_sent(time, &message);
+            self.services.on_reply_sent(at.time, &message);
         } else {
-            self.waits.on_request_sent(time, &message);
+            self.waits.on_request_sent(at.time, &message);
         }
-        self.in_flight.send(id, Some(message));
+        Some(Some(message))
     }
 
-    fn on_deliver(&mut self, record: &Record) {
-        let Some(message) = self.in_flight.update(record).and_then(Option::take) else {
+    fn on_deliver(&mut self, at: Stamp, message: &mut Self::Message) {
+        let Some(message) = message.take() else {
             return;
         };
         if message.is_reply {
             self.waits.on_reply_delivered(&message.request);
             self.services.on_reply_delivered(message);
         } else if (self.is_service)(&message.server) {
-            self.services.on_request_delivered(record.time, message);
+            self.services.on_request_delivered(at.time, message);
         }
     }
 
-    fn on_drop(&mut self, record: &Record, fault: Option<&str>) {
-        if let Some(Some(message)) = self.in_flight.update(record) {
+    fn on_drop(
+        &mut self,
+        _: Stamp,
+        message: &mut Self::Message,
+        _: DropReason,
+        fault: Option<&str>,
+    ) {
+        if let Some(message) = message {
             self.waits.on_drop(&message.request, fault);
         }
+    }
+
+    fn on_omit(&mut self, _: Nanos, _: Omitted) {
+        self.is_incomplete = true;
+    }
+
+    fn is_done(&self) -> bool {
+        self.is_incomplete
     }
 }
 

@@ -35,11 +35,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead};
 
 use swelkie_checkers::ValueId;
-use swelkie_store::journal::{InFlight, MessageEvent, Record, SentMessage};
+use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 
 use super::bodies;
 use super::endpoints::{EndpointKind, Endpoints};
-use super::pass::for_each_record;
 use super::values::AddedValues;
 use fields::{Field, Fields};
 use scanner::{Candidates, Scalar, scan};
@@ -65,10 +64,8 @@ pub(super) fn infer_carriers(
         learner: Learner::new(endpoints.names.len(), added.id_bound()),
         fields: Fields::new(&endpoints.names),
         candidates: Candidates::default(),
-        in_flight: InFlight::default(),
     };
-    let summary = for_each_record(journal, limit, |record| pass.on_record(record))?;
-    if summary.too_long {
+    if journal::read(journal.take(limit.saturating_add(1)), &mut pass)?.bytes > limit {
         return Ok(None);
     }
     Ok(Some(Carriers {
@@ -87,7 +84,6 @@ struct InferencePass<'a> {
     fields: Fields,
     /// The scalars of the last message. The buffer is reused.
     candidates: Candidates,
-    in_flight: InFlight<PendingMessage>,
 }
 
 /// An in-flight message that may deliver values to the endpoint `dest`.
@@ -96,28 +92,19 @@ enum PendingMessage {
     FromPeer { dest: u32, candidates: Candidates },
 }
 
-impl InferencePass<'_> {
-    fn on_record(&mut self, record: &Record) {
-        if let MessageEvent::Send(message) = &record.event {
-            if let Some(pending) = self.on_send(message) {
-                self.in_flight.send(record.id, pending);
-            }
-            return;
-        }
+impl Observer for InferencePass<'_> {
+    type Message = PendingMessage;
 
-        let pending = self.in_flight.update(record);
-        if let (MessageEvent::Deliver(_), Some(pending)) = (&record.event, pending) {
-            match pending {
-                PendingMessage::Request { dest, values } => self.learner.on_request(*dest, values),
-                PendingMessage::FromPeer { dest, candidates } => {
-                    self.learner.on_deliver(*dest, candidates);
-                }
+    fn on_deliver(&mut self, _: Stamp, message: &mut PendingMessage) {
+        match message {
+            PendingMessage::Request { dest, values } => self.learner.on_request(*dest, values),
+            PendingMessage::FromPeer { dest, candidates } => {
+                self.learner.on_deliver(*dest, candidates);
             }
         }
     }
 
-    /// Examines a sent message. Returns `None` if its delivery does not matter.
-    fn on_send(&mut self, message: &SentMessage) -> Option<PendingMessage> {
+    fn on_send(&mut self, _: Stamp, message: &SentMessage) -> Option<PendingMessage> {
         let dest = self.endpoints.index_of(&message.dest)?;
         let body = message.body?;
 

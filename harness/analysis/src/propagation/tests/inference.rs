@@ -62,8 +62,8 @@ fn finds_nested_values() {
         let source = run.analyze().source();
         assert!(!source.exact);
         assert!(
-            run.describe_path("7", 1)
-                .ends_with("(message contents are inferred)")
+            run.explain("7", 1, &[])
+                .ends_with("(message contents are inferred).")
         );
     }
 }
@@ -177,10 +177,7 @@ fn traces_values_through_services() {
     .with_add(0, "17", 10);
     run.services = vec!["seq-kv"];
     assert_eq!(carriers(&run), ["write.value[]", "read_ok.value[]"]);
-    assert!(
-        run.describe_path("17", 1)
-            .starts_with("17: c3 → n0 at 0.010 s → seq-kv at 0.012 s → n1 at 0.022 s")
-    );
+    assert_eq!(run.route("17", 1), "c3 → n0 → seq-kv → n1");
 }
 
 #[test]

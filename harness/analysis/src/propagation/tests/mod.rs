@@ -15,10 +15,13 @@ mod paths;
 use std::io::BufRead;
 
 use swelkie_checkers::{
-    Anomaly, History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, ValueId, Verdict,
+    Anomaly, AnomalyKind, History, MissingValue, Nanos, NodeRecord, Operation, Outcome, Phase,
+    Value, ValueId, Verdict,
 };
+use swelkie_engine::FaultRecord;
 
-use super::{DEFAULT_LIMIT, Propagation, Query, Selection};
+use super::{DEFAULT_LIMIT, Path, Propagation, Query, Selection};
+use crate::causes::explain_values;
 
 /// Converts milliseconds to nanoseconds.
 pub(super) fn ms(milliseconds: u64) -> Nanos {
@@ -121,11 +124,40 @@ impl Run {
         (0..self.history.nodes.len()).map(first).collect()
     }
 
-    /// Describes the path of a value toward a node.
-    pub(crate) fn describe_path(&self, json: &str, node: usize) -> String {
+    /// Returns the path of a value.
+    pub(super) fn path(&self, json: &str) -> Path {
+        let path = self.analyze_for(&[lost(json, 0)]).path(self.value(json));
+        path.expect("the value is traced")
+    }
+
+    /// Describes the hops that brought a value to a node, as in `c3 → n0 → n1`.
+    pub(super) fn route(&self, json: &str, node: usize) -> String {
+        let path = self.path(json);
+        let mut names = Vec::new();
+        let mut next = path.endpoints[node].latest;
+        while let Some(index) = next {
+            let arrival = &path.arrivals[index];
+            names.push(arrival.to.as_str());
+            next = arrival.parent;
+            if next.is_none() {
+                names.push(arrival.from.as_str());
+            }
+        }
+        names.reverse();
+        names.join(" → ")
+    }
+
+    /// Explains why a node lacks a value.
+    pub(super) fn explain(&self, json: &str, node: usize, faults: &[FaultRecord]) -> String {
+        let missing = MissingValue {
+            kind: AnomalyKind::Lost,
+            value: self.value(json),
+            nodes: vec![node],
+        };
         let propagation = self.analyze_for(&[lost(json, node)]);
-        let path = propagation.path(self.value(json));
-        propagation.describe(&path.expect("the value is traced"), node)
+        explain_values(&[&missing], &propagation, &self.history, faults)
+            .concat()
+            .concat()
     }
 }
 

@@ -1,6 +1,5 @@
 //! Tests of value paths and their descriptions.
 
-use swelkie_checkers::Anomaly;
 use swelkie_engine::{FaultNote, FaultRecord, NoEffectReason};
 use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
@@ -30,16 +29,11 @@ fn partitioned() -> Run {
 }
 
 #[test]
-fn describes_hops_drops_and_neighbors() {
+fn message_in_flight_may_still_arrive() {
+    assert_eq!(partitioned().route("17", 3), "c3 → n0 → n1 → n3");
     assert_eq!(
-        partitioned().describe_path("17", 4),
-        "17: c3 → n0 at 1.200 s → n1 at 1.301 s → n3 at 1.402 s; to n4: 2 messages containing it \
-         were dropped (blocked by partition-1 at 1.310 s and 1.412 s), 1 still in flight; n4's \
-         neighbors n1 and n3 had it; it reached 3 of 5 nodes"
-    );
-    assert_eq!(
-        partitioned().describe_path("17", 1),
-        "17: c3 → n0 at 1.200 s → n1 at 1.301 s"
+        partitioned().explain("17", 4, &[]),
+        "value 17 had not yet reached n4 when the final reads were invoked."
     );
 }
 
@@ -52,16 +46,19 @@ fn groups_drops_by_reason() {
         );
     }
     events += "3000 drop 7 node-down\n";
-    let text = Run::new(5, &events)
-        .with_add(0, "17", 1200)
-        .describe_path("17", 4);
-    assert!(
-        text.contains(
-            "13 messages containing it were dropped (2: blocked by partition-1 at 1.310 s and \
-             1.412 s; 10: lost by the network between 2.000 s and 2.009 s; 1: n4 was down at \
-             3.000 s); n4's neighbors"
-        ),
-        "{text}"
+    let path = Run::new(5, &events).with_add(0, "17", 1200).path("17");
+    let groups: Vec<_> = path.endpoints[4]
+        .dropped
+        .iter()
+        .map(|drops| (drops.reason.as_str(), drops.count, drops.last_ns / ms(1)))
+        .collect();
+    assert_eq!(
+        groups,
+        [
+            ("partition", 2, 1412),
+            ("loss", 10, 2009),
+            ("node-down", 1, 3000)
+        ]
     );
 }
 
@@ -76,9 +73,8 @@ fn describes_value_never_sent() {
     "#)
     .with_add(1, "17", 10);
     assert_eq!(
-        run.describe_path("17", 0),
-        "17: c3 → n1 at 0.010 s; to n0: no message containing it was sent; n0's only neighbor n1 \
-         had it; it reached 2 of 3 nodes"
+        run.explain("17", 0, &[]),
+        "value 17 never reached n0. No message containing it was sent there."
     );
 }
 
@@ -93,13 +89,14 @@ fn describes_dropped_client_request() {
     )
     .with_add(1, "17", 10)
     .with_add(1, "18", 20);
-    assert_eq!(
-        run.describe_path("17", 0),
-        "17 reached no node; to n1: 1 message containing it was dropped (n1 was down at 0.012 s)"
+    let text = run.explain("17", 1, &[]);
+    assert!(
+        text.contains("c3 sent value 17 to n1 once, at 0.010 s"),
+        "{text}"
     );
-    assert_eq!(
-        run.describe_path("18", 0),
-        "18 reached no node; no request containing it was sent"
+    assert!(
+        run.explain("18", 0, &[])
+            .contains("No message containing it was sent")
     );
 }
 
@@ -115,10 +112,7 @@ fn ignores_forged_source() {
     "#,
     )
     .with_add(0, "17", 10);
-    assert_eq!(
-        run.describe_path("17", 1),
-        "17: c3 → n0 at 0.010 s → n1 at 0.020 s"
-    );
+    assert_eq!(run.route("17", 1), "c3 → n0 → n1");
     assert_eq!(run.first_arrivals("17"), [Some(10), Some(20), None]);
 }
 
@@ -135,12 +129,8 @@ fn duplicate_stays_in_flight_after_drop() {
     "#,
     )
     .with_add(0, "17", 10);
-    assert!(
-        run.describe_path("17", 1)
-            .contains("partition-1 at 0.020 s), 1 still in flight"),
-        "{}",
-        run.describe_path("17", 1)
-    );
+    let n1 = &run.path("17").endpoints[1];
+    assert_eq!((n1.dropped[0].count, n1.in_flight), (1, 1));
 }
 
 /// n1 receives 17, forwards it to n2, and restarts without it.
@@ -164,22 +154,21 @@ const RESTARTED: &str = r#"
 #[test]
 fn describes_value_lost_on_restart() {
     let run = Run::new(4, RESTARTED).with_add(0, "17", 10);
-    assert_eq!(
-        run.describe_path("17", 1),
-        "17: c3 → n0 at 0.010 s → n1 at 0.020 s; n1 restarted at 0.050 s; to n1: 1 message \
-         containing it was dropped (n1 was down at 0.041 s) after the last delivery to n1"
+    let text = run.explain("17", 1, &[]);
+    assert!(
+        text.contains("n0 resent value 17 to n1 once, at 0.040 s"),
+        "{text}"
     );
-    let not_resent = RESTARTED.replace("41 drop 5", "41 drop 99");
-    let not_resent = not_resent.replace(
+
+    let not_resent = RESTARTED.replace(
         "40 send 5 n0 n1 {\"type\":\"broadcast\"",
         "40 send 5 n0 n1 {\"type\":\"other_ok\"",
     );
-    let text = Run::new(4, &not_resent)
-        .with_add(0, "17", 10)
-        .describe_path("17", 1);
-    assert!(
-        text.ends_with("to n1: no message containing it was sent after the last delivery to n1"),
-        "{text}"
+    assert_eq!(
+        Run::new(4, &not_resent)
+            .with_add(0, "17", 10)
+            .explain("17", 1, &[]),
+        "n1 received value 17 at 0.020 s, exited, and restarted at 0.050 s without it."
     );
 }
 
@@ -193,10 +182,7 @@ fn path_follows_the_sending_incarnation() {
         80 deliver 8
     "#;
     let run = Run::new(4, &events).with_add(0, "17", 10);
-    assert_eq!(
-        run.describe_path("17", 3),
-        "17: c3 → n0 at 0.010 s → n1 at 0.020 s → n2 at 0.030 s → n1 at 0.070 s → n3 at 0.080 s"
-    );
+    assert_eq!(run.route("17", 3), "c3 → n0 → n1 → n2 → n1 → n3");
     assert_eq!(
         run.first_arrivals("17"),
         [Some(10), Some(20), Some(30), Some(80)]
@@ -218,7 +204,8 @@ fn fault(name: &str, span: (u64, u64), affected: u64) -> FaultRecord {
 
 #[test]
 fn explanation_names_dropping_faults() {
-    let run = partitioned();
+    let events = PARTITIONED.to_owned() + "1500 drop 7 partition partition-1";
+    let run = Run::new(5, &events).with_add(0, "17", 1200);
     let faults = [
         fault("loss-1", (0, 9000), 12),
         fault("before", (0, 1000), 5),
@@ -226,19 +213,10 @@ fn explanation_names_dropping_faults() {
         fault("partition-1", (1250, 3000), 40),
         fault("after", (9500, 9900), 5),
     ];
-    let anomaly = lost("17", 4);
-    let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
-    let explanation = propagation
-        .explain(&anomaly, &faults, Some(Time(ms(9000))))
-        .unwrap();
-    assert!(
-        explanation.ends_with(
-            "it reached 3 of 5 nodes. Faults involved: partition-1 (summary of partition-1, \
-             1.250 s to 3.000 s, affected 40 messages)."
-        ),
-        "{}",
-        explanation
-    );
+    let explanation = run.explain("17", 4, &faults);
+    let expected = "dropped by partition-1 (summary of partition-1, 1.250 s to 3.000 s, affected 40 \
+                    messages). n1 and n3 sent";
+    assert!(explanation.contains(expected), "{explanation}");
 }
 
 #[test]
@@ -259,16 +237,9 @@ fn explanation_names_responsible_kill() {
         kill("kill-3", "n1", (60, 65)),
         fault("partition-1", (0, 90), 3),
     ];
-    let anomaly = lost("17", 1);
-    let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
-    let explanation = propagation.explain(&anomaly, &faults, None).unwrap();
-    assert!(
-        explanation.ends_with(
-            "Faults involved: kill-2 (kill n0 n1, 0.035 s to 0.049 s, affected 1 node)."
-        ),
-        "{}",
-        explanation
-    );
+    let explanation = run.explain("17", 1, &faults);
+    let expected = "dropped by kill-2 (kill n0 n1, 0.035 s to 0.049 s, affected 1 node).";
+    assert!(explanation.contains(expected), "{explanation}");
 }
 
 #[test]
@@ -281,80 +252,28 @@ fn explanation_names_upstream_drop() {
         15 drop 3 partition partition-1
     "#;
     let run = Run::new(3, events).with_add(0, "17", 10);
-    assert_eq!(
-        run.describe_path("17", 2),
-        "17: c3 → n0 at 0.010 s; to n2: no message containing it was sent; n2's only neighbor n1 \
-         did not have it; to n1: 1 message containing it was dropped (blocked by partition-1 at \
-         0.015 s); it reached 1 of 3 nodes"
-    );
-    let anomaly = lost("17", 2);
-    let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
     let faults = [
         fault("loss-1", (0, 90), 3),
         fault("partition-1", (0, 90), 3),
     ];
-    let explanation = propagation.explain(&anomaly, &faults, None).unwrap();
+    let explanation = run.explain("17", 2, &faults);
     assert!(
-        explanation.contains("Faults involved: partition-1"),
-        "{}",
-        explanation
+        explanation.contains("dropped by partition-1"),
+        "{explanation}"
     );
-    assert!(!explanation.contains("loss-1"), "{}", explanation);
+    assert!(
+        explanation.contains("n0 sent value 17 to n1 once"),
+        "{explanation}"
+    );
+    assert!(!explanation.contains("loss-1"), "{explanation}");
 }
 
 #[test]
 fn explanation_notes_successful_delivery() {
-    let anomaly = lost("17", 3);
-    let explanation = partitioned()
-        .analyze_for(std::slice::from_ref(&anomaly))
-        .explain(&anomaly, &[], None)
-        .unwrap();
+    let explanation = partitioned().explain("17", 3, &[]);
     assert!(
-        explanation.ends_with("n3 at 1.402 s. The network delivered the value."),
-        "{}",
-        explanation
-    );
-}
-
-#[test]
-fn unrelated_anomalies_have_no_explanation() {
-    let propagation = partitioned().analyze_for(&[lost("17", 4)]);
-    let unexpected = Anomaly {
-        kind: "unexpected".into(),
-        ..lost("17", 4)
-    };
-    assert!(propagation.explain(&unexpected, &[], None).is_none());
-    assert!(propagation.explain(&lost("18", 4), &[], None).is_none());
-    assert!(
-        propagation
-            .explain(
-                &Anomaly {
-                    node: None,
-                    ..lost("17", 4)
-                },
-                &[],
-                None
-            )
-            .is_none()
-    );
-}
-
-#[test]
-fn long_path_is_abbreviated() {
-    let mut events =
-        "1 send 1 c3 n0 {\"type\":\"broadcast\",\"message\":17}\n1 deliver 1\n".to_owned();
-    for hop in 1..20 {
-        let body = "{\"type\":\"broadcast\",\"message\":17}";
-        let from = hop - 1;
-        let at = hop * 10;
-        events += &format!("{at} send {at} n{from} n{hop} {body}\n{at} deliver {at}\n");
-    }
-    assert_eq!(
-        Run::new(20, &events)
-            .with_add(0, "17", 1)
-            .describe_path("17", 19),
-        "17: c3 → n0 at 0.001 s → n1 at 0.010 s → n2 at 0.020 s → n3 at 0.030 s → … 12 more … → n16 at 0.160 s \
-         → n17 at 0.170 s → n18 at 0.180 s → n19 at 0.190 s"
+        explanation.ends_with("n3 received value 17 from n1 at 1.402 s."),
+        "{explanation}"
     );
 }
 
@@ -399,12 +318,9 @@ fn path_records_incarnations_duplicates_and_drops() {
     let before = &path.arrivals[1].dropped_before[0];
     assert_eq!((before.reason.as_str(), before.count), ("partition", 1));
     let n1 = &path.endpoints[1];
-    assert_eq!(
-        (n1.has_value(), n1.redundant_deliveries, n1.in_flight),
-        (false, 1, 1)
-    );
+    assert_eq!((n1.redundant_deliveries, n1.in_flight), (1, 1));
     assert_eq!(n1.restarts_ns, [ms(50)]);
-    assert!(path.endpoints[0].has_value() && n1.dropped.is_empty());
+    assert!(path.endpoints[0].restarts_ns.is_empty() && n1.dropped.is_empty());
 }
 
 #[test]
@@ -422,10 +338,11 @@ fn explanation_omits_kill_that_had_no_effect() {
         }],
         ..fault("kill-1", (35, 49), 0)
     };
-    let anomaly = lost("17", 1);
-    let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
-    let explanation = propagation.explain(&anomaly, &[spared], None).unwrap();
-    assert!(!explanation.contains("kill-1"), "{explanation}");
+    let explanation = run.explain("17", 1, &[spared]);
+    assert!(
+        explanation.contains("dropped") && !explanation.contains("kill-1"),
+        "{explanation}"
+    );
 }
 
 #[test]
@@ -435,12 +352,7 @@ fn value_that_travels_unrecognized_is_not_explained() {
         10 deliver 1
     "#;
     let mut run = Run::new(3, events).with_add(0, "17", 10);
-    let anomaly = lost("17", 2);
-    let explain = |run: &Run| {
-        let propagation = run.analyze_for(std::slice::from_ref(&anomaly));
-        propagation.explain(&anomaly, &[], None)
-    };
-    assert!(explain(&run).is_some());
+    assert_ne!(run.explain("17", 2, &[]), "");
 
     // n1 returns the value, so "no message containing it was sent" is unfounded.
     let mut read = run.history.operations[0].clone();
@@ -449,5 +361,5 @@ fn value_that_travels_unrecognized_is_not_explained() {
     let diff = swelkie_checkers::ReadTracker::default().observe(1, &[run.value("17")]);
     read.output = swelkie_checkers::Value::ReadDiff(diff);
     run.history.operations.push(read);
-    assert_eq!(explain(&run), None);
+    assert_eq!(run.explain("17", 2, &[]), "");
 }

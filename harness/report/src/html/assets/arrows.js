@@ -3,9 +3,6 @@
 import { canvasFont, color, strokeCross, strokeLine, drawText } from "./canvas.js";
 import { arrowLabel, dropReason } from "./labels.js";
 
-/** Above this number of arrows, they are drawn as hairlines. */
-const HAIRLINE_THRESHOLD = 500;
-
 /**
  * Returns the line of a message in pixels as `{ row, x1, y1, x2, y2 }`, or null if the track of
  * its sender or receiver is hidden.
@@ -47,51 +44,35 @@ function arrowStyleName(run, row) {
 }
 
 /** Draws arrows. `fade` (0 to 1) scales their opacity, so that a followed path stands out. */
-export function drawArrows(context, { run, left, right }, arrows, fade) {
-  const many = arrows.length > HAIRLINE_THRESHOLD;
-  const crowding = Math.max(0.3, Math.min(1, 700 / arrows.length));
+export function drawArrows(context, { run }, arrows, fade) {
   const groups = new Map();
   for (const arrow of arrows) {
-    // In a crowded view, dim the arrows that only pass through the window.
-    const isPassing = many && arrow.x1 < left && arrow.x2 > right;
-    const key = `${isPassing ? "passing" : "local"} ${arrowStyleName(run, arrow.row)}`;
-    if (!groups.has(key)) groups.set(key, []);
-    groups.get(key).push(arrow);
+    const style = arrowStyleName(run, arrow.row);
+    if (!groups.has(style)) groups.set(style, []);
+    groups.get(style).push(arrow);
   }
-  for (const key of [...groups.keys()].sort().reverse()) {
-    const [position, style] = key.split(" ");
+  for (const style of [...groups.keys()].sort().reverse()) {
     const { colorName, alpha, dash } = ARROW_STYLES[style];
-    const list = groups.get(key);
+    const list = groups.get(style);
     context.strokeStyle = context.fillStyle = color(colorName);
-    context.globalAlpha = alpha * fade * crowding * (position === "passing" ? 0.35 : 1);
-    context.lineWidth = many ? 1 / (devicePixelRatio || 1) : 1.2;
+    context.globalAlpha = alpha * fade;
+    context.lineWidth = 1.2;
     context.setLineDash(dash);
-    strokeArrows(context, list, many);
+    for (const arrow of list) strokeArrow(context, arrow);
     context.setLineDash([]);
-    if (style === "lost") for (const arrow of list) drawDrop(context, run, arrow, many ? 2.5 : 4);
-    else if (style !== "inFlight") for (const arrow of arrows.length < 2000 ? list : []) fillArrowhead(context, arrow, many ? 4.5 : 6.5);
+    if (style === "lost") for (const arrow of list) drawDrop(context, run, arrow, 4);
+    else if (style !== "inFlight") for (const arrow of list) fillArrowhead(context, arrow, 6.5);
   }
   context.globalAlpha = 1;
 }
 
-/**
- * Strokes the shafts of arrows. Without a GPU, Chromium draws hairlines ten times faster than wider
- * lines, and fastest when many share a path. Wider lines are six times faster with one path each.
- */
-function strokeArrows(context, arrows, many) {
-  const batch = many ? 256 : 1;
-  for (let i = 0; i < arrows.length; i += batch) {
-    context.beginPath();
-    for (const arrow of arrows.slice(i, i + batch)) traceArrow(context, arrow);
-    context.stroke();
-  }
-}
-
-/** Adds a line to the current path, or an arc if the sender and receiver share a track. */
-function traceArrow(context, { x1, y1, x2, y2 }) {
+/** Strokes a line, or an arc if the sender and receiver share a track. */
+function strokeArrow(context, { x1, y1, x2, y2 }) {
+  context.beginPath();
   context.moveTo(x1, y1);
   if (y1 === y2) context.quadraticCurveTo((x1 + x2) / 2, y1 - 18, Math.max(x2, x1 + 6), y2);
   else context.lineTo(x2, y2);
+  context.stroke();
 }
 
 function fillArrowhead(context, { x1, y1, x2, y2 }, size) {
@@ -123,7 +104,7 @@ export function drawHighlighted(context, run, arrow, { width = 3, dash = [] } = 
     context.strokeStyle = context.fillStyle = color(colorName);
     context.lineWidth = width + outline;
     context.setLineDash(outline ? [] : dash);
-    strokeArrows(context, [arrow], false);
+    strokeArrow(context, arrow);
   }
   context.setLineDash([]);
   if (dropped) drawDrop(context, run, arrow, width + 3);

@@ -27,11 +27,12 @@ import { valuePath } from "./path.js";
 import { drawPath, pathPanel } from "./path-panel.js";
 import { escapeText, pluralize, formatTime } from "./text.js";
 import { drawCursor, timeline } from "./timeline.js";
-import { drawTrackNames, drawTracks, layOutTracks } from "./tracks.js";
+import { drawStateLabels, drawTrackNames, drawTracks, layOutTracks } from "./tracks.js";
 import { formatHash, view } from "./view.js";
 
-/** Above these counts, messages are drawn as a density plot and operations are not drawn. */
-const MAX_ARROWS = 5000;
+/** Messages are drawn as a density plot if each would get fewer pixels of the width than this. */
+const MIN_ARROW_PIXELS = 2.5;
+/** Above this count, operations are not drawn. */
 const MAX_OPERATIONS = 2000;
 /** Above these counts, arrows and log lines have no labels. */
 const MAX_LABELED_ARROWS = 120;
@@ -192,7 +193,10 @@ class Diagram {
   /** Finds what is in the window, and its coordinates. */
   readScene(frame) {
     const { axis, layout, mask } = this;
-    const { rows, count } = rowsInWindow(axis.messages, frame, mask, MAX_ARROWS);
+    // An excerpt is short, and its point is the individual messages.
+    const isExcerpt = this.excerpt >= 0;
+    const maxArrows = isExcerpt ? Infinity : (frame.right - frame.left) / MIN_ARROW_PIXELS;
+    const { rows, count } = rowsInWindow(axis.messages, frame, mask, maxArrows);
     const scene = {
       messageCount: count,
       arrows: [],
@@ -202,7 +206,7 @@ class Diagram {
       logs: logMarks(frame, layout, this.eventMask),
     };
 
-    if (count > MAX_ARROWS) {
+    if (count > maxArrows) {
       const bins = Math.floor((frame.right - frame.left) / DENSITY_BIN_PIXELS);
       scene.density = messageDensity(axis.messages, frame, mask, layout.trackIndex, layout.tracks.length, bins);
     } else {
@@ -222,13 +226,14 @@ class Diagram {
     for (const { index, box } of scene.operations) drawOperation(context, run, index, box);
     if (scene.density) drawDensity(context, frame, layout, scene.density, fade);
     else drawArrows(context, frame, scene.arrows, fade);
+    drawStateLabels(context, frame, layout);
     if (!path && scene.arrows.length <= MAX_LABELED_ARROWS) drawArrowLabels(context, frame, scene.arrows);
     drawLogMarks(context, scene.logs);
 
     if (this.anomaly) drawAnomalyLine(context, frame, this.anomaly);
     if (path) drawPath(context, frame, layout, path, row);
     else drawRelated(context, frame, layout, row);
-    if (scene.logs.length <= MAX_LABELED_LOGS) drawLogLabels(context, run, scene.logs);
+    if (!scene.density && scene.logs.length <= MAX_LABELED_LOGS) drawLogLabels(context, run, scene.logs);
     drawAssertionMarks(context, frame, scene.assertions);
     if (event >= 0) drawCursor(context, frame, frame.axis.positionOfEvent(event), "--accent");
 

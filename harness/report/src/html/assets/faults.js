@@ -5,6 +5,9 @@ import { pluralize, formatTime, escapeText } from "./text.js";
 
 /** Overlapping faults are drawn in separate lanes. The rest share the last lane as `overflow`. */
 const MAX_LANES = 5;
+/** The fraction of the run that the label of a brief fault needs, and the lanes that labels may add. */
+const LABEL_FRACTION = 0.17;
+const MAX_LABEL_LANES = 3;
 
 const faultsByRun = new WeakMap();
 
@@ -13,7 +16,7 @@ const isPartition = (action) => action === "partition" || action === "one-way";
 /**
  * Returns the fault model of a run. Memoized.
  *
- * - `all`: the faults that started, each extended by `from`, `to` and `lane`.
+ * - `all`: the faults that started, each extended by `from`, `to`, `lane` and the `next` in that lane.
  * - `lanes`: the number of lanes that they need.
  * - `milestoneMarks`: labeled points in time, as `{ time, label }`.
  * - `states`: the intervals in which a node was impaired, as
@@ -35,10 +38,16 @@ function readFaults(run) {
     .map((fault) => ({ ...fault, from: fault.start_ns, to: fault.end_ns ?? run.end }))
     .sort((a, b) => a.from - b.from || b.to - a.to);
   const laneEnds = [];
+  const previous = [];
   for (const fault of all) {
-    const lane = laneEnds.findIndex((until) => until <= fault.from);
-    fault.lane = lane >= 0 ? lane : Math.min(laneEnds.length, MAX_LANES - 1);
-    fault.overflow = lane < 0 && laneEnds.length === MAX_LANES;
+    const isFree = (lane) => !(laneEnds[lane] > fault.from);
+    const leavesLabel = (lane) => !(previous[lane]?.from + LABEL_FRACTION * run.end > fault.from);
+    const lanes = Array.from({ length: MAX_LANES }, (_, lane) => lane).filter(isFree);
+    const lane = lanes.find((free) => free < MAX_LABEL_LANES && leavesLabel(free)) ?? lanes[0] ?? -1;
+    fault.lane = lane >= 0 ? lane : MAX_LANES - 1;
+    fault.overflow = lane < 0;
+    if (previous[fault.lane]) previous[fault.lane].next = fault;
+    previous[fault.lane] = fault;
     laneEnds[fault.lane] = Math.max(laneEnds[fault.lane] ?? 0, fault.to);
   }
   const nodes = run.endpoints.map((_, endpoint) => endpoint).filter((endpoint) => run.endpoints[endpoint].role === "node");

@@ -126,7 +126,7 @@ function readUrl(run) {
   const requested = location.hash === "" ? { selection: {} } : parseHash(location.hash);
   if (!requested) return;
 
-  showExcerpt(run, requested.selection.anomaly ?? -1);
+  showExcerpt(run, requested.selection.anomaly ?? view.initial.anomaly);
   if (requested.window) view.setWindow(requested.window.from, requested.window.to);
   else view.reset();
 

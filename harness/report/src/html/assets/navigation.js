@@ -3,7 +3,7 @@
 import { anomalyEvent, firstAnomaly } from "./anomalies.js";
 import { diagramAxis, hasEventOrder } from "./axis.js";
 import { lowerBound } from "./bins.js";
-import { assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
+import { EVENT, assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
 import { valuePath, mostRelevantRow, pathWindow } from "./path.js";
 import { view } from "./view.js";
 
@@ -46,9 +46,17 @@ function showPathInOrder(run, path, row) {
   view.order.setWindow(first - padding, last + 2 * padding);
 }
 
-/** Moves the window in event order to the events that lead up to `event`. */
+/** Moves the window in event order to the whole excerpt, or else to the events before `event`. */
 function showLeadUp(run, event) {
-  const end = run.events.column[event] + LEGIBLE_COLUMNS / 8;
+  const { column, excerpt } = run.events;
+  if (excerpt.mask) {
+    const [first, last] = [column[excerpt.mask.indexOf(1)], column[event]];
+    const padding = Math.max(2, 0.04 * (last - first));
+    view.order.setWindow(first - padding, last + padding);
+    return;
+  }
+
+  const end = column[event] + LEGIBLE_COLUMNS / 8;
   view.order.setWindow(end - LEGIBLE_COLUMNS, end);
 }
 
@@ -91,8 +99,8 @@ export function showAnomaly(run, anomaly, node) {
 
 /**
  * Sets the first window in event order, because the arrows of a whole run would be as steep as
- * they are in time. It shows the first anomaly, or else the first operations. Returns the event
- * that the list should show, or -1.
+ * they are in time. It shows the excerpt of the first anomaly, or else the first operations.
+ * Returns the event that the list should show, or -1.
  */
 export function showOpeningEvents(run) {
   const index = firstAnomaly(run);
@@ -104,7 +112,14 @@ export function showOpeningEvents(run) {
   }
 
   const event = anomalyEvent(run, run.report.anomalies[index]);
+  showExcerpt(run, index);
   showLeadUp(run, event);
+  const { kind, excerpt } = run.events;
+  if (excerpt.mask) {
+    view.setAxis("order");
+    // What precedes the first fault is mostly the startup.
+    return kind.findIndex((code, other) => code === EVENT.faultStart && excerpt.mask[other] === 1);
+  }
 
   const value = run.anomalyValue(index);
   if (value >= 0) showPathInOrder(run, valuePath(run, value), -1);

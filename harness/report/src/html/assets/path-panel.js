@@ -3,7 +3,7 @@
 import { messageArrow, drawHighlighted } from "./arrows.js";
 import { canvasFont, color, drawText } from "./canvas.js";
 import { build, button } from "./dom.js";
-import { selectMessage, followValue, selectEvent } from "./navigation.js";
+import { selectMessage, followValue } from "./navigation.js";
 import { pluralize, formatTime, escapeText } from "./text.js";
 import { view } from "./view.js";
 import { valueText, endpointName, messageType, describeDrop } from "./labels.js";
@@ -11,6 +11,7 @@ import { valueText, endpointName, messageType, describeDrop } from "./labels.js"
 /** Maximum number of dropped messages to draw, and of items in a list. */
 const MAX_DRAWN_DROPS = 1000;
 const MAX_LIST_ITEMS = 60;
+const MAX_EXPLANATION_LENGTH = 1000;
 
 /** Draws the path of a value and the selected message on top of the faded diagram. */
 export function drawPath(context, frame, layout, { value, steps, drops, unreached, missing }, selectedRow) {
@@ -72,6 +73,8 @@ export function pathPanel(run, path) {
   const text = valueText(run, value);
   const nodes = run.endpoints.filter((endpoint) => endpoint.role === "node").length;
   const names = (endpoints) => endpoints.map((endpoint) => endpointName(run, endpoint)).join(", ");
+  const anomalies = (run.report.anomalies ?? []).filter((_, index) => run.anomalyValue(index) === value);
+  const explanations = anomalies.flatMap((anomaly) => anomaly.text.split("\n"));
   const stop = () => view.select({ value: -1, node: -1 });
   return build(
     "section",
@@ -86,8 +89,8 @@ export function pathPanel(run, path) {
     unreached.length > 0
       ? build("p", { class: "bad" }, `∅ The value never reached ${names(unreached)}.`)
       : build("p", { class: "good" }, `✓ The value reached all ${pluralize(nodes, "node")}.`),
-    missing.length > 0 ? build("h4", {}, "Missing from the final read of") : null,
-    build("ul", {}, ...missingLines(run, missing, names)),
+    missing.length > 0 ? build("p", { class: "bad" }, `∅ The value is missing from the final read of ${names(missing.map(({ endpoint }) => endpoint))}.`) : null,
+    ...explanations.map((line) => build("p", {}, escapeText(line, MAX_EXPLANATION_LENGTH))),
   );
 }
 
@@ -125,17 +128,6 @@ function dropLines(run, drops) {
   return groupBy(drops.slice(0, MAX_DRAWN_DROPS), titleFor).map(([title, rows]) => {
     const links = rows.slice(0, 12).flatMap((row) => [" ", messageLink(run, row, `from ${endpointName(run, src[row])} at ${formatTime(endTime[row])}`)]);
     return build("li", {}, title, ...links, rows.length > 12 ? ` and ${pluralize(rows.length - 12, "more message")}` : null);
-  });
-}
-
-/** Lists the nodes that received the value and lost it, grouped by the fault that stopped them. */
-function missingLines(run, missing, names) {
-  return groupBy(missing, ({ down }) => `${down?.from} ${down?.faultName}`).map(([, nodes]) => {
-    const [{ down }] = nodes;
-    const prefix = `∅ ${names(nodes.map((node) => node.endpoint))}: `;
-    if (!down) return build("li", { class: "bad" }, `${prefix}although the value was delivered`);
-    const link = button(`${down.label} from ${formatTime(down.from)}`, () => selectEvent(run, down.fromEvent), { class: "link" });
-    return build("li", { class: "bad" }, prefix, link, `${down.faultName ? ` (${escapeText(down.faultName, 60)})` : ""} after receiving the value`);
   });
 }
 

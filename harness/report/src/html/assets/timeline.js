@@ -171,9 +171,13 @@ function drawFaults(context, frame, bands) {
       context.fillRect(span.x, y, span.width, height);
       const x = Math.max(span.x, frame.left) + 4;
       context.font = canvasFont();
-      const text = fault.overflow ? "" : fitText(context, escapeText(fault.summary ?? fault.name), span.x + span.width - x - 4);
+      // The label of a brief fault extends beyond its bar, up to whatever follows in its lane.
+      const next = fault.next ? frame.pixel(frame.axis.positionsOf(fault.next).from) : Infinity;
+      const milestones = fault.lane === 0 ? milestoneMarks.map(({ time }) => frame.x(time)).filter((mark) => mark > x) : [];
+      const end = Math.max(span.x + span.width, Math.min(next, frame.right, ...milestones));
+      const text = fault.overflow ? "" : fitText(context, escapeText(fault.summary ?? fault.name), end - x - 4);
       context.fillStyle = color("--band-head");
-      if (text) context.fillRect(x - 3, y, context.measureText(text).width + 6, height);
+      if (text) context.fillRect(x - 3, y, Math.min(context.measureText(text).width + 6, span.x + span.width - x + 3), height);
       drawText(context, text, x, y + height / 2 + 0.5);
     }
     let nextFree = -Infinity;

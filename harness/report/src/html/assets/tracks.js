@@ -41,6 +41,9 @@ export function layOutTracks(run, clients) {
   return { tracks, trackIndex, height: height + 4 };
 }
 
+/** A lower track has no room for labels. */
+const MIN_STATE_LABEL_HEIGHT = 20;
+
 const STATE_STYLES = { down: ["rising", "--bad"], paused: ["dots", "--warn"], blocked: ["horizontal", "--bad"] };
 const SIDE_STYLES = [["falling", "--n4"], ["rising", "--n0"], ["horizontal", "--n2"], ["dots", "--n3"]];
 
@@ -49,12 +52,11 @@ export function drawTracks(context, frame, { tracks, trackIndex }, selectedNode)
   const { run, left, right, top } = frame;
   const { states } = faultModel(run);
   for (const state of states.filter(({ kind }) => kind === "side")) {
-    const { endpoint, side, label } = state;
+    const { endpoint, side } = state;
     const [track, span] = [tracks[trackIndex[endpoint]], visibleSpan(frame, state)];
     if (!track || !span) continue;
     const [y, height] = [top + track.middle - track.height / 2, track.height];
     fillHatched(context, SIDE_STYLES[side % SIDE_STYLES.length], { x: span.x, y, width: span.width, height }, 0.2);
-    if (span.width > 16 && height > 14) drawText(context, label, Math.max(span.x, left) + 4, y + 9, { font: canvasFont(11, "bold"), halo: true });
   }
   for (const track of tracks) {
     const y = Math.round(top + track.middle) + 0.5;
@@ -77,7 +79,7 @@ function fillHatched(context, [pattern, colorName], { x, y, width, height }, alp
   context.globalAlpha = 1;
 }
 
-function drawState(context, frame, middle, trackHeight, { x, width }, { kind, label, faultName, to }) {
+function drawState(context, frame, middle, trackHeight, { x, width }, { kind, to }) {
   const height = Math.min(trackHeight * 0.62, 26);
   const box = { x, y: middle - height / 2, width, height };
   context.fillStyle = color("--bg");
@@ -86,14 +88,44 @@ function drawState(context, frame, middle, trackHeight, { x, width }, { kind, la
   context.strokeStyle = color(STATE_STYLES[kind][1]);
   context.lineWidth = 1;
   context.strokeRect(x, box.y, width, height);
-  const font = canvasFont(10.5, "bold");
-  context.font = font;
-  const text = fitText(context, faultName && kind !== "blocked" ? `${label}: ${escapeText(faultName, 40)}` : label, width - 10);
-  if (height > 12 && text) drawText(context, text, Math.max(x, frame.left) + 5, middle, { color: STATE_STYLES[kind][1], font, halo: true });
   if (kind !== "down" || to >= frame.run.end) return;
   // A green bar marks the restart.
   context.fillStyle = color("--good");
   context.fillRect(x + width - 1, middle - trackHeight * 0.4, 2.5, trackHeight * 0.8);
+}
+
+/** Labels the states of the tracks and the restarts, on top of the messages. No two labels overlap. */
+export function drawStateLabels(context, frame, { tracks, trackIndex }) {
+  const font = canvasFont(10.5, "bold");
+  // The right edge of the last label on each line of pixels.
+  const occupied = new Map();
+  const drawLabel = (text, x, y, colorName) => {
+    const end = x + context.measureText(text).width;
+    if (!text || x < occupied.get(y) || x < frame.left || end > frame.right) return;
+    occupied.set(y, end + 6);
+    drawText(context, text, x, y, { color: colorName, font, halo: true });
+  };
+
+  context.font = font;
+  for (const state of faultModel(frame.run).states.toSorted((a, b) => a.from - b.from)) {
+    const { endpoint, kind, label, faultName, to } = state;
+    const track = tracks[trackIndex[endpoint]];
+    const span = visibleSpan(frame, state);
+    if (!track || !span || track.height < MIN_STATE_LABEL_HEIGHT) continue;
+
+    const middle = frame.top + track.middle;
+    const x = Math.max(span.x, frame.left) + 4;
+    const room = span.x + span.width - x - 4;
+    if (kind === "side") {
+      drawLabel(fitText(context, label, room), x, middle - track.height / 2 + 8, "--fg");
+      continue;
+    }
+
+    const detailed = faultName && kind !== "blocked" ? `${label}: ${escapeText(faultName, 40)}` : label;
+    const text = context.measureText(detailed).width <= room ? detailed : fitText(context, label, room);
+    drawLabel(text, x, middle, STATE_STYLES[kind][1]);
+    if (kind === "down" && to < frame.run.end) drawLabel("restart", span.x + span.width + 5, middle + track.height * 0.34, "--good");
+  }
 }
 
 /** Draws the track labels. `focusedTrack` is the index of the track with keyboard focus, or -1. */

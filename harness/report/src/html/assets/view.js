@@ -77,8 +77,8 @@ class View extends Viewport {
   /** The axis of the diagram: `time` or `order`. */
   axis = "time";
   order = new Viewport(MIN_SPAN_COLUMNS, () => this.#notify("diagram"));
-  /** The axis and the window in event order with which the page opens. */
-  initial = { axis: this.axis, events: this.order.window };
+  /** The axis, the window in event order and the excerpt with which the page opens. */
+  initial = { axis: this.axis, events: this.order.window, anomaly: -1 };
 
   #columnTimes = [];
   #listeners = { window: new Set(), diagram: new Set(), select: new Set() };
@@ -114,9 +114,9 @@ class View extends Viewport {
     this.setAxis(name);
   }
 
-  /** Records the current axis and window in event order as those with which the page opens. */
+  /** Records the current axis, window in event order and excerpt as those with which the page opens. */
   markInitial() {
-    this.initial = { axis: this.axis, events: this.order.window };
+    this.initial = { axis: this.axis, events: this.order.window, anomaly: this.selection.anomaly };
   }
 
   /** Updates the given fields of the selection. */
@@ -188,7 +188,7 @@ export function formatHash({ window, selection, end, axis, order, initial }) {
   if (axis === "order" && (isZoomed || hasMoved)) parts.push(`events=${from.toFixed(1)}-${to.toFixed(1)}`);
 
   for (const key of SELECTED_INDICES) {
-    if (selection[key] >= 0) parts.push(`${key}=${selection[key]}`);
+    if (selection[key] !== (initial[key] ?? -1)) parts.push(`${key}=${selection[key] >= 0 ? selection[key] : "none"}`);
   }
   if (Number.isFinite(selection.time)) parts.push(`time=${formatSeconds(selection.time)}`);
   return parts.join("&");
@@ -214,6 +214,7 @@ export function parseHash(text) {
     else if (key === "axis" && (value === "time" || value === "order")) parsed.axis = value;
     else if (key === "time" && isNumber) parsed.selection.time = Number(value) * 1e9;
     else if (SELECTED_INDICES.includes(key) && isNumber) parsed.selection[key] = Math.trunc(Number(value));
+    else if (key === "anomaly" && value === "none") parsed.selection.anomaly = -1;
     else return null;
   }
   return parsed;

@@ -9,7 +9,6 @@
 //! ```
 
 mod format;
-mod missing;
 mod text;
 mod tree;
 
@@ -17,10 +16,9 @@ use std::io;
 
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
+use swelkie_analysis::causes::explain_stored_value;
 use swelkie_analysis::propagation::{EndpointState, Path, Propagation, Selection, added_history};
 use swelkie_checkers::{History, Nanos, ValueId, ValueTable};
-use swelkie_engine::FaultRecord;
-use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
 use swelkie_store::archive::{Archive, Completion, Operations};
 
@@ -47,12 +45,8 @@ pub struct ValueTrace {
     /// The node that the output is restricted to, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// The nodes that could have sent the value to `node`, each with the time at which it first
-    /// received the value.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub neighbors: Vec<(NodeId, Option<Nanos>)>,
-    /// The faults of the run, which drops and restarts refer to.
-    pub faults: Vec<FaultRecord>,
+    /// The reasons why final reads lack the value, with one paragraph for each cause.
+    pub explanation: Vec<String>,
     /// Caveats about the analysis.
     pub notes: Vec<String>,
 }
@@ -138,20 +132,17 @@ impl ValueTrace {
         let node_index = node.map(|node| find_node(node, nodes)).transpose()?;
 
         let json = history.values.text(value_id);
+        let mut audience = value::audience(json, nodes);
         let mut trace = ValueTrace {
             requests: add_requests(&operations, &history, value_id),
             path: None,
-            audience: value::audience(json, nodes)
-                .into_iter()
-                .map(|index| nodes[index].clone())
-                .collect(),
+            audience: audience.iter().map(|&index| nodes[index].clone()).collect(),
             last_reads: nodes
                 .iter()
                 .filter_map(|reader| find_last_read(&operations, reader, json))
                 .collect(),
             node: node.map(str::to_owned),
-            neighbors: Vec::new(),
-            faults: archive.report.faults.clone(),
+            explanation: Vec::new(),
             notes: Vec::new(),
             value: json.to_owned(),
         };
@@ -161,7 +152,12 @@ impl ValueTrace {
             let selection = Selection::Values(&[json]);
             // `u64::MAX` lifts the limit above which a journal is not analyzed.
             let propagation = Propagation::from_archive(archive, &operations, selection, u64::MAX)?;
-            trace.add_path(&propagation, value_id, node_index);
+            trace.add_path(&propagation, value_id);
+            if trace.path.is_some() && !trace.has_failed() {
+                audience.retain(|&index| node_index.is_none_or(|selected| selected == index));
+                trace.explanation =
+                    explain_stored_value(archive, &operations, &propagation, value_id, &audience);
+            }
         } else {
             let note = "the propagation path is unknown: the run recorded no messages";
             trace.notes.push(note.to_owned());
@@ -169,9 +165,8 @@ impl ValueTrace {
         Ok(trace)
     }
 
-    /// Sets the path of the value and the possible senders to `node`, unless a read shows that the
-    /// path is incomplete.
-    fn add_path(&mut self, propagation: &Propagation, value: ValueId, node: Option<usize>) {
+    /// Sets the path of the value, unless a read shows that the path is incomplete.
+    fn add_path(&mut self, propagation: &Propagation, value: ValueId) {
         if let Some(path) = propagation.path(value) {
             if let Some(reader) = self.untraced_reader(&path) {
                 self.notes.push(format!(
@@ -179,13 +174,16 @@ impl ValueTrace {
                      to it appears to contain the value"
                 ));
             } else {
-                if let Some(node) = node {
-                    self.neighbors = propagation.upstream_peers(&path, node);
-                }
                 self.path = Some(path);
             }
         }
         self.notes.extend_from_slice(propagation.warnings());
+    }
+
+    /// Returns `true` if every request to add the value failed.
+    fn has_failed(&self) -> bool {
+        let mut requests = self.requests.iter();
+        requests.all(|request| request.outcome == Completion::Fail)
     }
 
     /// Returns `true` if the output includes `node`.

@@ -8,8 +8,8 @@ use swelkie_protocol::text::{counted, excerpt};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::archive::Completion;
 
-use super::format::format_time;
-use super::{AddRequest, LastRead, ValueTrace, missing, tree};
+use super::format::{describe_drops, format_time};
+use super::{AddRequest, LastRead, ValueTrace, tree};
 use crate::show::Terminal;
 use crate::show::glyphs::TreeGlyphs;
 use crate::summary::{BAD, Detail, FAINT, GOOD, SummaryWriter, TITLE, safe};
@@ -19,11 +19,13 @@ const MAX_VALUE_CHARS: usize = 200;
 const MAX_ERROR_CHARS: usize = 120;
 /// If more nodes had redundant deliveries, they are counted instead of listed.
 const MAX_REDUNDANT_NODES: usize = 16;
+/// The number of paragraphs of an abridged explanation.
+const MAX_PARAGRAPHS: usize = 4;
 
-/// Renders the trace of a value. `detail` applies to the tree of arrivals.
+/// Renders the trace of a value. `detail` applies to the tree of arrivals and to the explanation.
 #[must_use]
 pub fn render(trace: &ValueTrace, terminal: &Terminal, detail: Detail) -> String {
-    let mut out = SummaryWriter::new(terminal.color);
+    let mut out = SummaryWriter::new(terminal.color).with_width(terminal.width);
     let value = excerpt(trace.value.as_bytes(), MAX_VALUE_CHARS);
     let title = match &trace.node {
         Some(node) => format!("{value} (path to {})", safe(node)),
@@ -46,9 +48,10 @@ pub fn render(trace: &ValueTrace, terminal: &Terminal, detail: Detail) -> String
             write_reached(&mut out, trace, path);
         }
         write_redundant(&mut out, trace, path);
-        missing::write(&mut out, trace, path);
+        write_undelivered(&mut out, trace, path);
     }
     write_last_reads(&mut out, trace);
+    write_explanation(&mut out, trace, detail);
 
     if !trace.notes.is_empty() {
         out.blank_line();
@@ -147,6 +150,42 @@ fn write_redundant(out: &mut SummaryWriter, trace: &ValueTrace, path: &Path) {
         "redundant",
         &format!("{deliveries} to nodes that already had the value{breakdown}"),
     );
+}
+
+/// Writes the messages with the value that did not arrive after the last delivery to each endpoint.
+fn write_undelivered(out: &mut SummaryWriter, trace: &ValueTrace, path: &Path) {
+    for endpoint in &path.endpoints {
+        let has_value = endpoint.latest.is_some() && endpoint.restarts_ns.is_empty();
+        if has_value || !trace.is_selected(endpoint.name.as_str()) {
+            continue;
+        }
+
+        let label = format!("to {}", safe(endpoint.name.as_str()));
+        for dropped in &endpoint.dropped {
+            out.fact(&label, &describe_drops(dropped));
+        }
+        if endpoint.in_flight > 0 {
+            let messages = counted(endpoint.in_flight, "message", "messages");
+            out.fact(&label, &format!("{messages} still in flight"));
+        }
+    }
+}
+
+fn write_explanation(out: &mut SummaryWriter, trace: &ValueTrace, detail: Detail) {
+    if trace.has_failed() {
+        out.blank_line();
+        out.line("The request failed, so no node is required to have the value.");
+    }
+
+    let (shown, rest) = detail.split(&trace.explanation, MAX_PARAGRAPHS);
+    for paragraph in shown {
+        out.blank_line();
+        out.wrapped(&safe(paragraph), 0);
+    }
+    if !rest.is_empty() {
+        let more = format!("… and {} more; use --all to list them", rest.len());
+        out.line(&out.paint(&more, FAINT));
+    }
 }
 
 /// Writes which nodes returned the value in their last read.

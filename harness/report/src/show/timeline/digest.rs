@@ -8,12 +8,14 @@ use std::io;
 use std::time::Duration;
 
 use rustc_hash::{FxBuildHasher, FxHashMap};
+use swelkie_faults::FaultEdge;
 use swelkie_protocol::{Header, Time};
 use swelkie_store::archive::Archive;
 use swelkie_store::timeline::{Activity, EventKind, EventType, Message, ProcessEvent};
 
 use super::entries::{Entries, Entry, Filter};
 use super::focus::Focus;
+use super::routine::{Changes, Content, Series};
 use super::subject::{has_key, numbers};
 
 /// A set of anomalies, with one bit for the index of each [`Focus`].
@@ -24,7 +26,9 @@ const MAX_CALLS_PER_LINE: usize = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Class {
-    /// The start or end of a fault, or a note about omitted records.
+    /// The start of a fault, or the damage that it did to a file.
+    FaultStart,
+    /// The end of a fault, or a note about omitted records.
     Fault,
     /// An exit or a restart.
     Outage,
@@ -59,29 +63,21 @@ pub(super) struct Digest {
     pub places: [u64; 2],
     /// A hash that the entries of one node share if they differ only in numbers and recipients.
     pub shape: u64,
+    /// The fields that differ from the previous entry with these places and this shape.
+    pub changes: Changes,
     pub topic: Topic,
     /// The anomalies of which the entry is evidence.
     pub evidence: FocusSet,
     /// For a message, the sequence number and the time of its last delivery.
     pub delivery: Option<(usize, Time)>,
+    /// `true` for a message of which the network made a copy.
+    pub is_duplicated: bool,
     /// For a disk call, the sequence numbers of the calls that the node made right afterward.
     pub further_calls: Vec<usize>,
 }
 
 pub(super) fn hash(value: impl Hash) -> u64 {
     FxBuildHasher.hash_one(value)
-}
-
-/// Returns a hash of the distinct words of `text`, which ignores numbers and the lengths of lists.
-pub(super) fn shape(text: &str) -> u64 {
-    // A word with digits is a number or an id, such as `n1` or a hash.
-    let mut words: Vec<&str> = text
-        .split(|c: char| !c.is_alphanumeric())
-        .filter(|word| !word.is_empty() && !word.contains(|c: char| c.is_ascii_digit()))
-        .collect();
-    words.sort_unstable();
-    words.dedup();
-    hash(words)
 }
 
 /// Reads the entries up to the last evidence of any of `foci`, which must fit a [`FocusSet`].
@@ -101,6 +97,7 @@ pub(super) fn read(archive: &Archive, foci: &[Focus]) -> io::Result<Vec<Digest>>
         unanswered: FxHashMap::default(),
         last_received: FxHashMap::default(),
         open_calls: FxHashMap::default(),
+        series: Series::default(),
     };
     for entry in Entries::read(archive, &filter)? {
         reader.add(&entry?);
@@ -130,6 +127,7 @@ struct Reader<'a> {
     last_received: FxHashMap<u64, Topic>,
     /// For each node whose last action was a disk call, the index of that call's digest.
     open_calls: FxHashMap<u64, usize>,
+    series: Series,
 }
 
 impl Reader<'_> {
@@ -151,10 +149,15 @@ impl Reader<'_> {
             shape: 0,
             topic: Topic::default(),
             evidence: self.select(|focus| focus.is_evidence(entry)),
+            changes: Changes::default(),
             delivery: None,
+            is_duplicated: false,
             further_calls: Vec::new(),
         };
         match &entry.event.kind {
+            EventKind::Fault(fault) if fault.edge == FaultEdge::Start => {
+                digest.class = Class::FaultStart;
+            }
             EventKind::Fault(_) | EventKind::Omit(_) => {}
             EventKind::Operation(operation) => {
                 digest.class = match operation.kind {
@@ -193,11 +196,12 @@ impl Reader<'_> {
         self.digests.push(digest);
     }
 
-    fn fill_process(&self, digest: &mut Digest, process: &ProcessEvent) {
+    fn fill_process(&mut self, digest: &mut Digest, process: &ProcessEvent) {
         let node = hash(&process.node);
         let received = self.last_received.get(&node).copied().unwrap_or_default();
         let (class, text) = match &process.activity {
-            Activity::LogsOmitted | Activity::Damage(_) => (Class::Fault, ""),
+            Activity::Damage(_) => (Class::FaultStart, ""),
+            Activity::LogsOmitted => (Class::Fault, ""),
             Activity::Start if process.incarnation == 0 => (Class::Noise, ""),
             Activity::Assertion { failed: false, .. } => (Class::Noise, ""),
             Activity::Start | Activity::Exit { .. } => (Class::Outage, ""),
@@ -209,7 +213,11 @@ impl Reader<'_> {
         };
         digest.class = class;
         digest.places = [node; 2];
-        digest.shape = hash((node, class as u8, shape(text)));
+        let content = Content::parse(text);
+        digest.shape = hash((node, class as u8, content.shape));
+        digest.changes = self
+            .series
+            .push(digest.places, digest.shape, content.values);
 
         if class == Class::Disk {
             digest.topic = received;
@@ -242,12 +250,17 @@ impl Reader<'_> {
             .rfind(|outcome| matches!(outcome.event.kind, EventKind::Deliver(_)))
             .map(|delivery| (delivery.sequence, delivery.event.time));
         let kind = hash(&message.kind);
-        let content = if message.is_segment || digest.delivery.is_none() {
-            kind
+        digest.is_duplicated = entry
+            .outcomes
+            .iter()
+            .any(|outcome| matches!(outcome.event.kind, EventKind::Duplicate { .. }));
+        if message.is_segment || digest.delivery.is_none() {
+            digest.shape = hash((src, kind, digest.delivery.is_some()));
         } else {
-            shape(body)
-        };
-        digest.shape = hash((src, content, digest.delivery.is_some()));
+            let content = Content::parse(body);
+            digest.shape = hash((src, content.shape));
+            digest.changes = self.series.push(link, digest.shape, content.values);
+        }
 
         // A reply that names no key is about what its request was about. Without `in_reply_to`,
         // the next message in the other direction counts as the reply if it has another type.

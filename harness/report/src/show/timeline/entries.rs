@@ -97,6 +97,8 @@ pub(super) struct Entry {
     pub sequence: usize,
     /// For a send, the duplications, deliveries and drops of the message, in order.
     pub outcomes: Vec<Entry>,
+    /// For a send in an excerpt, the number of similar ones that it stands for.
+    pub folded: usize,
 }
 
 impl Entry {
@@ -159,6 +161,7 @@ impl<'a> Entries<'a> {
                     event,
                     sequence,
                     outcomes: Vec::new(),
+                    folded: 0,
                 }),
                 _ => {
                     self.events = None;

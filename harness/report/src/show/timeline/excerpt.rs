@@ -1,8 +1,9 @@
 //! Chooses the entries that lead up to an anomaly, on all nodes.
 //!
 //! The node that has the bug is often not the one at which a client notices it. An excerpt therefore
-//! follows the key or value of the anomaly, and adds whatever is rare, such as an election. If that
-//! is too much, it keeps what is nearest to the evidence.
+//! follows the key or value of the anomaly, and adds whatever is rare, such as an election, and
+//! the messages that faults have delayed or duplicated. If that is too much, it keeps what is nearest
+//! to the evidence.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,6 +13,7 @@ use swelkie_protocol::Time;
 
 use super::digest::{Class, Digest, FocusSet, hash};
 use super::focus::Focus;
+use super::routine::Statistics;
 use super::subject::Subject;
 
 /// The number of entries that are shown for being about the subject or rare.
@@ -22,10 +24,14 @@ const MAX_EARLIER: usize = 40;
 const RESERVED_FOR_RARE: usize = 40;
 /// The number of pieces of evidence that those entries surround. More would leave only fragments.
 const MAX_ANCHORS: usize = 8;
-/// The number of faults, exits and restarts that are shown.
+/// The number of starts of faults that are shown. A minimized run needs all of its faults.
+const MAX_FAULTS: usize = 40;
+/// The number of ends of faults, exits and restarts that are shown, and of late deliveries.
 const MAX_LANDMARKS: usize = 24;
+/// The number of runs of similar messages that are shown for being delayed or duplicated.
+const MAX_DISTURBED: usize = 24;
 /// The number of entries of one shape on one link, between two landmarks, that makes them routine.
-const MIN_ROUTINE: usize = 4;
+const MIN_ROUTINE: u32 = 4;
 
 /// The number of entries of the involved nodes that are shown before an anomaly without a subject.
 const LEAD_UP: usize = 30;
@@ -38,7 +44,7 @@ const MAX_REPETITIONS: usize = 2;
 /// The number of a node's entries that are searched for context.
 const MAX_LOOKBACK: usize = 200;
 
-/// A delivery has a line of its own if it took this many times the median latency.
+/// A delivery has a line of its own if it took this many times the usual latency.
 const LATE_FACTOR: u32 = 5;
 
 /// The reason why an entry is shown.
@@ -56,6 +62,8 @@ pub(super) struct Excerpt {
     pub shown: BTreeMap<usize, Relevance>,
     /// The related entries from `start` on that did not fit.
     pub cut: BTreeSet<usize>,
+    /// For the first of a run of delayed or duplicated messages, the number that are not shown.
+    pub folded: BTreeMap<usize, usize>,
     /// The time of the first entry other than a landmark or remote evidence.
     pub start: Time,
 }
@@ -71,6 +79,7 @@ impl Excerpt {
             digests,
             focus,
             bit: 1 << index,
+            series: Statistics::of(digests),
             has_logs: digests.iter().any(|digest| digest.class == Class::Log),
         };
         selector.excerpt()
@@ -91,6 +100,8 @@ struct Selector<'a> {
     digests: &'a [Digest],
     focus: &'a Focus<'a>,
     bit: FocusSet,
+    /// The statistics of each series of entries without a key, by its places and its shape.
+    series: FxHashMap<([u64; 2], u64), Statistics>,
     has_logs: bool,
 }
 
@@ -134,6 +145,11 @@ impl Selector<'_> {
         chosen.extend(self.contexts(anomaly, &evidence));
         chosen.extend(&anchors);
 
+        let late = self.usual_latency() * LATE_FACTOR;
+        let disturbed = self.disturbed(late, &anchors);
+        let representatives: Vec<usize> = disturbed.iter().map(|run| run[0]).collect();
+        chosen.extend(&representatives);
+
         // A message without the sync before it would look like a bug.
         let disk_calls: Vec<usize> = chosen
             .iter()
@@ -147,30 +163,36 @@ impl Selector<'_> {
 
         // A message that was held up matters where it arrives, however long ago it was sent.
         let period = digests[first].sequence..digests[digests.len() - 1].sequence;
-        let late = self.median_latency() * LATE_FACTOR;
-        let mut late_deliveries = Vec::new();
-        for position in related {
-            let digest = &digests[position];
-            if let Some((delivery, time)) = digest.delivery
-                && time.since(digest.time) > late
-                && period.contains(&delivery)
-            {
-                late_deliveries.push(delivery);
-            }
-            if position > first && !chosen.contains(&position) && !evidence.contains(&position) {
-                excerpt.cut.insert(digest.sequence);
-            }
-        }
-        late_deliveries.sort_unstable();
-        for &delivery in late_deliveries.iter().rev().take(MAX_LANDMARKS) {
+        let late_delivery = |&position: &usize| {
+            let (delivery, time) = digests[position].delivery?;
+            let is_late = time.since(digests[position].time) > late;
+            let is_apart = is_late || digests[position].is_duplicated;
+            (is_apart && period.contains(&delivery)).then_some(delivery)
+        };
+        let mut deliveries: Vec<usize> = related.iter().filter_map(late_delivery).collect();
+        deliveries.sort_unstable_by(|a, b| b.cmp(a));
+        deliveries.truncate(MAX_LANDMARKS);
+        deliveries.extend(representatives.iter().filter_map(late_delivery));
+        for delivery in deliveries {
             excerpt.shown.insert(delivery, Relevance::Context);
         }
 
-        chosen.extend(nearest(
-            &self.positions(is_landmark),
-            &anchors,
-            MAX_LANDMARKS,
-        ));
+        for position in related {
+            if position > first && !chosen.contains(&position) && !evidence.contains(&position) {
+                excerpt.cut.insert(digests[position].sequence);
+            }
+        }
+        for run in disturbed {
+            let hidden = run.iter().filter(|position| !chosen.contains(position));
+            excerpt
+                .folded
+                .insert(digests[run[0]].sequence, hidden.count());
+        }
+
+        let starts = self.positions(|digest| digest.class == Class::FaultStart);
+        chosen.extend(nearest(&starts, &anchors, MAX_FAULTS));
+        let others = self.positions(|digest| matches!(digest.class, Class::Fault | Class::Outage));
+        chosen.extend(nearest(&others, &anchors, MAX_LANDMARKS));
         for position in chosen {
             excerpt.add(&digests[position], Relevance::Context);
         }
@@ -231,7 +253,7 @@ impl Selector<'_> {
         let mut start = 0;
 
         for period in self.digests.split(is_landmark) {
-            let mut counts: FxHashMap<_, usize> = FxHashMap::default();
+            let mut counts: FxHashMap<_, u32> = FxHashMap::default();
             for digest in period.iter().filter(|digest| !digest.topic.has_key) {
                 *counts.entry((digest.places, digest.shape)).or_default() += 1;
             }
@@ -265,6 +287,7 @@ impl Selector<'_> {
                     other_keys.push(position);
                 } else if counts[&(digest.places, digest.shape)] < MIN_ROUTINE
                     || routines.insert(digest.shape)
+                    || self.is_news(digest)
                 {
                     related.push(position);
                 }
@@ -319,13 +342,99 @@ impl Selector<'_> {
         positions
     }
 
-    fn median_latency(&self) -> Duration {
-        let mut latencies: Vec<Duration> = self
+    /// Returns `true` if an entry differs from the previous one of its series in more than a counter.
+    fn is_news(&self, digest: &Digest) -> bool {
+        let statistics = self.series.get(&(digest.places, digest.shape));
+        statistics.is_some_and(|statistics| statistics.is_news(digest.changes))
+    }
+
+    /// Returns the runs of similar messages that a fault has duplicated, or delayed by more than
+    /// `late`. If there are too many, drops those about other keys, and keeps those that arrive
+    /// nearest to one of `anchors`.
+    fn disturbed(&self, late: Duration, anchors: &[usize]) -> Vec<Vec<usize>> {
+        let follows_value = matches!(self.focus.subject, Subject::Value(_));
+        let mut runs: Vec<Vec<usize>> = Vec::new();
+        // The run of each series whose latest message was disturbed.
+        let mut open: FxHashMap<_, usize> = FxHashMap::default();
+
+        for (position, digest) in self.digests.iter().enumerate() {
+            let Some((_, delivered)) = digest.delivery else {
+                continue;
+            };
+            if self.is_redundant(digest) || (follows_value && !self.has_subject(digest)) {
+                continue;
+            }
+
+            let series = (digest.places, digest.shape, self.has_subject(digest));
+            let is_delayed =
+                delivered.since(digest.time) > late && self.meets_fault(digest.time, delivered);
+            if !is_delayed && !digest.is_duplicated {
+                open.remove(&series);
+                continue;
+            }
+            match open.get(&series) {
+                Some(&run) if !self.is_news(digest) => runs[run].push(position),
+                _ => {
+                    open.insert(series, runs.len());
+                    runs.push(vec![position]);
+                }
+            }
+        }
+
+        if runs.len() > MAX_DISTURBED {
+            runs.retain(|run| {
+                let first = &self.digests[run[0]];
+                !first.topic.has_key || self.has_subject(first)
+            });
+        }
+        runs.sort_by_cached_key(|run| {
+            let first = &self.digests[run[0]];
+            let arrival = first
+                .delivery
+                .map_or(first.sequence, |(arrival, _)| arrival);
+            let anchors = anchors.iter().map(|&anchor| self.digests[anchor].sequence);
+            anchors.map(|anchor| anchor.abs_diff(arrival)).min()
+        });
+        runs.truncate(MAX_DISTURBED);
+        runs
+    }
+
+    /// Returns `true` if a fault of the network was active between these times.
+    fn meets_fault(&self, sent: Time, delivered: Time) -> bool {
+        self.focus.faults.iter().any(|fault| {
+            fault.on_links
+                && fault.start.is_some_and(|start| start <= delivered)
+                && fault.end.is_none_or(|end| sent <= end)
+        })
+    }
+
+    /// Returns the median latency between nodes, of the messages that met no fault if there are any.
+    fn usual_latency(&self) -> Duration {
+        /// The number of entries that are sampled.
+        const SAMPLE_SIZE: usize = 10_000;
+
+        let mut all = Vec::new();
+        let mut undisturbed = Vec::new();
+        for digest in self
             .digests
             .iter()
-            .filter(|digest| digest.class != Class::ClientMessage)
-            .filter_map(|digest| digest.delivery.map(|(_, time)| time.since(digest.time)))
-            .collect();
+            .step_by(self.digests.len().div_ceil(SAMPLE_SIZE))
+        {
+            if let Some((_, delivered)) = digest.delivery
+                && digest.class != Class::ClientMessage
+            {
+                all.push(delivered.since(digest.time));
+                if !self.meets_fault(digest.time, delivered) {
+                    undisturbed.push(delivered.since(digest.time));
+                }
+            }
+        }
+
+        let mut latencies = if undisturbed.is_empty() {
+            all
+        } else {
+            undisturbed
+        };
         latencies.sort_unstable();
         latencies
             .get(latencies.len() / 2)
@@ -335,7 +444,10 @@ impl Selector<'_> {
 }
 
 fn is_landmark(digest: &Digest) -> bool {
-    matches!(digest.class, Class::Fault | Class::Outage)
+    matches!(
+        digest.class,
+        Class::FaultStart | Class::Fault | Class::Outage
+    )
 }
 
 /// Returns the `count` of the sorted `positions` that have the fewest others between them and one

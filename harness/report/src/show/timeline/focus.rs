@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use swelkie_checkers::Anomaly;
 use swelkie_checkers::node_assertions::{Evidence, reports_key};
+use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 use swelkie_store::archive::{Operations, StoredOperation};
 use swelkie_store::report::Report;
@@ -22,6 +23,8 @@ pub(super) struct Focus<'a> {
     pub time: Time,
     /// The time of the last piece of evidence.
     pub end: Time,
+    /// The faults of the run.
+    pub faults: &'a [FaultRecord],
     /// The reports of the node assertion that failed, if that is the anomaly.
     reports: &'a [Evidence],
 }
@@ -53,6 +56,7 @@ impl<'a> Focus<'a> {
             nodes,
             time,
             end: operations_end.map_or(time, |end| end.max(time)),
+            faults: &report.faults,
             reports,
         }
     }

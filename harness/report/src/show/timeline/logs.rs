@@ -10,8 +10,8 @@ use swelkie_store::journal::Lines;
 use swelkie_store::report::LogLine;
 use swelkie_store::timeline::Activity;
 
-use super::digest::shape;
 use super::focus::{Focus, first_anomaly};
+use super::routine::Content;
 
 const MAX_LINES: usize = 5;
 const MAX_LINE_CHARS: usize = 200;
@@ -49,7 +49,7 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
             && focus.nodes.contains(&process.node)
             && !text.trim().is_empty()
         {
-            let shape = shape(text);
+            let shape = Content::parse(text).shape;
             last.retain(|(other, _)| *other != shape);
             if last.len() == MAX_LINES {
                 last.pop_front();

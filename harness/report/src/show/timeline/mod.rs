@@ -13,6 +13,7 @@ mod excerpt;
 mod focus;
 mod json;
 mod logs;
+mod routine;
 mod subject;
 mod text;
 
@@ -175,7 +176,8 @@ fn write_excerpt(printer: &mut Printer, archive: &Archive, excerpt: &Excerpt) ->
     }
 
     let mut previous = 0;
-    for (sequence, entry) in shown {
+    for (sequence, mut entry) in shown {
+        entry.folded = excerpt.folded.get(&sequence).copied().unwrap_or(0);
         printer.gap(excerpt.cut.range(previous..sequence).count() as u64)?;
         printer.entry(entry, excerpt.shown[&sequence])?;
         previous = sequence;

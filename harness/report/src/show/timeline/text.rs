@@ -108,6 +108,9 @@ impl Line {
         if entry.outcomes.is_empty() {
             text.push_str(", no delivery recorded");
         }
+        if entry.folded > 0 {
+            let _ = write!(text, ", and {} similar", entry.folded);
+        }
 
         let _ = write!(text, "  {}", format_body(entry.body(), detail));
         Line::new(&message.src, "send", style, text)

@@ -10,7 +10,7 @@ use swelkie_engine::listed_actions;
 use swelkie_faults::Request;
 use swelkie_protocol::{Header, NodeId, Time};
 use swelkie_spec::RunSpec;
-use swelkie_store::journal::{InFlight, Lines, MessageEvent, Record, SentMessage};
+use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 
 use super::kinds::{MessageKind, Segment, TagOffsets, Transmission};
 use super::{MessageRole, median};
@@ -61,12 +61,7 @@ impl Traffic {
     /// Reads the `journal` of a run of `spec`.
     pub(super) fn read(spec: &RunSpec, journal: impl BufRead) -> io::Result<Traffic> {
         let mut reader = JournalReader::new(spec);
-        let mut lines = Lines::new(journal);
-        while let Some(line) = lines.read()? {
-            if let Some(record) = line.record() {
-                reader.on_record(&record);
-            }
-        }
+        journal::read(journal, &mut reader)?;
 
         let mut traffic = reader.traffic;
         traffic.replies.remove(&"init_ok".into());
@@ -147,8 +142,6 @@ struct JournalReader {
     traffic: Traffic,
     names: Vec<String>,
     nodes: Vec<NodeActivity>,
-    /// The messages that are on their way to a node.
-    in_flight: InFlight<Route>,
     reaction_time: Duration,
 }
 
@@ -172,6 +165,36 @@ struct NodeActivity {
     last_sender: Option<usize>,
 }
 
+impl Observer for JournalReader {
+    type Message = Route;
+
+    fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<Route> {
+        // An adapter's messages stand for the traffic between a server and its clients.
+        let ends = [&message.src, &message.dest];
+        if message.is_segment && ends.iter().any(|name| NodeId::server_of(name).is_some()) {
+            return Some(Route {
+                sender: None,
+                recipient: self.index_of(&message.dest)?,
+            });
+        }
+
+        let [sender, recipient] =
+            ends.map(|name| self.index_of(NodeId::server_of(name).unwrap_or(name)));
+        if let Some(sender) = sender {
+            self.count_send(Time(at.time), message, sender, recipient);
+        } else if !NodeId::is_client(&message.src) {
+            self.traffic.services.insert(message.src.to_string());
+        }
+        recipient.map(|recipient| Route { sender, recipient })
+    }
+
+    fn on_deliver(&mut self, at: Stamp, route: &mut Route) {
+        let node = &mut self.nodes[route.recipient];
+        node.last_event = Time(at.time);
+        node.last_sender = route.sender;
+    }
+}
+
 impl JournalReader {
     fn new(spec: &RunSpec) -> JournalReader {
         let names = spec.nodes();
@@ -179,7 +202,6 @@ impl JournalReader {
             traffic: Traffic::default(),
             nodes: vec![NodeActivity::default(); names.len()],
             names,
-            in_flight: InFlight::default(),
             reaction_time: if spec.sim() {
                 REACTION_TIME
             } else {
@@ -188,44 +210,14 @@ impl JournalReader {
         }
     }
 
-    fn on_record(&mut self, record: &Record) {
-        let route = self.in_flight.update(record).copied();
-        match (&record.event, route) {
-            (MessageEvent::Deliver(_), Some(route)) => {
-                let node = &mut self.nodes[route.recipient];
-                node.last_event = Time(record.time);
-                node.last_sender = route.sender;
-            }
-            (MessageEvent::Send(message), _) => self.on_send(record, message),
-            _ => {}
-        }
-    }
-
     /// Counts the type of a message that a node sent, and records what caused the send.
-    fn on_send(&mut self, record: &Record, message: &SentMessage) {
-        // An adapter's messages stand for the traffic between a server and its clients.
-        let ends = [&message.src, &message.dest];
-        if message.is_segment && ends.iter().any(|name| NodeId::server_of(name).is_some()) {
-            if let Some(recipient) = self.index_of(&message.dest) {
-                let sender = None;
-                self.in_flight.send(record.id, Route { sender, recipient });
-            }
-            return;
-        }
-
-        let [sender, recipient] =
-            ends.map(|name| self.index_of(NodeId::server_of(name).unwrap_or(name)));
-        if let Some(recipient) = recipient {
-            self.in_flight.send(record.id, Route { sender, recipient });
-        }
-
-        let Some(sender) = sender else {
-            if !NodeId::is_client(&message.src) {
-                self.traffic.services.insert(message.src.to_string());
-            }
-            return;
-        };
-
+    fn count_send(
+        &mut self,
+        now: Time,
+        message: &SentMessage,
+        sender: usize,
+        recipient: Option<usize>,
+    ) {
         // Only data shows the protocol at work. Handshakes would look like rare messages, and
         // retransmissions like timers.
         if let Some(segment) = message.segment() {
@@ -236,14 +228,13 @@ impl JournalReader {
                 && self.traffic.has_connections
                 && let Some(started) = self.nodes[sender].started
             {
-                self.detect_timer(sender, started, Time(record.time));
+                self.detect_timer(sender, started, now);
             }
             if segment.bytes == 0 || segment.retransmission {
                 return;
             }
         }
 
-        let now = Time(record.time);
         let started = *self.nodes[sender].started.get_or_insert(now);
 
         let body = message.body.unwrap_or_default();

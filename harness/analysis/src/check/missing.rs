@@ -1,0 +1,72 @@
+//! The additions to the anomalies that report a missing value.
+
+use std::collections::BTreeMap;
+
+use swelkie_checkers::{Anomaly, MissingValue, Verdict};
+use swelkie_engine::{FaultRecord, FinishedRun};
+use swelkie_protocol::Time;
+use swelkie_protocol::units::timestamp;
+
+use crate::causes::{Records, explain_values};
+use crate::faults::{format_faults, overlaps};
+use crate::propagation::is_missing_value;
+
+/// Explains the missing values that `verdict` lists, by the index of their anomaly.
+pub(super) fn explain(verdict: &Verdict, records: &Records) -> BTreeMap<usize, String> {
+    let mut indices = Vec::new();
+    let mut values: Vec<&MissingValue> = Vec::new();
+    for (index, anomaly) in verdict.anomalies.iter().enumerate() {
+        let value = verdict.missing.iter().find(|missing| {
+            missing.kind == anomaly.kind
+                && anomaly.value.as_deref() == Some(records.history.values.text(missing.value))
+        });
+        if let Some(value) = value {
+            indices.push(index);
+            values.push(value);
+        }
+    }
+
+    let (Some(propagation), [_, ..]) = (records.propagation, values.as_slice()) else {
+        return BTreeMap::new();
+    };
+    let explanations = explain_values(&values, propagation, records.history, records.faults);
+    indices
+        .into_iter()
+        .zip(explanations)
+        .filter_map(|(index, paragraphs)| Some((index, paragraphs.into_iter().next()?)))
+        .collect()
+}
+
+/// Returns a sentence about the faults since the first operation of a missing value whose path
+/// explains nothing, for example because the nodes talk over sockets. The sentence blames no fault.
+pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+    let spreads = run.workload.properties().propagates || run.sockets.is_between_nodes;
+    if !spreads || !is_missing_value(anomaly) {
+        return None;
+    }
+    let operations = anomaly.operations.iter();
+    let since = operations
+        .filter_map(|&index| run.history.operations.get(index))
+        .map(|operation| operation.invoked)
+        .min()?;
+    let until = run.milestones.healed.unwrap_or(Time::MAX).nanos();
+
+    let effective = run.faults.iter().filter(|fault| fault.affected > 0);
+    let (active, others): (Vec<&FaultRecord>, Vec<&FaultRecord>) =
+        effective.partition(|fault| overlaps(fault, since, until));
+    let time = timestamp(since);
+    if !active.is_empty() {
+        let active = format_faults(&active);
+        return Some(format!("Faults in effect since {time}: {active}."));
+    }
+
+    // An earlier fault may have broken a connection for good.
+    let earlier = others.into_iter().filter(|fault| overlaps(fault, 0, since));
+    Some(match earlier.max_by_key(|fault| fault.end) {
+        Some(last) => format!(
+            "No fault was in effect since {time}. The last earlier fault: {}.",
+            format_faults(&[last])
+        ),
+        None => "No fault affected a node or a message.".to_owned(),
+    })
+}
