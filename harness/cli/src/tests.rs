@@ -194,7 +194,7 @@ fn latency_parameters_accept_every_syntax() {
         LatencyShape::LogNormal { sd: ms(20) }
     );
     assert_eq!(
-        shape("--latency-dist normal --latency-sd 10"),
+        shape("--latency '2ms normal sd=10'"),
         LatencyShape::Normal { sd: ms(10) }
     );
     assert_eq!(
@@ -202,8 +202,12 @@ fn latency_parameters_accept_every_syntax() {
         LatencyShape::Pareto { alpha: 2.5 }
     );
     assert_eq!(
-        shape("--latency-dist pareto --latency-alpha 4"),
+        shape("--latency '2 pareto(alpha=4)' --latency-dist 'pareto alpha=4'"),
         LatencyShape::Pareto { alpha: 4.0 }
+    );
+    assert_eq!(
+        accepted("--latency '2ms exponential'").latency(),
+        Latency::exponential(ms(2))
     );
     assert_eq!(
         accepted("--client-latency '5ms exponential'").client_latency(),
@@ -366,6 +370,7 @@ fn missing_and_conflicting_options_are_rejected() {
     insta::assert_snapshot!(error_for("--builtin flood"), @"
     no workload specified; pass -w with one of echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv, kafka, txn-list-append, txn-rw-register, bank, queue, none
     help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv
+    help: for operations of your own, pass a program with --client
     ");
     insta::assert_snapshot!(error_for("-w broadcast"), @"
     nothing to test
@@ -379,7 +384,7 @@ fn missing_and_conflicting_options_are_rejected() {
     --wrap cannot be used with --builtin, which takes its parameters in its spec (see `swelkie list nodes`)
     help: start the built-in node as a program: --bin swelkie -- node flood
     ");
-    insta::assert_snapshot!(rejected("--latency-sd 3"), @"--latency-sd applies only to normal and lognormal latency, but --latency-dist is constant");
+    insta::assert_snapshot!(rejected("--latency '2ms uniform' --latency-dist normal"), @"`latency` and `latency-dist` name different distributions");
 }
 
 #[test]
@@ -391,7 +396,6 @@ fn invalid_values_are_rejected() {
         "--concurrency 0",
         "--time-limit 20x",
         "--nemesis-interval 0",
-        "--latency-alpha 1",
         "--queue-limit 1XiB",
         "--seed x",
         "--availability 2%0",
@@ -405,7 +409,6 @@ fn invalid_values_are_rejected() {
     invalid value '0' for '--concurrency <CLIENTS>': expected a positive number of clients, such as 10, or `2n` for two per node
     invalid value '20x' for '--time-limit <TIME>': "x" in "20x" is not a unit of time; expected a duration such as "250ms", "1.5s" or "1m30s" (units: h, m, s, ms, us, ns)
     invalid value '0' for '--nemesis-interval <TIME>': expected a positive duration
-    invalid value '1' for '--latency-alpha <ALPHA>': expected a tail index greater than 1, such as 2.5 (otherwise the mean is infinite)
     invalid value '1XiB' for '--queue-limit <SIZE>': "1XiB" is not a size; expected a size above 0, such as "500B", "1KB" or "64KiB"
     invalid value 'x' for '--seed <N>': expected an integer from 0 to 18446744073709551615
     invalid value '2%0' for '--availability <FRACTION>': "2%0" is not a fraction; expected `total`, `majority`, a fraction such as `0.999` or a percentage such as `99.9%`
@@ -526,10 +529,8 @@ fn documented_defaults_match_the_library() {
         let default = help
             .split_once("[default: ")
             .and_then(|(_, rest)| rest.strip_suffix(']'));
-        // A default with spaces is a description, and the tail index applies only to `pareto`.
-        if let Some(default) = default.filter(|default| !default.contains(' '))
-            && option.get_id() != Key::LatencyAlpha.name()
-        {
+        // A default with spaces is a description.
+        if let Some(default) = default.filter(|default| !default.contains(' ')) {
             let line = format!("--{} {default}", option.get_long().unwrap());
             assert_eq!(effective_values(&accepted(&line)), defaults, "{line}");
             checked += 1;

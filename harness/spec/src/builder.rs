@@ -37,6 +37,13 @@ impl RunSpecBuilder {
         self
     }
 
+    /// Runs the server `program` on every node. This requires [`sim`](Self::sim), and makes
+    /// [`bin`](Self::bin) the server's adapter.
+    pub fn server(mut self, program: impl Into<PathBuf>) -> Self {
+        self.0.server = Some(vec![NodePath::new(program)]);
+        self
+    }
+
     /// Adds arguments for the nodes' program.
     pub fn args(mut self, args: impl IntoIterator<Item = impl Into<OsString>>) -> Self {
         let all = self.0.args.get_or_insert_default();

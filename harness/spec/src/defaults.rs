@@ -239,32 +239,21 @@ impl RunSpec {
         }
     }
 
-    /// Returns the latency between nodes, which combines the four `latency` options.
-    ///
-    /// A parameter that the distribution does not have is ignored here, and rejected by planning.
+    /// Returns the latency between nodes, which combines `latency` and `latency-dist`.
     #[must_use]
     pub fn latency(&self) -> Latency {
         let mean = self.latency.unwrap_or_default();
-        let mut shape = match self.latency_dist {
+        let shape = match self.latency_dist {
             Some(distribution) => distribution.shape(mean),
             None => LatencyShape::Constant,
         };
-        match &mut shape {
-            LatencyShape::Normal { sd } | LatencyShape::LogNormal { sd } => {
-                *sd = self.latency_sd.unwrap_or(*sd);
-            }
-            LatencyShape::Pareto { alpha } => *alpha = self.latency_alpha.unwrap_or(*alpha),
-            LatencyShape::Constant | LatencyShape::Uniform | LatencyShape::Exponential => {}
-        }
         Latency { mean, shape }
     }
 
-    /// Replaces the four `latency` options.
+    /// Replaces `latency` and `latency-dist`.
     pub fn set_latency(&mut self, latency: Latency) {
         self.latency = Some(latency.mean);
         self.latency_dist = Some(LatencyDistribution::Exact(latency.shape));
-        self.latency_sd = None;
-        self.latency_alpha = None;
     }
 
     /// Returns the latency of links with a client at either end.

@@ -14,7 +14,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::{Priority, Seed, Sensitivity};
 
 use crate::syntax::{
-    ALPHA, ARGUMENT, AVAILABILITY, COMMAND, CONCURRENCY, COUNT, DATE, DISTRIBUTION, DUPLICATES,
+    ARGUMENT, AVAILABILITY, COMMAND, CONCURRENCY, COUNT, DATE, DISTRIBUTION, DUPLICATES,
     FAULT_KIND, FAULTS, Form, GROUP_SIZE, InvalidValue, KEEP, LATENCY, LONG_COUNT, List, MILLIS,
     MODEL, NAME, NEGATIVE_BALANCES, NODE_COUNT, NODE_PATH, NODES_FILE, PATH, POSITIVE_SECONDS,
     PRIORITY, RATE, ROLE, SECONDS, SEED, SENSITIVITY, SIZE, SWITCH, Shorthand, Syntax as _, TEXT,
@@ -119,13 +119,8 @@ macro_rules! options {
                 }
             }
 
-            /// Parses and sets an option. `texts` are the elements of a list. Any other option
-            /// takes the last text, which for a switch is `true` or `false`.
-            ///
-            /// # Errors
-            /// Returns an error, and leaves the option unchanged, if a text is malformed or out of
-            /// range.
-            pub fn parse_option(&mut self, key: Key, texts: &[OsString]) -> Result<(), InvalidValue> {
+            /// Parses and sets the field of an option.
+            fn parse_field(&mut self, key: Key, texts: &[OsString]) -> Result<(), InvalidValue> {
                 match key {
                     $(Key::$key => self.$field = Some($syntax.parse(texts)?),)+
                 }
@@ -297,7 +292,7 @@ options! {
     #[default = "3, or the built-in node's"]
     Branching("branching") => branching: u32 = GROUP_SIZE;
 
-    /// Set the mean latency between nodes; a bare number means ms
+    /// Set the latency between nodes: 2 (ms), 1s, '2ms exponential'
     #[default = "0s"]
     Latency("latency") => latency: Duration = MILLIS;
 
@@ -305,14 +300,6 @@ options! {
     /// lognormal(sd=20ms) or pareto(alpha=2.5)
     #[default = "constant"]
     LatencyDist("latency-dist") => latency_dist: LatencyDistribution = DISTRIBUTION;
-
-    /// Set the standard deviation of normal and lognormal latency
-    #[default = "a quarter of the mean"]
-    LatencySd("latency-sd") => latency_sd: Duration = MILLIS;
-
-    /// Set the tail index of pareto latency
-    #[default = "3"]
-    LatencyAlpha("latency-alpha") => latency_alpha: f64 = ALPHA;
 
     /// Set the latency between clients and nodes: 5ms, '5ms exponential'
     #[default = "0s"]
@@ -423,7 +410,7 @@ options! {
     /// Print every message that is delivered
     LogNetRecv("log-net-recv") => log_net_recv: bool = SWITCH;
 
-    /// Keep the records of these runs: failed, all or none
+    /// Keep the records and the nodes' data directories of these runs: failed, all or none
     #[default = "all for a single run, else failed"]
     Keep("keep") => keep: Keep = KEEP;
 
@@ -447,6 +434,41 @@ options! {
     /// Start at most N nodes at a time
     #[default = "32"]
     SpawnLimit("spawn-limit") => spawn_limit: usize = COUNT;
+}
+
+impl RunSpec {
+    /// Parses and sets an option. `texts` are the elements of a list. Any other option takes the
+    /// last text, which for a switch is `true` or `false`.
+    ///
+    /// A `latency` such as `2ms exponential` also sets `latency-dist`.
+    ///
+    /// # Errors
+    /// Returns an error, and leaves the option unchanged, if a text is malformed or out of range,
+    /// or names another distribution of latency than the one that is set.
+    pub fn parse_option(&mut self, key: Key, texts: &[OsString]) -> Result<(), InvalidValue> {
+        let text = texts
+            .last()
+            .and_then(|text| text.to_str())
+            .unwrap_or_default();
+        let (mean, distribution) = match (key, text.trim().split_once(char::is_whitespace)) {
+            (Key::Latency, Some((mean, rest))) if MILLIS.parse(texts).is_err() => (
+                Some(MILLIS.parse(&[mean.into()])?),
+                DISTRIBUTION.parse(&[rest.into()])?,
+            ),
+            (Key::LatencyDist, _) => (None, DISTRIBUTION.parse(texts)?),
+            _ => return self.parse_field(key, texts),
+        };
+
+        if self.latency_dist.is_some_and(|other| other != distribution) {
+            return Err(InvalidValue {
+                text: text.to_owned(),
+                reason: "`latency` and `latency-dist` name different distributions".into(),
+            });
+        }
+        self.latency = mean.or(self.latency);
+        self.latency_dist = Some(distribution);
+        Ok(())
+    }
 }
 
 impl Key {

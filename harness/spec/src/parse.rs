@@ -132,10 +132,6 @@ pub(crate) fn concurrency(text: &str) -> Result<Concurrency> {
 }
 
 /// Parses the tail index of a Pareto distribution.
-pub(crate) fn alpha(text: &str) -> Result<f64> {
-    checked(text.parse().unwrap_or(f64::NAN), check_alpha)
-}
-
 /// Parses a date in UTC, with or without a time of day.
 pub(crate) fn date(text: &str) -> Result<SystemTime> {
     let date = humantime::parse_rfc3339_weak(text)
@@ -331,7 +327,7 @@ pub(crate) fn check_concurrency(concurrency: &Concurrency) -> Result<()> {
     )
 }
 
-pub(crate) fn check_alpha(alpha: &f64) -> Result<()> {
+fn check_alpha(alpha: &f64) -> Result<()> {
     require(
         alpha.is_finite() && *alpha > 1.0,
         "a tail index greater than 1, such as 2.5 (otherwise the mean is infinite)",

@@ -63,22 +63,29 @@ impl<'de> DeserializeSeed<'de> for Form {
     type Value = RawValue;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<RawValue, D::Error> {
+        // The visitors come from functions that are not generic. Closures in this one would compile
+        // the parser of schedules again in each crate that reads a specification.
         match self {
             Form::Switch => bool::deserialize(deserializer).map(RawValue::single),
             Form::Single | Form::Choice(_) => {
                 Text::deserialize(deserializer).map(|Text(text)| RawValue::Texts(vec![text]))
             }
-            Form::List(shorthand) => deserialize_list(deserializer, shorthand).map(RawValue::Texts),
-            Form::Schedule => UntaggedEnumVisitor::new()
-                .expecting("a path, or a table with a fault schedule")
-                .string(|path| Ok(RawValue::single(path)))
-                .map(|table| {
-                    let schedule = table.deserialize().map_err(strip_context)?;
-                    Ok(RawValue::Schedule(schedule))
-                })
-                .deserialize(deserializer),
+            Form::List(shorthand) => list_visitor(shorthand)
+                .deserialize(deserializer)
+                .map(RawValue::Texts),
+            Form::Schedule => schedule_visitor().deserialize(deserializer),
         }
     }
+}
+
+fn schedule_visitor<'de>() -> UntaggedEnumVisitor<'de, 'de, RawValue> {
+    UntaggedEnumVisitor::new()
+        .expecting("a path, or a table with a fault schedule")
+        .string(|path| Ok(RawValue::single(path)))
+        .map(|table| {
+            let schedule = table.deserialize().map_err(strip_context)?;
+            Ok(RawValue::Schedule(schedule))
+        })
 }
 
 /// The text of a string, a number or a [`TextTable`].
@@ -96,30 +103,30 @@ enum TextTable {
 
 impl<'de> Deserialize<'de> for Text {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        const EXPECTED: &str = "a string or a number";
-        UntaggedEnumVisitor::new()
-            .expecting(EXPECTED)
-            .string(|text| Ok(Text(text.into())))
-            .i128(|number| Ok(Text(number.to_string().into())))
-            .f64(|number| Ok(Text(number.to_string().into())))
-            .map(|table| match table.deserialize() {
-                Ok(TextTable::Bytes { bytes }) => Ok(Text(OsString::from_vec(bytes))),
-                Ok(TextTable::Date(date)) => Ok(Text(date.to_string().into())),
-                Err(_) => Err(de::Error::invalid_type(de::Unexpected::Map, &EXPECTED)),
-            })
-            .deserialize(deserializer)
+        text_visitor().deserialize(deserializer)
     }
 }
 
-/// Deserializes the elements of a list from an array, a single value, or the form that `shorthand`
-/// allows.
-fn deserialize_list<'de, D: Deserializer<'de>>(
-    deserializer: D,
-    shorthand: Shorthand,
-) -> Result<Vec<OsString>, D::Error> {
+fn text_visitor<'de>() -> UntaggedEnumVisitor<'de, 'de, Text> {
+    const EXPECTED: &str = "a string or a number";
+    UntaggedEnumVisitor::new()
+        .expecting(EXPECTED)
+        .string(|text| Ok(Text(text.into())))
+        .i128(|number| Ok(Text(number.to_string().into())))
+        .f64(|number| Ok(Text(number.to_string().into())))
+        .map(|table| match table.deserialize() {
+            Ok(TextTable::Bytes { bytes }) => Ok(Text(OsString::from_vec(bytes))),
+            Ok(TextTable::Date(date)) => Ok(Text(date.to_string().into())),
+            Err(_) => Err(de::Error::invalid_type(de::Unexpected::Map, &EXPECTED)),
+        })
+}
+
+/// Returns a visitor that takes the elements of a list from an array, a single value, or the form
+/// that `shorthand` allows.
+fn list_visitor<'de>(shorthand: Shorthand) -> UntaggedEnumVisitor<'de, 'de, Vec<OsString>> {
     let mut visitor = UntaggedEnumVisitor::new()
         .expecting("a string, a number or an array of them")
-        .string(|text| match shorthand {
+        .string(move |text| match shorthand {
             Shorthand::Commas => Ok(text.split(',').map(OsString::from).collect()),
             Shorthand::None | Shorthand::Table | Shorthand::TableOfLists => Ok(vec![text.into()]),
         })
@@ -151,7 +158,7 @@ fn deserialize_list<'de, D: Deserializer<'de>>(
             Ok(assignments.collect())
         });
     }
-    visitor.deserialize(deserializer)
+    visitor
 }
 
 /// An array of values, or a single one.
@@ -159,7 +166,9 @@ struct Texts(Vec<OsString>);
 
 impl<'de> Deserialize<'de> for Texts {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Texts, D::Error> {
-        deserialize_list(deserializer, Shorthand::None).map(Texts)
+        list_visitor(Shorthand::None)
+            .deserialize(deserializer)
+            .map(Texts)
     }
 }
 

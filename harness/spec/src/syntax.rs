@@ -264,8 +264,6 @@ pub(crate) const LATENCY: Scalar<Latency> = Scalar::new(
 pub(crate) const DISTRIBUTION: Scalar<LatencyDistribution> =
     Scalar::new(|text| parse::distribution(utf8(text)?), Written::display)
         .checked(|distribution| parse::check_shape(&distribution.shape(Duration::ZERO)));
-pub(crate) const ALPHA: Scalar<f64> =
-    Scalar::new(|text| parse::alpha(utf8(text)?), Written::display).checked(parse::check_alpha);
 
 pub(crate) const RATE: Scalar<Rate> =
     Scalar::new(|text| parse::rate(utf8(text)?), Written::display).checked(parse::check_rate);

@@ -17,7 +17,7 @@ pub use crate::offset_mistake::OffsetMistake;
 pub use crate::warning::{Warning, WarningKind};
 
 /// The format version of `results.json` that this crate writes and reads.
-pub const VERSION: u32 = 4;
+pub const VERSION: u32 = 5;
 
 /// An error from [`Report::from_json`].
 #[derive(Debug, thiserror::Error)]
@@ -352,6 +352,14 @@ impl Report {
         }
     }
 
+    /// Returns the contents of `results.json`, without the final newline.
+    ///
+    /// # Errors
+    /// Returns an error if a path is not UTF-8.
+    pub fn to_json(&self) -> serde_json::Result<String> {
+        serde_json::to_string_pretty(self)
+    }
+
     /// Parses the contents of `results.json`.
     ///
     /// # Errors
@@ -374,8 +382,7 @@ impl Report {
     }
 
     /// Marks the metrics that are durations, which JSON does not distinguish from other numbers.
-    /// Call this after deserializing a report other than with [`Report::from_json`].
-    pub fn restore_metric_kinds(&mut self) {
+    fn restore_metric_kinds(&mut self) {
         if let Ok(workload) =
             swelkie_workloads::registry::build(self.spec.workload(), &Default::default())
         {
@@ -392,7 +399,8 @@ impl Report {
     /// Asserts that the run is valid. Intended for tests.
     ///
     /// # Panics
-    /// Panics if it is not. The message contains the headline, the causes and the report's path.
+    /// Panics if it is not. The message contains the headline, the causes, the seed, the command
+    /// that reproduces the run, and the report's path.
     #[track_caller]
     pub fn assert_valid(&self) {
         if self.exit_status == ExitStatus::Success {
@@ -402,6 +410,8 @@ impl Report {
         for cause in &self.causes {
             let _ = write!(message, "\n  {}", cause.description(&self.anomalies));
         }
+        let _ = write!(message, "\n  seed: {}", self.spec.seed().0);
+        let _ = write!(message, "\n  reproduce: {}", self.run.command);
         if let Some(path) = self.run.report.as_ref().or(self.run.directory.as_ref()) {
             let _ = write!(message, "\n  report: {}", path.display());
         }

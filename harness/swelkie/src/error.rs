@@ -79,7 +79,8 @@ pub enum UsageError {
     /// Neither a workload nor a client program was given.
     #[error(
         "no workload specified; pass -w with one of {}\n\
-         help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv",
+         help: `swelkie list workloads` describes them; Maelstrom's default is lin-kv\n\
+         help: for operations of your own, pass a program with --client",
         names::workload_names()
     )]
     NoWorkload,
@@ -226,16 +227,6 @@ pub enum UsageError {
          help: the equivalent for transactions is strict-serializable"
     )]
     LinearizabilityUnsupported(String),
-    /// A parameter was given that the latency distribution does not have.
-    #[error("{key} applies only to {applies_to} latency, but --latency-dist is {distribution}")]
-    MisplacedLatencyParameter {
-        /// The option that sets the parameter.
-        key: Key,
-        /// The names of the distributions that have the parameter.
-        applies_to: &'static str,
-        /// The name of the chosen distribution.
-        distribution: &'static str,
-    },
     /// Clients would time out before any reply can arrive.
     #[error(
         "--rpc-timeout {} is too short: with a client latency of {latency}, a round trip takes {}\n\
@@ -349,7 +340,6 @@ impl UsageError {
             | Self::NoProgram { key, .. }
             | Self::UnknownNode { key, .. }
             | Self::ProgramOptionWithBuiltin { key, .. }
-            | Self::MisplacedLatencyParameter { key, .. }
             | Self::RequiresSimulatedProgram { key, .. }
             | Self::FaultRequiresSimulatedProgram { key, .. } => std::slice::from_ref(key),
             Self::CurrentDir(_) | Self::NoWorkload | Self::NothingToTest { .. } => &[],

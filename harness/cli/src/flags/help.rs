@@ -111,8 +111,6 @@ fn help(key: Key) -> Help {
         Key::Branching => Help::long(OPERATIONS).number("N"),
         Key::Latency => Help::short(NETWORK).number("TIME"),
         Key::LatencyDist => Help::long(NETWORK).value("NAME"),
-        Key::LatencySd => Help::long(NETWORK).number("TIME"),
-        Key::LatencyAlpha => Help::long(NETWORK).number("ALPHA"),
         Key::ClientLatency => Help::long(NETWORK).number("TIME"),
         Key::Fifo => Help::long(NETWORK),
         Key::HostNetwork => Help::long(NETWORK),

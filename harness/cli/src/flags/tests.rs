@@ -148,12 +148,11 @@ prop_compose! {
 
 prop_compose! {
     fn network_and_faults()(
-        (latency, latency_sd) in (maybe(duration()), maybe(duration())),
+        latency in maybe(duration()),
         latency_dist in maybe(prop_oneof![
             select(vec![LatencyDistribution::Normal, LatencyDistribution::LogNormal]),
             shape().prop_map(LatencyDistribution::Exact),
         ]),
-        latency_alpha in maybe(1.001..9.0),
         client_latency in maybe((duration(), shape()).prop_map(|(mean, shape)| Latency { mean, shape })),
         nemesis in list(select(FaultKind::ALL.to_vec())),
         (nemesis_interval, disk_latency) in (maybe(duration()), maybe(duration())),
@@ -165,7 +164,7 @@ prop_compose! {
         RunSpec {
             start_date: start.map(|nanos| SystemTime::UNIX_EPOCH + Duration::from_nanos(nanos)),
             seed: Some(Seed(seed)),
-            latency, latency_sd, latency_dist, latency_alpha, client_latency, nemesis,
+            latency, latency_dist, client_latency, nemesis,
             nemesis_interval, disk_latency, faults, fifo, explore, host_network,
             ..RunSpec::default()
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use swelkie_protocol::Time;
-use swelkie_protocol::text::excerpt_of_prefix;
+use swelkie_protocol::text::{counted, excerpt_of_prefix};
 
 use super::Fleet;
 use super::state::{PartialLine, Stdin};
@@ -49,7 +49,8 @@ impl Fleet {
         len: u64,
     ) {
         let snippet = excerpt_of_prefix(prefix, len, MAX_QUOTED_MESSAGE);
-        let description = format!("{len} bytes without a trailing newline: `{snippet}`");
+        let size = counted(len, "byte", "bytes");
+        let description = format!("{size} without a trailing newline: `{snippet}`");
 
         // The same line may be reported again as it grows, so keep the original time.
         let partial_line = &mut self.processes[process].partial_line;
@@ -97,8 +98,9 @@ impl Fleet {
             );
             (ViolationKind::LineTooLong, problem)
         } else {
+            let size = counted(len, "byte", "bytes");
             let problem = format!(
-                "wrote {len} bytes without a trailing newline before its stdout ended: `{snippet}`; \
+                "wrote {size} without a trailing newline before its stdout ended: `{snippet}`; \
                  {END_LINES}"
             );
             (ViolationKind::IncompleteLine, problem)

@@ -260,12 +260,12 @@ impl Store {
         let Some(directory) = self.directory() else {
             return Ok(());
         };
-        let mut text = serde_json::to_vec_pretty(report)?;
-        text.push(b'\n');
+        let mut text = report.to_json()?;
+        text.push('\n');
 
         let path = directory.join(RESULTS);
         let temporary = directory.join(format!(".{RESULTS}"));
-        regular_file::write(&temporary, &text)
+        regular_file::write(&temporary, text.as_bytes())
             .and_then(|()| fs::rename(&temporary, &path))
             .map_err(|error| {
                 let _ = fs::remove_file(&temporary);

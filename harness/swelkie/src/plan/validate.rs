@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_engine::{Rate, services};
-use swelkie_network::LatencyShape;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
 use swelkie_spec::{Key, ModelName, RunSpec, Variable};
@@ -37,7 +36,6 @@ pub(super) fn validate(spec: &RunSpec, harness: &Harness) -> Result<(), UsageErr
     roles::validate(spec, &nodes)?;
     check_variables(spec)?;
     check_workload(spec)?;
-    check_latency_parameters(spec)?;
     check_operations(spec, harness.max_operations)?;
     check_clients(spec, nodes.len())?;
     check_trace(spec)?;
@@ -166,30 +164,6 @@ pub fn check_models(models: &[ModelName], workload: &str) -> Result<(), UsageErr
     let mut supported = registry::names_where(|each| each.schema().supports_linearizable());
     if models.contains(&ModelName::Linearizable) && !supported.any(|name| name == workload) {
         return Err(UsageError::LinearizabilityUnsupported(workload.to_owned()));
-    }
-    Ok(())
-}
-
-/// Rejects a parameter that the latency distribution does not have, and would silently ignore.
-fn check_latency_parameters(spec: &RunSpec) -> Result<(), UsageError> {
-    let shape = spec.latency().shape;
-    let has_deviation = matches!(
-        shape,
-        LatencyShape::Normal { .. } | LatencyShape::LogNormal { .. }
-    );
-    if spec.latency_sd.is_some() && !has_deviation {
-        return Err(UsageError::MisplacedLatencyParameter {
-            key: Key::LatencySd,
-            applies_to: "normal and lognormal",
-            distribution: shape.name(),
-        });
-    }
-    if spec.latency_alpha.is_some() && !matches!(shape, LatencyShape::Pareto { .. }) {
-        return Err(UsageError::MisplacedLatencyParameter {
-            key: Key::LatencyAlpha,
-            applies_to: "pareto",
-            distribution: shape.name(),
-        });
     }
     Ok(())
 }

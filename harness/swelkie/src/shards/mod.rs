@@ -11,6 +11,7 @@
 //! when it starts and again when it ends. A shard that is killed therefore leaves a record that
 //! says so, instead of the results of an earlier attempt.
 
+pub(crate) mod embedded;
 mod problem;
 mod read;
 mod record;

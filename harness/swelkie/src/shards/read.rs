@@ -85,12 +85,7 @@ fn restore(results: &mut ShardResults, harness: &Harness) {
                 }
             }
         }
-        ShardResults::Hunt(hunt) => {
-            for finding in &mut hunt.report.findings {
-                finding.report.restore_metric_kinds();
-            }
-        }
-        ShardResults::Experiment(_) => {}
+        ShardResults::Hunt(_) | ShardResults::Experiment(_) => {}
     }
 }
 

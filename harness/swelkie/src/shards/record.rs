@@ -22,7 +22,7 @@ use crate::portable::{local_programs, portable};
 pub(super) const FILE_NAME: &str = "shard.json";
 
 /// The version of the format.
-pub(super) const VERSION: u32 = 1;
+pub(super) const VERSION: u32 = 2;
 
 /// The number of levels between a store and the record of a suite or a hunt in it, as in
 /// `shards/ci-0123abcd/shard-1-of-3/shard.json`.

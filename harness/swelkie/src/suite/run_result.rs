@@ -141,6 +141,7 @@ pub struct RunSummary {
     /// The run's directory, or `None` if the run was not stored.
     pub directory: Option<PathBuf>,
     /// The full report. Kept for a limited number of failed runs, or for all runs on request.
+    #[serde(with = "crate::shards::embedded::optional")]
     pub report: Option<Report>,
 }
 
@@ -248,8 +249,7 @@ impl RunSummary {
 
     /// Restores the units of the metrics, which JSON does not have, after deserialization.
     pub(crate) fn restore_metric_kinds(&mut self, test: &TestCase) {
-        if let Some(report) = &mut self.report {
-            report.restore_metric_kinds();
+        if let Some(report) = &self.report {
             self.metrics = tracked_values(report, test);
         }
     }

@@ -49,6 +49,7 @@ pub struct Finding {
     pub regression_test: PathBuf,
     /// The report of the minimized run, which is stored unless the hunt has an
     /// [error](HuntReport::error). It has the reproduce command.
+    #[serde(with = "crate::shards::embedded")]
     pub report: Report,
     /// The time until any run showed this cause.
     pub found_after: Duration,

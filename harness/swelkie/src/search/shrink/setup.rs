@@ -44,8 +44,6 @@ impl Setup {
             nemesis_interval: None,
             latency: None,
             latency_dist: None,
-            latency_sd: None,
-            latency_alpha: None,
             client_latency: None,
             ..original.clone()
         };
