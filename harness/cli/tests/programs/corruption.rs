@@ -9,7 +9,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, fault_kinds, fault_notes, report_json, text, warning_text};
+use crate::common::{Run, fault_kinds, fault_notes, program, report_json, text, warning_text};
 
 fn cluster(reaction: &str, nodes: usize) -> Run {
     let run = Run::script("g-set", "damaged_log.py", &[reaction]);
@@ -202,4 +202,33 @@ fn misuse_is_rejected() {
         let error = swelkie::Plan::new(&run.options).err().unwrap().to_string();
         assert!(error.contains(expected), "{error}");
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn shrinking_keeps_the_damage_and_removes_other_faults() {
+    let directory = tempfile::tempdir().unwrap();
+    let schedule = directory.path().join("faults.toml");
+    let pause = "[[fault]]\nkind = 'pause'\ntargets = 'n0'\nat = '200ms'\nfor = '100ms'";
+    std::fs::write(&schedule, corrupt("") + pause).unwrap();
+
+    let arguments = "test -w g-set --bin tests/nodes/damaged_log.py --sim --node-count 1 --seed 1 \
+                     --rate 10 --time-limit 2 --recovery 1 --json --faults";
+    let mut test = program();
+    test.args(arguments.split(' ')).arg(&schedule);
+    test.arg("--store").arg(directory.path()).arg("drop");
+    let results: serde_json::Value =
+        serde_json::from_slice(&test.output().unwrap().stdout).unwrap();
+    let offset = &results["faults"][1]["notes"][0]["offset"];
+
+    let run = directory.path().join("latest").canonicalize().unwrap();
+    let mut shrink = program();
+    shrink.args(["shrink", "--budget", "10m"]).arg(&run);
+    let output = shrink.output().unwrap();
+    let regression = std::fs::read_to_string(run.join("regression.toml"))
+        .unwrap_or_else(|_| panic!("{}", text(&output.stderr)));
+    assert!(
+        regression.contains(&format!("offset = {offset}")) && !regression.contains("pause"),
+        "{regression}"
+    );
 }
