@@ -71,7 +71,9 @@ fn node_may_stop_working_in_any_way() {
         ("hang", "stopped serving"),
         ("refuse", "stopped serving"),
     ] {
-        let report = cluster(reaction, 3).schedule(&corrupt("")).report();
+        // The invariants tell rounds of final reads apart by their times.
+        let schedule = corrupt("[network]\nclient-latency = '1ms'");
+        let report = cluster(reaction, 3).schedule(&schedule).report();
         assert_validity(&report, Validity::Valid);
         let [warning] = &report.warnings[..] else {
             panic!("{reaction}: {:?}", report.warnings);
