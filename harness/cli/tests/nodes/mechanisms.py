@@ -11,6 +11,7 @@ import mmap
 import os
 import struct
 import sys
+import threading
 
 MECHANISM = sys.argv[1]
 SYNCS = sys.argv[2:] != ["nosync"]
@@ -101,6 +102,33 @@ class Fifo:
         for element in members(mask & ~self.load()):
             os.mkfifo(str(element))
         sync(".")
+
+
+class MovingDirectory:
+    """Replaces its file through the descriptor of a directory that another thread is renaming."""
+
+    def __init__(self):
+        if not os.listdir("."):
+            os.mkdir("0")
+            os.sync()
+        (self.name,) = os.listdir(".")
+        self.directory = os.open(self.name, os.O_RDONLY)
+
+    def load(self):
+        fd = os.open("state", os.O_RDWR | os.O_CREAT, dir_fd=self.directory)
+        return decode(os.read(fd, SIZE))
+
+    def store(self, mask):
+        fd = os.open("draft", os.O_RDWR | os.O_CREAT, dir_fd=self.directory)
+        os.write(fd, encode(mask))
+        os.fsync(fd)
+
+        old_name, self.name = self.name, str(int(self.name) + 1)
+        mover = threading.Thread(target=os.rename, args=(old_name, self.name))
+        mover.start()
+        os.rename("draft", "state", src_dir_fd=self.directory, dst_dir_fd=self.directory)
+        mover.join()
+        sync(self.name)
 
 
 class Tmpfile(Plain):

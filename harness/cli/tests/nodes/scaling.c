@@ -1,6 +1,6 @@
 // Uses N of some resource, and then execs PROGRAM. The tracer's cost should be linear in N.
 //
-//   scaling files N PROGRAM    creates, writes and syncs N files
+//   scaling files N PROGRAM    creates, writes, touches and syncs N files
 //   scaling threads N PROGRAM  starts N threads, each of which sleeps ten times
 //   scaling sockets N PROGRAM  binds N sockets, and sends a datagram to each
 //   scaling bursts N PROGRAM   waits once in a spin loop, and then computes in N short bursts
@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static volatile int has_started;
@@ -33,7 +34,8 @@ static void use_files(int count) {
         char name[16];
         sprintf(name, "%d", index);
         int file = creat(name, 0600);
-        check(write(file, "x", 1) == 1 && fsync(file) == 0 && close(file) == 0);
+        check(write(file, "x", 1) == 1 && fchmod(file, 0644) == 0 && futimens(file, 0) == 0);
+        check(fsync(file) == 0 && close(file) == 0);
     }
 }
 

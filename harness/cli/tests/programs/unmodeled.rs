@@ -115,6 +115,12 @@ fn indirectly_opened_files_survive_only_if_synced() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn rename_survives_in_a_directory_that_moves_meanwhile() {
+    assert_valid(&with_power_failures(&["MovingDirectory"]));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unmodeled_storage_is_unknown() {
     assert_limit(&with_power_failures(&["UncheckedAio"]), "`io_submit`");
     assert_limit(&with_power_failures(&["LinkedOut"]), "hard link outside");

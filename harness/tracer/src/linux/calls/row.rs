@@ -157,7 +157,8 @@ pub(crate) enum FileAccess {
     Link(PathArgument),
     Remove(PathArgument),
     Rename(PathArgument, PathArgument),
-    SetAttributes,
+    /// Sets the mode, the owner or the extended attributes of a file.
+    SetAttributes(Option<PathArgument>),
     /// Sets the times of the file, or of the file descriptor if the path is null.
     SetTimes(PathArgument),
     /// Sets inode flags, if the `ioctl` request is one for that.

@@ -7,7 +7,9 @@
 
 use rustix::io::Errno;
 
-use super::row::FileAccess::{self, Create, Link, Query, Remove, Rename, SetTimes, Write};
+use super::row::FileAccess::{
+    self, Create, Link, Query, Remove, Rename, SetAttributes, SetTimes, Write,
+};
 use super::row::PathArgument::{At, Plain};
 use super::row::{LIMIT, NATIVE, OBSERVED, OpenFlags, Report, Row, Syscall as S, Uses};
 use super::row::{emulated, refused};
@@ -211,12 +213,16 @@ fn file_row(call: S) -> Option<Row> {
         S::rename => OBSERVED.on_file(Rename(Plain(0), Plain(1))),
         S::renameat | S::renameat2 => OBSERVED.on_file(Rename(At(0), At(2))),
 
-        S::chmod | S::fchmod | S::fchmodat | S::fchmodat2 => ATTRIBUTES,
-        S::chown | S::lchown | S::fchown | S::fchownat => {
-            SETS_IDS.on_file(FileAccess::SetAttributes)
+        S::chmod | S::setxattr | S::lsetxattr | S::removexattr | S::lremovexattr => {
+            OBSERVED.on_file(SetAttributes(Some(Plain(0))))
         }
-        S::setxattr | S::lsetxattr | S::fsetxattr | S::setxattrat => ATTRIBUTES,
-        S::removexattr | S::lremovexattr | S::fremovexattr | S::removexattrat => ATTRIBUTES,
+        S::fchmodat | S::fchmodat2 | S::setxattrat | S::removexattrat => {
+            OBSERVED.on_file(SetAttributes(Some(At(0))))
+        }
+        S::fchmod | S::fsetxattr | S::fremovexattr => OBSERVED.on_file(SetAttributes(None)),
+        S::chown | S::lchown => SETS_IDS.on_file(SetAttributes(Some(Plain(0)))),
+        S::fchownat => SETS_IDS.on_file(SetAttributes(Some(At(0)))),
+        S::fchown => SETS_IDS.on_file(SetAttributes(None)),
         S::utime | S::utimes => OBSERVED.on_file(SetTimes(Plain(0))),
         S::futimesat | S::utimensat => OBSERVED.on_file(SetTimes(At(0))),
         // Programs fall back on the `ioctl` for inode flags.
@@ -236,9 +242,6 @@ fn file_row(call: S) -> Option<Row> {
         _ => return None,
     })
 }
-
-/// The row of a call that changes the mode, the owner or the extended attributes of a file.
-const ATTRIBUTES: Row = OBSERVED.on_file(FileAccess::SetAttributes);
 
 /// The row of a call that changes the user or the group of a process or a file.
 const SETS_IDS: Row = emulated(process::set_ids).with_ids();

@@ -202,8 +202,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Records that the next sync must read the whole tree, because a call has set timestamps or
-    /// bound a socket.
+    /// Records that the next sync must read the whole tree, because a call has bound a socket.
     pub(crate) fn record_stale(&mut self) {
         self.is_stale = true;
     }

@@ -8,7 +8,7 @@ use swelkie_protocol::CrashPoint;
 use crate::UnmodeledStorage;
 use crate::system::calls::INODE_FLAG_REQUESTS;
 use crate::system::calls::call::Call;
-use crate::system::calls::row::FileAccess;
+use crate::system::calls::row::{FileAccess, PathArgument};
 use crate::system::disk::{DataDir, DelayedCall, Disk, DiskEffect, Handling, OpenKind};
 use crate::system::kernel::proc::{self, Mapping};
 
@@ -48,8 +48,9 @@ impl Classifier<'_> {
             }
 
             FileAccess::SetInodeFlags => self.set_inode_flags(fd),
-            FileAccess::SetAttributes => self.observe(DiskEffect::Entries),
-            FileAccess::SetTimes(_) | FileAccess::Map | FileAccess::Query(_) => None,
+            FileAccess::SetAttributes(path) => self.set_metadata(path),
+            FileAccess::SetTimes(path) => self.set_metadata(Some(path)),
+            FileAccess::Map | FileAccess::Query(_) => None,
         }
     }
 
@@ -197,6 +198,23 @@ impl Classifier<'_> {
             .unzip();
         let first = paths.into_iter().next()?;
         Some(delay(CrashPoint::Sync, first, DiskEffect::Sync(files)))
+    }
+
+    /// Classifies a change of the metadata of the file at `path`, or else of the first argument.
+    fn set_metadata(&self, path: Option<PathArgument>) -> Option<Handling> {
+        let disk = self.disk?;
+        let file = match path {
+            Some(path) if path.address(self.call) != 0 => {
+                path.resolve(self.call).symlink_metadata().ok()
+            }
+            _ => self.call.fd_metadata(self.call.int_argument(0)),
+        };
+
+        // Only a regular file has a known name, and a symbolic link may lead anywhere.
+        match file.filter(Metadata::is_file) {
+            Some(file) => self.observe(DiskEffect::EntriesAt(vec![disk.name_of(&file)?.into()])),
+            None => self.observe(DiskEffect::Entries),
+        }
     }
 
     /// Classifies an `ioctl`.

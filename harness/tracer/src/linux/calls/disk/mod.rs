@@ -135,7 +135,7 @@ impl Tracer {
     }
 
     /// Lets a call take effect or fail after its latency.
-    pub(crate) fn execute_disk_call(&mut self, id: ThreadId, delayed: DelayedCall) -> Flow {
+    pub(crate) fn execute_disk_call(&mut self, id: ThreadId, mut delayed: DelayedCall) -> Flow {
         if let Some(errno) = self.inject_error(id, &delayed) {
             return self.resume_unless_halting(id, Resume::fail(errno));
         }
@@ -164,6 +164,11 @@ impl Tracer {
             DiskEffect::SyncAll => self.with_disk(node, Disk::record_sync_all),
             _ => {
                 let call = call.clone();
+                if delayed.kind != CrashPoint::Write
+                    && let Some(effect) = self.current_effect(&call)
+                {
+                    delayed.effect = effect;
+                }
                 self.observe_file_change(&call);
                 self.prepare_change(id, delayed);
                 return self.resume(id, Resume::Run);
@@ -174,6 +179,16 @@ impl Tracer {
         }
         self.complete_disk_call(node, &delayed);
         self.resume_unless_halting(id, after_sync)
+    }
+
+    /// Returns the effect that a call has on a tracked disk now. During the call's latency, another
+    /// thread may have created its file or renamed a directory on its path.
+    fn current_effect(&mut self, call: &Call) -> Option<DiskEffect> {
+        self.tracked_disk(call.node)?;
+        match self.classifier(call)?.classify()? {
+            Handling::Delay(delayed) => Some(delayed.effect),
+            Handling::Observe(effect) => Some(effect),
+        }
     }
 
     /// Resumes a thread now, or else first after the tracer's caller has seen the node's events.

@@ -34,10 +34,6 @@ impl Tracer {
             return;
         }
 
-        if matches!(call.row().file, Some(FileAccess::SetTimes(_))) {
-            self.record_stale_disk(call.node);
-        }
-
         let had_changes = self.inodes.has_changes();
         let node = &self.nodes[call.node];
         let mut change = Change {
@@ -185,7 +181,7 @@ impl Change<'_> {
             FileAccess::Remove(path) => self.remove(&path.resolve(call)),
             FileAccess::Rename(from, to) => self.rename(&from.resolve(call), &to.resolve(call)),
 
-            FileAccess::SetAttributes
+            FileAccess::SetAttributes(_)
             | FileAccess::SetInodeFlags
             | FileAccess::Map
             | FileAccess::Sync
