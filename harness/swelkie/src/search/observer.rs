@@ -45,7 +45,7 @@ pub enum Event<'a> {
         coverage: &'a Coverage,
         /// The number of causes of failure so far.
         findings: usize,
-        /// The expected time until the search ends, unless it runs out of seeds first.
+        /// The expected time until the search ends.
         remaining: Duration,
     },
     /// A hunt found a new cause of failure.

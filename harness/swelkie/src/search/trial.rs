@@ -77,10 +77,15 @@ impl Limit {
         time >= self.max || (time >= self.min && runs >= DEFAULT_RUNS)
     }
 
-    /// Predicts the length of a search that makes that many `runs` in that `time`.
-    pub(super) fn estimate(self, time: Duration, runs: u64) -> Duration {
-        let time = time.mul_f64(DEFAULT_RUNS as f64 / runs.max(1) as f64);
-        time.max(self.min).min(self.max)
+    /// Predicts the length of a search that makes that many `runs` in that `time`, and at most
+    /// `max_runs` in all.
+    pub(super) fn estimate(self, time: Duration, runs: u64, max_runs: Option<u64>) -> Duration {
+        let time_of = |count: u64| {
+            let seconds = time.as_secs_f64() * count as f64 / runs.max(1) as f64;
+            Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
+        };
+        let max = self.max.min(max_runs.map_or(Duration::MAX, time_of));
+        time_of(DEFAULT_RUNS).max(self.min).min(max)
     }
 }
 
@@ -189,8 +194,10 @@ mod tests {
             assert_eq!(default.is_reached(time, runs), expected, "{seconds}");
         }
         let estimates =
-            [1, 20, 999].map(|seconds| default.estimate(Duration::from_secs(seconds), 5));
+            [1, 20, 999].map(|seconds| default.estimate(Duration::from_secs(seconds), 5, None));
         assert_eq!(estimates.map(|time| time.as_secs()), [60, 200, 600]);
+        let estimate = default.estimate(Duration::from_secs(20), 5, Some(4));
+        assert_eq!(estimate.as_secs(), 16);
 
         let budget = Some(Duration::from_secs(90));
         let given = SearchOptions { budget, jobs: None }.limit(&spec, max);

@@ -88,6 +88,8 @@ pub(super) struct SearchBudget {
     /// The time that profiling has left of the user's budget, which shrinking must share. Without a
     /// budget, shrinking has its own time.
     pub available: Option<Duration>,
+    /// The number of runs after which the seeds are exhausted.
+    pub max_runs: Option<u64>,
 }
 
 impl SearchBudget {
@@ -135,6 +137,7 @@ mod tests {
             let budget = SearchBudget {
                 limit: Limit::exactly(Duration::from_secs(60)),
                 available: Some(Duration::from_secs(available)),
+                max_runs: None,
             };
             let expected = Limit::exactly(Duration::from_secs(seconds));
             assert_eq!(budget.search_limit(needs_shrinking), expected);

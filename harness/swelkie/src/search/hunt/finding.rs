@@ -137,9 +137,11 @@ impl Investigator<'_> {
     ) -> Result<(), RunError> {
         let lead = &self.leads[index];
         let cause = &lead.failure.key;
-        let report = &lead.report;
-        self.observer
-            .on_event(Event::Investigating { cause, report });
+        if self.observer.stop().is_none() && !limit.max.is_zero() {
+            let report = &lead.report;
+            self.observer
+                .on_event(Event::Investigating { cause, report });
+        }
 
         // The number keeps the names distinct, because several leads can have the same cause.
         let file_name = format!("{}-{}.toml", index + 1, slug(cause));

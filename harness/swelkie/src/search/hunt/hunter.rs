@@ -34,6 +34,8 @@ use crate::suite::{Executor, RunResult, TestCase, lock};
 /// The results of the runs so far.
 #[derive(Default)]
 pub(super) struct Tally {
+    /// The number of runs of a [`Stage::Single`].
+    pub single_runs: u64,
     pub coverage: Coverage,
     pub leads: Vec<Lead>,
 }
@@ -162,8 +164,8 @@ impl<'a> Hunter<'a> {
             !state.dropped.contains(&id)
         });
         let tally = Tally {
-            coverage: state.tally.coverage,
             leads: leads::merge(state.tally.leads),
+            ..state.tally
         };
         (runs, tally)
     }
@@ -343,6 +345,7 @@ impl<'a> Hunter<'a> {
     fn add_to_tally(&self, tally: &mut Tally, run: RunId, completed: CompletedRun) {
         let known_count = tally.leads.len();
         tally.coverage.merge(&completed.coverage);
+        tally.single_runs += u64::from(matches!(self.stages[run.stage], Stage::Single(_)));
         if let Some(report) = &completed.report {
             leads::record(
                 &mut tally.leads,
@@ -364,7 +367,7 @@ impl<'a> Hunter<'a> {
 
     fn report_progress(&self, state: &mut State) {
         let elapsed = self.start.elapsed();
-        let estimate = self.limit(state).estimate(elapsed, state.completed);
+        let estimate = self.estimate(state, elapsed, state.completed);
         // The first few runs say little about the others.
         if elapsed >= self.budget.limit.min / 2 {
             self.announce(state, estimate);
@@ -377,12 +380,14 @@ impl<'a> Hunter<'a> {
     }
 
     /// Predicts the length of the search from the `time` that a number of profiling `runs` took.
-    /// Returns the estimate.
-    pub(super) fn predict(&self, time: Duration, runs: u64) -> Duration {
+    pub(super) fn predict(&self, time: Duration, runs: u64) {
         let mut state = lock(&self.state);
-        let estimate = self.limit(&state).estimate(time, runs);
+        let estimate = self.estimate(&state, time, runs);
         self.announce(&mut state, estimate);
-        estimate
+    }
+
+    fn estimate(&self, state: &State, time: Duration, runs: u64) -> Duration {
+        self.limit(state).estimate(time, runs, self.budget.max_runs)
     }
 
     /// Tells the observer, once, that the search takes longer than usual, if the `estimate` says so.
@@ -492,6 +497,7 @@ mod tests {
         let budget = SearchBudget {
             limit: Limit::exactly(Duration::ZERO),
             available: None,
+            max_runs: None,
         };
         let hunter = Hunter::new(swarm, &[], &harness, budget, false, &());
         hunter.settle(drawn, Some(max_events), &mut ()).unwrap()

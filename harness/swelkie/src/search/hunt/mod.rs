@@ -259,6 +259,7 @@ impl Hunt {
         let budget = SearchBudget {
             limit: self.options.limit(&self.spec, MAX_SEARCH_TIME),
             available,
+            max_runs: self.requested_runs(),
         };
         let hunter = Hunter::new(
             swarm,
@@ -270,7 +271,7 @@ impl Hunt {
         );
         // Each job would make as many runs as profiling has made in that time.
         let jobs = self.options.jobs(&self.spec) as u64;
-        let search_time = hunter.predict(profiling_time, jobs * swarm.profile.runs);
+        hunter.predict(profiling_time, jobs * swarm.profile.runs);
 
         if !swarm.profile.stores_nothing() || self.spec.nemesis.is_some() {
             let runs = self.execute(&self.tests, &hunter, observer);
@@ -280,6 +281,8 @@ impl Hunt {
         // A node that stores nothing is expected to lose data in a crash, and each such failure
         // costs a control run. Its other bugs matter more.
         let start = Instant::now();
+        // The search may last longer, but must not end before the crashes have had their turn.
+        let search_time = budget.search_limit(false).min;
         let early_tests = self.tests_with_duration(|given| {
             Some(given.unwrap_or(Duration::MAX).min(search_time) / CRASH_FREE_DIVISOR)
         });
@@ -326,18 +329,31 @@ impl Hunt {
         suite::run_suite_with(tests, &limits, hunter, &mut LineForwarder(observer))
     }
 
+    /// Returns the number of runs, if the user has limited the seeds.
+    fn requested_runs(&self) -> Option<u64> {
+        std::iter::zip(&self.stages, &self.tests)
+            .filter(|(stage, _)| **stage != Stage::Profiling)
+            .try_fold(0, |sum, (_, test)| test.len()?.checked_add(sum))
+    }
+
     /// Returns `true` if the search found nothing, but ran out of time before that meant much.
     fn has_too_few_runs(&self, swarm: Swarm, runs: &[RunResult], tally: &Tally) -> bool {
         let coverage = &tally.coverage;
-        let requested = std::iter::zip(&self.stages, &self.tests)
-            .filter(|(stage, _)| **stage != Stage::Profiling)
-            .try_fold(0, |sum, (_, test)| test.len()?.checked_add(sum));
+        let requested = self.requested_runs();
         let has_all_runs = requested.is_some_and(|requested| coverage.runs >= requested);
         let has_error = runs
             .iter()
             .any(|run| matches!(run.outcome, RunOutcome::Error { .. }));
         if !tally.leads.is_empty() || has_error || has_all_runs {
             return false;
+        }
+
+        // No number of other runs makes up for never having crashed or partitioned the nodes.
+        let single_runs = std::iter::zip(&self.stages, &self.tests)
+            .filter(|(stage, _)| matches!(stage, Stage::Single(_)))
+            .filter_map(|(_, test)| test.len());
+        if tally.single_runs < single_runs.sum() {
+            return true;
         }
 
         let mut draws = (0..MIN_RUNS).map(|seed| swarm.draw(Stage::Swarm, seed));
@@ -539,11 +555,12 @@ mod tests {
     fn few_runs_pass_only_if_the_user_asked_for_them() {
         let spec = RunSpec::builder("echo").builtin("echo").build();
         // Three simple runs precede the drawn ones.
-        for (count, runs, is_too_few) in [
-            (None, 4, true),
-            (Some(50), 4, true),
-            (Some(1), 4, false),
-            (None, 10, false),
+        for (count, runs, single_runs, is_too_few) in [
+            (None, 4, 2, true),
+            (Some(50), 4, 2, true),
+            (Some(1), 4, 2, false),
+            (None, 10, 2, false),
+            (None, 800, 1, true),
         ] {
             let mut options = HuntOptions::default();
             options.stress.count = count;
@@ -553,7 +570,10 @@ mod tests {
                 profile: &Profile::default(),
             };
 
-            let mut tally = Tally::default();
+            let mut tally = Tally {
+                single_runs,
+                ..Tally::default()
+            };
             tally.coverage.runs = runs;
             tally.coverage.runs_with_faults = runs - 1;
             assert_eq!(

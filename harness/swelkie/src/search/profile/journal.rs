@@ -55,6 +55,8 @@ pub(super) struct Traffic {
     pub segments: Vec<Segment>,
     /// The messages of each type to other nodes.
     node_messages: BTreeMap<MessageKind, Vec<Transmission>>,
+    /// The size in bytes of each message to a node or a service, in order. Segments do not count.
+    sizes: Vec<usize>,
 }
 
 impl Traffic {
@@ -106,6 +108,15 @@ impl Traffic {
             periods.extend(regular_period(&intervals));
         }
         periods.into_iter().max().unwrap_or_default()
+    }
+
+    /// Returns `true` if the largest message has grown by half from the first third of the run to
+    /// the last.
+    pub(super) fn has_growing_messages(&self) -> bool {
+        let third = self.sizes.len() / 3;
+        let early = self.sizes.iter().take(third).max().unwrap_or(&0);
+        let late = self.sizes.iter().rev().take(third).max().unwrap_or(&0);
+        2 * late > 3 * early
     }
 
     /// Returns the role of each type of message between nodes.
@@ -248,6 +259,9 @@ impl JournalReader {
             return;
         }
 
+        if !message.is_segment {
+            self.traffic.sizes.push(body.len());
+        }
         self.detect_timer(sender, started, now);
         let Some(peer) = recipient.filter(|&recipient| recipient != sender) else {
             count(&mut self.traffic.peer_messages, kind);

@@ -75,6 +75,8 @@ pub(super) struct Profile {
     pub has_failover: bool,
     /// `true` if many requests are refused without any fault, as followers refuse them.
     pub rejects_requests: bool,
+    /// `true` if messages grow with the number of operations, so that a run's cost is quadratic.
+    pub has_growing_messages: bool,
     /// The time that the nodes took to agree after a partition during [`BACKLOG_OPERATIONS`], or
     /// zero if they did not. This reveals slow retries and small batches.
     pub recovery_time: Duration,
@@ -138,6 +140,7 @@ impl Default for Profile {
             startup_time: Duration::ZERO,
             has_failover: false,
             rejects_requests: false,
+            has_growing_messages: false,
             recovery_time: Duration::ZERO,
             peer_messages: BTreeMap::new(),
             roles: BTreeMap::new(),
@@ -257,6 +260,7 @@ impl Profile {
         self.actions.clone_from(&traffic.actions);
         self.roles = traffic.roles();
         self.longest_period = traffic.longest_period();
+        self.has_growing_messages = traffic.has_growing_messages();
         self.has_peer_traffic = traffic.has_peer_traffic;
         self.has_connections = traffic.has_connections;
     }

@@ -34,6 +34,12 @@ fn time_scale_follows_the_election_timeout() {
 }
 
 #[test]
+fn messages_that_carry_the_whole_database_grow() {
+    assert!(profile("txn-list-append", "txn").has_growing_messages);
+    assert!(!profile("lin-kv", "raft").has_growing_messages);
+}
+
+#[test]
 fn failover_that_outlasts_the_first_pauses_is_measured() {
     let given = RunSpec::builder("lin-kv")
         .builtin("raft:election=2s")

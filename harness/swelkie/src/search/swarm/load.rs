@@ -170,9 +170,10 @@ impl Swarm<'_> {
 
     /// Returns a load with one operation per latency, so that several are in progress at any time.
     fn contention_load(self) -> Load {
-        // Isolation may fail only once in a thousand transactions.
+        // Isolation may fail only once in a thousand transactions. If messages carry the whole
+        // database, that many take too long.
         let hints = self.hints();
-        let operations = if hints.has_transactions {
+        let operations = if hints.has_transactions && !self.profile.has_growing_messages {
             f64::from(hints.max_operations)
         } else {
             BURST_OPERATIONS.end

@@ -35,6 +35,7 @@ mod tiers;
 use std::time::Duration;
 
 use rand::RngExt as _;
+use swelkie_checkers::availability::Availability;
 use swelkie_engine::Rate;
 use swelkie_faults::FaultKind;
 use swelkie_faults::format::FaultTable;
@@ -429,9 +430,11 @@ impl Swarm<'_> {
 
         let is_large = rng.random_bool(large_cluster_chance(shape));
         let unusual = UNUSUAL_CLUSTERS[(seed / 10) as usize % UNUSUAL_CLUSTERS.len()];
-        // A bridge has a node on each side, and a corrupted node needs a quorum to repair it.
+        // A bridge has a node on each side, a corrupted node needs a quorum to repair it, and two
+        // nodes have no majority without one of them.
         let needs_three = matches!(shape, Shape::Scenario(Scenario::Bridge { .. }))
-            || self.given.nemesis().contains(&FaultKind::Corrupt);
+            || self.given.nemesis().contains(&FaultKind::Corrupt)
+            || self.given.availability().contains(&Availability::Majority);
         let count = if seed % 10 == 9 && (unusual > SMALL_CLUSTER || !needs_three) {
             unusual
         } else if is_large {
@@ -493,7 +496,7 @@ impl Swarm<'_> {
             recovery: Some(round_time(self.recovery(load, mix))),
             // Nodes that have converged rarely diverge again.
             agreement: Some(round_time((3.0 * self.scale()).max(0.5))),
-            sticky_clients: self.profile.rejects_requests.then_some(true),
+            sticky_clients: self.prefers_sticky_clients().then_some(true),
             ..RunSpec::default()
         };
         let properties = self.given.workload_properties();
@@ -506,6 +509,14 @@ impl Swarm<'_> {
             options.unique_values = Some(true);
         }
         options
+    }
+
+    /// Returns `true` if many requests would be refused, and the user has no condition on that.
+    fn prefers_sticky_clients(self) -> bool {
+        let mut availability = self.given.availability().iter();
+        let is_measured =
+            self.given.assert.is_some() || availability.any(|each| each.fraction().is_some());
+        self.profile.rejects_requests && !is_measured
     }
 
     /// Draws the options that vary only in the swarm stage.

@@ -350,10 +350,30 @@ fn thirty_seeds_cover_every_size_of_cluster() {
 }
 
 #[test]
-fn corruption_gets_at_least_three_nodes() {
-    let given = program("lin-kv").nemesis([FaultKind::Corrupt]).build();
-    let specs = specs(&given, &profile(200));
-    assert!(specs.iter().all(|spec| spec.nodes().len() >= 3));
+fn corruption_and_majorities_get_at_least_three_nodes() {
+    let corruption = program("lin-kv").nemesis([FaultKind::Corrupt]).build();
+    let majority = RunSpec {
+        availability: Some(vec![Availability::Majority]),
+        ..program("lin-kv").build()
+    };
+    for given in [corruption, majority] {
+        let specs = specs(&given, &profile(200));
+        assert!(specs.iter().all(|spec| spec.nodes().len() >= 3));
+    }
+}
+
+#[test]
+fn sticky_clients_do_not_improve_what_the_user_measures() {
+    let given = RunSpec {
+        availability: Some(vec![Availability::AtLeast(0.6)]),
+        ..program("lin-kv").build()
+    };
+    let profile = Profile {
+        rejects_requests: true,
+        ..profile(200)
+    };
+    let specs = specs(&given, &profile);
+    assert!(specs.iter().all(|spec| spec.sticky_clients.is_none()));
 }
 
 #[test]
@@ -390,6 +410,18 @@ fn every_hunt_starts_with_contention_and_transactions_return_to_it() {
         let fault_free = specs.iter().filter(|spec| spec.faults.is_none());
         assert!(expected.contains(&fault_free.count()));
     }
+}
+
+#[test]
+fn contention_is_brief_if_messages_grow() {
+    let given = &program("txn-list-append").build();
+    let profile = &Profile {
+        is_valid: true,
+        has_growing_messages: true,
+        ..profile(200)
+    };
+    let first = Swarm { given, profile }.draw(Stage::FaultFree, 1).spec;
+    assert!((300.0..500.0).contains(&operations_in(&first, first.time_limit())));
 }
 
 #[test]
