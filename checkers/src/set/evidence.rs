@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use swelkie_protocol::text::{list, short};
 
+use super::ACKNOWLEDGED_LOST;
 use super::findings::{SetFindings, Sighting};
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::Rules;
@@ -167,6 +168,10 @@ impl EvidenceWriter<'_> {
         };
 
         let mut verdict = Verdict::valid();
+        if let Some(count) = found.acknowledged_lost {
+            let name = format!("{}.{ACKNOWLEDGED_LOST}", self.rules.prefix);
+            verdict.metrics.count(name, count);
+        }
         self.add(&mut verdict, Lost, found.lost, Self::lost);
         self.add(&mut verdict, Partial, found.partial, Self::partial);
         self.add(&mut verdict, Vanished, found.vanished, Self::vanished);

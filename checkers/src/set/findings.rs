@@ -29,6 +29,8 @@ pub(super) struct SetFindings {
     pub partial: Findings<ValueId>,
     /// The first [`MAX_MISSING`] lost or partial values, each with its kind.
     pub missing: Vec<(AnomalyKind, ValueId)>,
+    /// The number of lost values that were acknowledged, if every checked node has a final read.
+    pub acknowledged_lost: Option<usize>,
     pub vanished: Findings<Vanished>,
     /// The first read of each value that had not been sent by then.
     pub unexpected: Findings<Sighting>,
@@ -119,11 +121,21 @@ impl SetFindings {
             }
         }
 
+        let mut acknowledged_lost = 0;
         for (value, &omissions) in ledger.values().zip(&finals.omissions) {
             if omissions > 0 {
+                acknowledged_lost += usize::from(ledger.entry(value).acked.is_some());
                 found.add_missing(ledger, value, omissions as usize, &finals.counts);
             }
             found.check_first_read(history, ledger, value);
+        }
+
+        let fewest_reads = history
+            .checked_nodes()
+            .map(|node| finals.counts.on_node(node))
+            .min();
+        if fewest_reads.is_some_and(|count| count > 0) {
+            found.acknowledged_lost = Some(acknowledged_lost);
         }
 
         if ledger.audiences.any_restricted() {

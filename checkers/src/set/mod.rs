@@ -59,6 +59,10 @@ pub(crate) use ledger::{Ledger, Read, Reads};
 pub use pooled::check_pooled;
 pub use rules::{Duplicates, Rules};
 
+/// The metric for the acknowledged values that a final read lacks. It is not set unless every checked
+/// node has a final read.
+pub const ACKNOWLEDGED_LOST: &str = "acknowledged-lost-count";
+
 /// Checks a set history in which every node must receive every value.
 ///
 /// The verdict includes the metrics of [`set_full`] and [`visibility`], and
@@ -156,6 +160,8 @@ pub fn register_metrics(catalog: &mut MetricCatalog, rules: &Rules) {
         MetricKind::Count,
         rules.anomaly_metric(&AnomalyKind::StaleRead),
     );
+    let acknowledged_lost = format!("{}.{ACKNOWLEDGED_LOST}", rules.prefix);
+    catalog.add(MetricKind::Count, acknowledged_lost);
     set_full::register_metrics(catalog, rules.prefix);
     visibility::register_metrics(catalog, rules.prefix);
 }

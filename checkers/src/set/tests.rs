@@ -330,6 +330,22 @@ fn limits_examples_but_counts_all_anomalies() {
 }
 
 #[test]
+fn acknowledged_losses_are_counted_only_if_all_nodes_were_read() {
+    let count = |lists: &[&[ValueId]]| {
+        let mut builder = base_history(2);
+        // This value is lost too, but was never acknowledged.
+        builder.add(0, 1, info(20, 21));
+        builder.read(0, Main, ok(30, 31), &[0, 1]);
+        add_final_reads(&mut builder, lists);
+        let metrics = verdict(&builder).metrics;
+        metrics.get("g-set.acknowledged-lost-count")
+    };
+    assert_eq!(count(&[&[0], &[0]]), Some(Metric::Count(0)));
+    assert_eq!(count(&[&[0], &[]]), Some(Metric::Count(1)));
+    assert_eq!(count(&[&[]]), None);
+}
+
+#[test]
 fn all_metrics_are_registered() {
     let mut builder = base_history(2);
     builder.add(0, 1, ok(3, 4));

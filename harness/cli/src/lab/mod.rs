@@ -15,10 +15,11 @@ use anyhow::{Context as _, Result};
 use clap::{Args, Subcommand};
 use swelkie::shards::Shard;
 use swelkie::{ExitStatus, Harness, Registry};
+use swelkie_lab::PROGRAM_HELP;
 use swelkie_lab::experiment::{Experiment, shipped};
 use swelkie_lab::measure::Metric;
 
-use super::error::usage_error;
+use super::error::{bail_usage, usage_error};
 use super::print;
 
 pub(crate) use shards::report_merges;
@@ -149,5 +150,11 @@ fn read(path: &Path, registry: &Registry) -> Result<Experiment> {
     let text = std::fs::read_to_string(path)
         .with_context(|| format!("cannot read {}", path.display()))
         .map_err(usage_error)?;
+    if text.starts_with("#!") {
+        bail_usage!(
+            "{} is a program, not an experiment\nhelp: {PROGRAM_HELP}",
+            path.display()
+        );
+    }
     Experiment::parse(path, &text, registry).map_err(usage_error)
 }

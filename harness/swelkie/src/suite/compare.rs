@@ -9,6 +9,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
+use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_lab::estimate::Estimate;
 use swelkie_lab::interval::{Confidence, Interval, Moments, Proportion};
 use swelkie_nodes::registry::NodeEntry;
@@ -161,7 +162,7 @@ impl<'a> Ranking<'a> {
             self.metric_columns(),
         );
         if !self.results.tests.is_empty() {
-            out.line("(msgs, bytes: between nodes, recovery included; ms: until the last read that missed a value)");
+            out.line("(msgs, bytes: between nodes, recovery included; ms: until the last read that missed a value, in runs that lost none)");
         }
         if self.shows_reach() {
             out.line("(reached all: the fraction of acknowledged values, with its 95% confidence interval)");
@@ -210,7 +211,11 @@ impl<'a> Ranking<'a> {
     /// Returns `true` if the table has the fraction of values that reached all nodes.
     fn shows_reach(&self) -> bool {
         let mut estimates = self.results.tests.iter().filter_map(reached_all);
-        self.kind == RankingKind::Comparison && estimates.any(|estimate| estimate.value < 1.0)
+        // A survey of the built-in nodes alone is wide enough already.
+        let has_program = |node: &TestResults| !node.test.spec.bin().is_empty();
+        let has_room =
+            self.kind == RankingKind::Comparison || self.results.tests.iter().any(has_program);
+        has_room && estimates.any(|estimate| estimate.value < 1.0)
     }
 
     /// Returns the JSON of a suite, with the first seed and the ranking added.
@@ -376,7 +381,8 @@ fn measure(node: &TestResults, metric: RankingMetric) -> Option<Spread> {
     Spread::of(values)
 }
 
-/// Estimates the probability that an acknowledged value is in the final reads of all nodes.
+/// Estimates the probability that an acknowledged value is in the final reads of all nodes. Returns
+/// `None` if some run lacks the final read of a node.
 fn reached_all(node: &TestResults) -> Option<Estimate> {
     let workload = node.test.spec.workload();
     let mut runs = Vec::new();
@@ -386,12 +392,14 @@ fn reached_all(node: &TestResults) -> Option<Estimate> {
     {
         let count = |name| report.metrics.count_of(&format!("{workload}.{name}"));
         let acknowledged = count("acknowledged-count");
-        let lost = count("anomalies.lost");
 
-        // A run that failed for another reason may not have checked the final reads.
-        if acknowledged > 0 && (lost > 0 || report.validity == Validity::Valid) {
+        // Leaving out the runs that were not measured could hide the worst ones.
+        report
+            .metrics
+            .get(&format!("{workload}.{ACKNOWLEDGED_LOST}"))?;
+        if acknowledged > 0 {
             runs.push(Proportion {
-                successes: acknowledged.saturating_sub(lost),
+                successes: acknowledged.saturating_sub(count(ACKNOWLEDGED_LOST)),
                 trials: acknowledged,
             });
         }

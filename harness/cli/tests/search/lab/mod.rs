@@ -254,6 +254,14 @@ fn recovers_from_truncated_cells_file() {
 }
 
 #[test]
+fn script_is_referred_to_compare() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("node.py"), "#!/usr/bin/env python3\n").expect("a file");
+    let error = lab_error(directory.path(), &["run", "node.py"]);
+    assert!(error.contains("swelkie compare"), "{error}");
+}
+
+#[test]
 fn invalid_input_gets_one_error() {
     let directory = small_experiment();
     let path = directory.path();
