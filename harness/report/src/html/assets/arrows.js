@@ -111,9 +111,9 @@ export function drawHighlighted(context, run, arrow, { width = 3, dash = [] } = 
   else fillArrowhead(context, arrow, 5 + 2 * width);
 }
 
-/** Labels each arrow that is long enough with its message type and values. */
-export function drawArrowLabels(context, { run, left, right }, arrows) {
-  const occupied = [];
+/** Labels each arrow that is long enough with its message type and values, except over `boxes`. */
+export function drawArrowLabels(context, { run, left, right }, arrows, boxes) {
+  const occupied = [...boxes];
   context.font = canvasFont(10.5);
   for (const { x1, y1, x2, y2, row } of arrows) {
     const text = arrowLabel(run, row);

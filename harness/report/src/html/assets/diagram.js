@@ -226,8 +226,8 @@ class Diagram {
     for (const { index, box } of scene.operations) drawOperation(context, run, index, box);
     if (scene.density) drawDensity(context, frame, layout, scene.density, fade);
     else drawArrows(context, frame, scene.arrows, fade);
-    drawStateLabels(context, frame, layout);
-    if (!path && scene.arrows.length <= MAX_LABELED_ARROWS) drawArrowLabels(context, frame, scene.arrows);
+    const stateLabels = drawStateLabels(context, frame, layout);
+    if (!path && scene.arrows.length <= MAX_LABELED_ARROWS) drawArrowLabels(context, frame, scene.arrows, stateLabels);
     drawLogMarks(context, scene.logs);
 
     if (this.anomaly) drawAnomalyLine(context, frame, this.anomaly);

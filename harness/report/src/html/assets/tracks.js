@@ -94,15 +94,20 @@ function drawState(context, frame, middle, trackHeight, { x, width }, { kind, to
   context.fillRect(x + width - 1, middle - trackHeight * 0.4, 2.5, trackHeight * 0.8);
 }
 
-/** Labels the states of the tracks and the restarts, on top of the messages. No two labels overlap. */
+/**
+ * Labels the states of the tracks and the restarts, on top of the messages. No two labels overlap.
+ * Returns their boxes.
+ */
 export function drawStateLabels(context, frame, { tracks, trackIndex }) {
   const font = canvasFont(10.5, "bold");
   // The right edge of the last label on each line of pixels.
   const occupied = new Map();
+  const boxes = [];
   const drawLabel = (text, x, y, colorName) => {
     const end = x + context.measureText(text).width;
     if (!text || x < occupied.get(y) || x < frame.left || end > frame.right) return;
     occupied.set(y, end + 6);
+    boxes.push({ x: (x + end) / 2, y, halfWidth: (end - x) / 2, halfHeight: 6 });
     drawText(context, text, x, y, { color: colorName, font, halo: true });
   };
 
@@ -126,6 +131,7 @@ export function drawStateLabels(context, frame, { tracks, trackIndex }) {
     drawLabel(text, x, middle, STATE_STYLES[kind][1]);
     if (kind === "down" && to < frame.run.end) drawLabel("restart", span.x + span.width + 5, middle + track.height * 0.34, "--good");
   }
+  return boxes;
 }
 
 /** Draws the track labels. `focusedTrack` is the index of the track with keyboard focus, or -1. */

@@ -27,24 +27,26 @@ const ENTRIES_PER_CHANGE: u32 = 4;
 pub(super) struct Content {
     /// A hash of the distinct words, which ignores values and the lengths of lists.
     pub shape: u64,
-    /// For each distinct word in alphabetical order, the sum of the values that follow it.
+    /// For each distinct word, in a fixed order, the sum of the values that follow it.
     pub values: Vec<u64>,
 }
 
 impl Content {
     pub(super) fn parse(text: &str) -> Content {
-        let mut fields: Vec<(&str, u64)> = vec![("", 0)];
-        for word in text.split(|c: char| !c.is_alphanumeric()) {
+        // Every message of a run passes through here, so words are compared by their hashes.
+        let mut fields: Vec<(u64, u64)> = Vec::with_capacity(MAX_FIELDS);
+        fields.push((0, 0));
+        let is_separator = |byte: &u8| byte.is_ascii() && !byte.is_ascii_alphanumeric();
+        for word in text.as_bytes().split(is_separator) {
             let value = match word {
-                "" => continue,
-                "false" | "False" => 0,
-                "true" | "True" => 1,
-                // A word with digits is a number or an id, such as `n1` or a hash.
-                _ if word.bytes().any(|byte| byte.is_ascii_digit()) => {
-                    word.parse().unwrap_or_else(|_| hash(word))
-                }
+                b"" => continue,
+                b"false" | b"False" => 0,
+                b"true" | b"True" => 1,
+                _ if word.iter().all(u8::is_ascii_digit) => word.iter().fold(0, push_digit),
+                // A word with digits is an id, such as `n1` or a hash.
+                _ if word.iter().any(u8::is_ascii_digit) => hash(word),
                 _ => {
-                    fields.push((word, 0));
+                    fields.push((hash(word), 0));
                     continue;
                 }
             };
@@ -64,6 +66,12 @@ impl Content {
         }
         Content { shape, values }
     }
+}
+
+fn push_digit(number: u64, digit: &u8) -> u64 {
+    number
+        .wrapping_mul(10)
+        .wrapping_add(u64::from(digit - b'0'))
 }
 
 /// The differences between an entry and the previous one of its series.
