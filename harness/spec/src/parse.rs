@@ -131,7 +131,6 @@ pub(crate) fn concurrency(text: &str) -> Result<Concurrency> {
     checked(concurrency, check_concurrency)
 }
 
-/// Parses the tail index of a Pareto distribution.
 /// Parses a date in UTC, with or without a time of day.
 pub(crate) fn date(text: &str) -> Result<SystemTime> {
     let date = humantime::parse_rfc3339_weak(text)
