@@ -302,8 +302,8 @@ fn short_run_is_shown_whole_with_its_disk_calls_in_order() {
     }
 }
 
-/// Runs `late_grant.py` with `fault`, and returns the lines of its timeline that have a vote.
-fn late_grant_votes(fault: &str) -> Vec<String> {
+/// Runs `late_grant.py` with `fault`, and returns the lines of its timeline that contain `text`.
+fn late_grant_lines(fault: &str, text: &str) -> Vec<String> {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let operations = "operation = [
@@ -324,14 +324,28 @@ fn late_grant_votes(fault: &str) -> Vec<String> {
     assert_eq!(swelkie(directory, &arguments).status.code(), Some(1));
 
     let timeline = show(directory, "");
-    let votes = timeline.lines().filter(|line| line.contains("granted"));
-    votes.map(str::to_owned).collect()
+    let lines = timeline.lines().filter(|line| line.contains(text));
+    lines.map(str::to_owned).collect()
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn routine_message_is_shown_if_it_prompts_the_evidence() {
+    let votes = late_grant_lines("", "granted");
+    assert!(votes.last().unwrap().contains(" 2.5"), "{votes:#?}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn disk_calls_for_different_messages_have_their_own_lines() {
+    let calls = late_grant_lines("", " disk ");
+    assert_eq!(calls.len(), 2, "{calls:#?}");
 }
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn message_that_differs_in_more_than_a_counter_is_not_routine() {
-    let votes = late_grant_votes("");
+    let votes = late_grant_lines("", "granted");
     assert!(
         votes.iter().any(|vote| vote.contains(r#""granted": 1"#)),
         "{votes:#?}"
@@ -347,7 +361,7 @@ fn delayed_and_duplicated_messages_are_shown_where_they_arrive_and_folded() {
         ("kind = 'duplicate'\nprobability = '100%'", "duplicated"),
     ] {
         let fault = format!("[[fault]]\n{kind}\nfrom = 'n1'\nto = 'n0'\nat = '0.5s'\nfor = '1.9s'");
-        let votes = late_grant_votes(&fault);
+        let votes = late_grant_lines(&fault, "granted");
         let count = |parts: [&str; 2]| {
             let has_parts = |line: &&String| parts.iter().all(|part| line.contains(part));
             votes.iter().filter(has_parts).count()

@@ -138,6 +138,8 @@ impl Reader<'_> {
             let delivery = delivery.remove();
             let [_, dest] = delivery.link;
             self.last_received.insert(dest, delivery.topic);
+            // Later calls may be a reaction to this message.
+            self.open_calls.remove(&dest);
             self.unanswered.insert(delivery.link, delivery);
         }
 

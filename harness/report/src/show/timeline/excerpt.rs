@@ -144,6 +144,7 @@ impl Selector<'_> {
         }
         chosen.extend(self.contexts(anomaly, &evidence));
         chosen.extend(&anchors);
+        chosen.extend(anchors.iter().filter_map(|&anchor| self.prompt(anchor)));
 
         let late = self.usual_latency() * LATE_FACTOR;
         let disturbed = self.disturbed(late, &anchors);
@@ -206,6 +207,26 @@ impl Selector<'_> {
         (0..self.digests.len())
             .filter(|&position| is_selected(&self.digests[position]))
             .collect()
+    }
+
+    /// Returns the last message that a node received before it completed the operation at `position`.
+    fn prompt(&self, position: usize) -> Option<usize> {
+        let reply = &self.digests[position];
+        if reply.class != Class::Completion {
+            return None;
+        }
+
+        let deliveries = (0..position)
+            .rev()
+            .take(MAX_LOOKBACK)
+            .filter_map(|earlier| {
+                let digest = &self.digests[earlier];
+                let (delivery, _) = digest.delivery?;
+                let is_received = digest.places[1] == reply.places[0] && delivery < reply.sequence;
+                is_received.then_some((delivery, earlier))
+            });
+        let (_, latest) = deliveries.max()?;
+        (!self.is_redundant(&self.digests[latest])).then_some(latest)
     }
 
     /// Returns the disk calls that a node made right before the message or the reply at `position`.
