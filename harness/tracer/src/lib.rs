@@ -18,6 +18,8 @@
 //!   child processes. When the thread exits for any reason, the kernel kills all tracees.
 //! - That thread must not spawn processes after [`Tracer::run`], unless [`Tracer::poll_tick`] has
 //!   returned `true` since. They would inherit a setting that makes reading the clock fault.
+//! - Other threads may spawn processes at any time. The tracer waits for such a child to call `execve`,
+//!   for about five seconds at most, because the child could otherwise keep a node's file open.
 //! - On x86-64, the first tracer installs a SIGSEGV handler, which passes real faults to its
 //!   predecessor.
 //! - Computation takes no virtual time. Reading the clock, writing output and changing the data

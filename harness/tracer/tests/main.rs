@@ -6,8 +6,11 @@
 
 use std::io::{Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::mpsc;
+use std::time::Duration;
 
 use nix::sys::personality::{self, Persona};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
@@ -214,6 +217,45 @@ fn transfers_behave_as_on_linux() {
 #[test]
 fn hopeless_calls_fail_as_on_linux() {
     assert_checks_hold("hopeless.c");
+}
+
+#[test]
+fn child_of_another_thread_keeps_no_file_open() {
+    let directory = tempfile::tempdir().unwrap();
+    let program = compile("late_close.c", directory.path());
+
+    // On request, another thread spawns a child that is slow to call `execve`.
+    let (request, requests) = mpsc::channel();
+    let (mut has_forked, notification) = std::io::pipe().unwrap();
+    let spawner = std::thread::spawn(move || {
+        let delay = move || {
+            (&notification).write_all(&[0])?;
+            std::thread::sleep(Duration::from_millis(300));
+            Ok(())
+        };
+        requests.recv().unwrap();
+        // SAFETY: `write` and `nanosleep` are async-signal-safe.
+        unsafe { Command::new("true").pre_exec(delay).status() }.unwrap();
+    });
+
+    let mut tracer = Tracer::new().unwrap();
+    let node = tracer.attach(spawn(&program)).unwrap();
+    let mut now = 0;
+    while tracer.exit_status(node).is_none() {
+        let wakeup = tracer.next_wakeup(node).unwrap().max(now);
+        // Only the program's `poll` waits this long, during which the tracer holds a duplicate.
+        if wakeup - now > 500_000_000 {
+            request.send(()).unwrap();
+            has_forked.read_exact(&mut [0]).unwrap();
+        }
+        now = wakeup;
+        assert_eq!(tracer.run(node, now, now, &mut || true).halt, Halt::Idle);
+    }
+
+    assert_eq!(tracer.exit_status(node), Some(Exit::Code(0)));
+    // The spawner fails unless it has received the request.
+    drop((tracer, request));
+    spawner.join().unwrap();
 }
 
 #[test]

@@ -59,8 +59,8 @@ fn socket_calls_have_the_results_of_linux() {
 
     let run = simulated("socket_conformance.py", &[]);
     let report = run.report();
-    assert_same_lines(&log(&run, "n0"), &native);
     assert_valid(&report);
+    assert_same_lines(&log(&run, "n0"), &native);
     let warnings = warning_text(&report);
     assert!(!warnings.contains("real time"), "{warnings}");
 

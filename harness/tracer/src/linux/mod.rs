@@ -37,8 +37,9 @@ use disk::Disk;
 use disk::host_files::HostFiles;
 use disk::inodes::Inodes;
 use kernel::affinity::PinnedCpu;
-use kernel::proc;
+use kernel::duplicate::Duplicate;
 use kernel::sys::{self, SharedPage, StopReason, Tid, Until, Watchdog};
+use kernel::{fence, proc};
 use machine::limits::Limits;
 use node::VirtualHost;
 use program::space::SignalAction;
@@ -128,6 +129,9 @@ impl Tracer {
     /// # Errors
     /// Returns an error if the watchdog timer cannot be created.
     pub fn new() -> io::Result<Tracer> {
+        // Only the spawns after this call can be waited for.
+        fence::wait_for_spawns();
+
         Ok(Tracer {
             nodes: Vec::new(),
             threads: Threads::default(),
@@ -171,6 +175,7 @@ impl Tracer {
         let mut host = VirtualHost::new(process, tracee);
         self.record_new_directory(&host, start_ns);
         run_to_exec(process, &mut host.pipes)?;
+        host.pipes.wait_for_copies();
         let start = host.clock.deadline_at(start_ns);
 
         let node = self.nodes.len();
@@ -232,7 +237,7 @@ impl Tracer {
     /// Finds out from a new `process` which of the tracer's controls the system denies.
     fn probe_environment(&mut self, process: Tid) {
         let pidfd = &self.processes[&process].pidfd;
-        self.pidfd_getfd_denied = sys::duplicate_fd(pidfd, libc::STDIN_FILENO).is_none();
+        self.pidfd_getfd_denied = Duplicate::of(pidfd, libc::STDIN_FILENO).is_none();
         if proc::namespace_tid(process) == process || proc::shares_procfs(process) {
             self.record_nondeterminism(Nondeterminism::HostPids);
         }

@@ -14,6 +14,7 @@ use crate::system::arch::Registers;
 use crate::system::calls::OpenSocket;
 use crate::system::calls::row::{self, FileAccess, Row, Syscall};
 use crate::system::disk::Handling;
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, Tid};
 use crate::system::time::clock::SECOND;
@@ -84,7 +85,9 @@ impl Call {
     /// Returns the file whose descriptor is the first argument, as it was when this method was first
     /// called. No thread can replace the descriptor while the tracer handles one stop.
     pub(crate) fn first_file(&self) -> Option<&Metadata> {
-        let file = self.first_file.get_or_init(|| self.look_up_file(0));
+        let file = self
+            .first_file
+            .get_or_init(|| self.fd_metadata(self.int_argument(0)));
         file.as_ref()
     }
 
@@ -92,17 +95,7 @@ impl Call {
     pub(crate) fn file_argument(&self, index: usize) -> Option<Metadata> {
         match index {
             0 => self.first_file().cloned(),
-            _ => self.look_up_file(index),
-        }
-    }
-
-    fn look_up_file(&self, index: usize) -> Option<Metadata> {
-        // The file may be a simulated socket, of which the tracer should hold no duplicate. But
-        // procfs may hide the files of a process that is not dumpable.
-        let fd = self.int_argument(index);
-        match proc::fd_path(self.tid, fd).metadata() {
-            Err(error) if error.kind() == ErrorKind::PermissionDenied => self.fd_metadata(fd),
-            result => result.ok(),
+            _ => self.fd_metadata(self.int_argument(index)),
         }
     }
 
@@ -127,17 +120,21 @@ impl Call {
         }
     }
 
-    /// Returns the metadata of an open file. Duplicating `fd` is faster than a lookup in procfs.
+    /// Returns the metadata of an open file.
     pub(crate) fn fd_metadata(&self, fd: i32) -> Option<Metadata> {
-        match sys::duplicate_fd(&self.pidfd, fd) {
-            Some(duplicate) => File::from(duplicate).metadata().ok(),
-            None => proc::fd_metadata(self.tid, fd),
+        match proc::fd_path(self.tid, fd).metadata() {
+            // procfs may hide the files of a process that is not dumpable.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                let duplicate = Duplicate::of(&self.pidfd, fd)?;
+                File::from(duplicate.try_clone().ok()?).metadata().ok()
+            }
+            result => result.ok(),
         }
     }
 
     /// Returns `true` if an open file has a file status flag, such as `O_NONBLOCK`.
     pub(crate) fn fd_has_flag(&self, fd: i32, flag: i32) -> bool {
-        match sys::duplicate_fd(&self.pidfd, fd) {
+        match Duplicate::of(&self.pidfd, fd) {
             Some(duplicate) => sys::has_flag(&duplicate, flag),
             None => proc::has_flag(self.tid, fd, flag),
         }
@@ -145,8 +142,8 @@ impl Call {
 
     /// Returns the offset of an open file.
     pub(crate) fn fd_position(&self, fd: i32) -> Option<u64> {
-        match sys::duplicate_fd(&self.pidfd, fd) {
-            Some(duplicate) => rustix::fs::tell(duplicate).ok(),
+        match Duplicate::of(&self.pidfd, fd) {
+            Some(duplicate) => rustix::fs::tell(&*duplicate).ok(),
             None => proc::fd_position(self.tid, fd),
         }
     }

@@ -10,6 +10,7 @@ use super::signals::temporary_mask;
 use super::sleep::reports_remaining_time;
 use crate::system::Tracer;
 use crate::system::calls::call::{Call, TimeFormat, field};
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::inject::{Injector, SCRATCH_LEN};
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, Tid};
@@ -271,11 +272,8 @@ impl Tracer {
             return Probe::Stdin { node: call.node };
         }
 
-        let duplicates: Option<Vec<_>> = interests
-            .iter()
-            .map(|interest| sys::duplicate_fd(&call.pidfd, interest.fd))
-            .collect();
-        duplicates.map_or(Probe::Unavailable, Probe::Duplicates)
+        let fds = interests.iter().map(|interest| interest.fd);
+        Duplicate::of_all(&call.pidfd, fds).map_or(Probe::Unavailable, Probe::Duplicates)
     }
 
     /// Returns `revents` for each interest without blocking, or `None` if the tracer cannot tell.

@@ -7,7 +7,8 @@ use rustix::io::{Errno, Result};
 use crate::Halt;
 use crate::system::Tracer;
 use crate::system::calls::call::{Call, TimeFormat, field};
-use crate::system::kernel::{courier, proc, sys};
+use crate::system::kernel::duplicate::Duplicate;
+use crate::system::kernel::{courier, proc};
 use crate::system::node::VirtualHost;
 use crate::system::scheduler::thread::{CallAction, Continuation};
 use crate::system::time::clock::{ClockKind, SECOND};
@@ -122,7 +123,7 @@ fn set_time(tracer: &mut Tracer, call: &Call, timer: &Timer) -> Result<i64> {
 /// Arms a virtual timer in place of the kernel's [timerfd].
 pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.int_argument(0);
-    let file = match sys::duplicate_fd(&call.pidfd, fd) {
+    let file = match Duplicate::of(&call.pidfd, fd) {
         Some(file) => Rc::new(file),
         // The kernel fails the call.
         None if !tracer.pidfd_getfd_denied => return CallAction::Native,
@@ -168,7 +169,7 @@ pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 pub(super) fn timerfd_gettime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.int_argument(0);
-    let tag = match sys::duplicate_fd(&call.pidfd, fd) {
+    let tag = match Duplicate::of(&call.pidfd, fd) {
         Some(file) => timerfd::tag(&file).ok().flatten(),
         None => timerfd::tag_at(call.tid, fd),
     };

@@ -13,13 +13,14 @@ use rustix::net::{
 };
 
 use crate::system::calls::call::{Call, set_field};
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::inject::{Injector, SCRATCH};
 
 /// Returns a duplicate of the file descriptor `fd` of a thread, which stays at the entry of `call`.
 ///
 /// # Errors
 /// Returns `EBADF` if `fd` is not open, and another error if a socket cannot be created.
-pub(crate) fn fetch(call: &Call, fd: i32) -> Result<OwnedFd> {
+pub(crate) fn fetch(call: &Call, fd: i32) -> Result<Duplicate> {
     let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     let mailbox = net::socket_with(AddressFamily::UNIX, SocketType::DGRAM, flags, None)?;
     net::sockopt::set_socket_passcred(&mailbox, true)?;
@@ -32,7 +33,7 @@ pub(crate) fn fetch(call: &Call, fd: i32) -> Result<OwnedFd> {
     let sent = send(&mut injector, fd, name);
     injector.return_to_entry();
     sent?;
-    receive(&mailbox, call)
+    receive(&mailbox, call).map(Duplicate::new)
 }
 
 /// Makes a thread send `fd` to the socket with this abstract `name`.

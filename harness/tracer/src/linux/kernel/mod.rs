@@ -2,6 +2,8 @@
 
 pub(crate) mod affinity;
 pub(crate) mod courier;
+pub(crate) mod duplicate;
+pub(crate) mod fence;
 pub(crate) mod inject;
 pub(crate) mod proc;
 pub(crate) mod slowdown;

@@ -26,7 +26,7 @@ use nix::unistd::Pid;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::fs::SeekFrom;
 use rustix::net::sockopt::{self, Timeout};
-use rustix::process::{PidfdFlags, PidfdGetfdFlags};
+use rustix::process::PidfdFlags;
 use rustix::time::Timespec;
 
 use crate::Exit;
@@ -429,15 +429,6 @@ pub(crate) fn patch(tid: Tid, address: u64, bytes: &[u8]) {
             c_long::from_le_bytes(word),
         );
     }
-}
-
-/// Duplicates a file descriptor of another process into this process (`pidfd_getfd`).
-pub(crate) fn duplicate_fd(pidfd: &OwnedFd, fd: i32) -> Option<OwnedFd> {
-    // The file descriptor comes from a tracee, and rustix requires that it is not negative.
-    if fd < 0 {
-        return None;
-    }
-    rustix::process::pidfd_getfd(pidfd, fd, PidfdGetfdFlags::empty()).ok()
 }
 
 /// Returns `true` if two file descriptors, each given with its process, share an open file

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 
 use crate::system::Tracer;
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, TcpState};
 use crate::system::scheduler::thread::{Probe, Wait};
@@ -117,7 +118,7 @@ impl Tracer {
                 continue;
             }
             for fd in proc::tcp_sockets(leader.process) {
-                match sys::duplicate_fd(&leader.pidfd, fd) {
+                match Duplicate::of(&leader.pidfd, fd) {
                     Some(socket) => sockets.extend(TcpSocket::inspect(leader.node, &socket)),
                     // Without `pidfd_getfd`, a stall cannot be ruled out.
                     None if self.nodes[leader.node].has_connected_locally => {

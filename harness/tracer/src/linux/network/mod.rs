@@ -163,11 +163,8 @@ impl Network {
 
     /// Makes the placeholders of the sockets that have become ready show that.
     pub(crate) fn raise_events(&mut self) {
-        let count = self.placeholders.len();
         for id in self.stack.take_notified() {
-            let (Some(placeholder), Some(switchboard)) =
-                (self.placeholders.get_mut(&id), &self.switchboard)
-            else {
+            let Some(placeholder) = self.placeholders.get_mut(&id) else {
                 continue;
             };
 
@@ -178,7 +175,7 @@ impl Network {
                     self.crowded.insert(id);
                 }
             } else if !placeholder.is_detached() {
-                placeholder.hang_up(socket.error.is_some(), switchboard, count);
+                placeholder.hang_up(socket.error.is_some());
                 self.newly_detached += 1;
                 self.watched.push(id);
             }

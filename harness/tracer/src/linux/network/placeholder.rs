@@ -29,7 +29,7 @@ use rustix::net::{
 use super::stack::SocketId;
 use crate::system::calls::call::Call;
 use crate::system::kernel::inject::{Injector, SCRATCH};
-use crate::system::kernel::proc;
+use crate::system::kernel::{fence, proc};
 use crate::system::time::vdso;
 
 /// The value of `SO_SNDBUF`, which the kernel doubles. A Unix socket is writable while its unread
@@ -83,6 +83,7 @@ impl Switchboard {
         let address_len = self.address.len() as u64;
         injector.syscall(libc::SYS_connect, &[fd as u64, address, address_len])?;
         let end = self.accept_from(call)?;
+        fence::cover(&end);
         let key = epoll::EventData::new_u64(id.0);
         epoll::add(&self.hangups, &end, key, epoll::EventFlags::HUP)?;
 
@@ -97,7 +98,6 @@ impl Switchboard {
         send_filler(injector, fd, ANCHOR_LEN)?;
 
         Ok(Placeholder {
-            id,
             inode: proc::fd_metadata(call.tid, fd).ok_or(Errno::ACCESS)?.ino(),
             end: Some(end),
             last_fd: fd,
@@ -142,7 +142,6 @@ impl Switchboard {
 }
 
 pub(super) struct Placeholder {
-    id: SocketId,
     /// The inode of the program's end, which identifies it in any process.
     pub(super) inode: u64,
     /// The tracer's end, or `None` after a hangup.
@@ -194,9 +193,8 @@ impl Placeholder {
         self.marks > MAX_MARKS / 2
     }
 
-    /// Raises all events for good, and the error if `has_error` is `true`. `count` is at least the
-    /// number of placeholders.
-    pub(super) fn hang_up(&mut self, has_error: bool, switchboard: &Switchboard, count: usize) {
+    /// Raises all events for good, and the error if `has_error` is `true`.
+    pub(super) fn hang_up(&mut self, has_error: bool) {
         self.raise(PollFlags::OUT, self.marked_arrivals);
         let Some(end) = self.end.take() else {
             return;
@@ -204,14 +202,7 @@ impl Placeholder {
         if !has_error {
             _ = net::recv(&end, &mut [0; ANCHOR_LEN], RecvFlags::DONTWAIT);
         }
-        _ = net::shutdown(&end, Shutdown::Both);
-        drop(end);
-
-        // A child that another thread of the harness is spawning holds a copy of the end until it
-        // calls `execve`. The hangup is reported for as long as any copy exists.
-        while switchboard.hung_up(count).contains(&self.id) {
-            std::thread::yield_now();
-        }
+        fence::close(end);
         self.events = PollFlags::IN | PollFlags::OUT | PollFlags::RDHUP | PollFlags::HUP;
         self.events.set(PollFlags::ERR, has_error);
     }

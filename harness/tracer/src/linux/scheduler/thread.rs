@@ -21,6 +21,7 @@ use crate::system::calls::call::{Call, ThreadId};
 use crate::system::calls::locks::LockWait;
 use crate::system::calls::{EncodedNames, OpenSocket};
 use crate::system::disk::{DelayedCall, Handling};
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::sys::{self, StopReason, Tid};
 use crate::system::network::stack::{SocketId, Stack};
 use crate::system::scheduler::spin_loop::SpinLoop;
@@ -423,7 +424,7 @@ pub(crate) enum Probe {
     /// The tracer's end of the stdin of this node, which is the only interest.
     Stdin { node: usize },
     /// The tracer's duplicate for each interest.
-    Duplicates(Vec<OwnedFd>),
+    Duplicates(Duplicate<Vec<OwnedFd>>),
     /// None, because `pidfd_getfd` is denied or a file descriptor is invalid.
     Unavailable,
 }

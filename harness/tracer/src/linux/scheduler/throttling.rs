@@ -4,7 +4,8 @@
 use crate::system::Tracer;
 use crate::system::arch::Registers;
 use crate::system::calls::call::{Call, ThreadId};
-use crate::system::kernel::{proc, sys};
+use crate::system::kernel::duplicate::Duplicate;
+use crate::system::kernel::proc;
 use crate::system::scheduler::spin_loop::memory_digest;
 
 /// The number of calls between two searches for a cycle.
@@ -47,7 +48,7 @@ fn file_position(call: &Call, fd: i32) -> Option<u64> {
     if offset.is_some() || call.fd_has_flag(fd, libc::O_WRONLY) {
         return offset;
     }
-    rustix::io::ioctl_fionread(sys::duplicate_fd(&call.pidfd, fd)?).ok()
+    rustix::io::ioctl_fionread(&*Duplicate::of(&call.pidfd, fd)?).ok()
 }
 
 impl Streak {

@@ -4,12 +4,13 @@ use std::cell::OnceCell;
 use std::collections::VecDeque;
 use std::fs::{File, Metadata};
 use std::io::{self, Read as _, Write as _};
-use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::fd::OwnedFd;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use swelkie_protocol::DiskCall;
 
 use crate::system::disk::Inode;
+use crate::system::kernel::fence;
 use crate::system::stdio::output_order::{OutputOrder, Sizes};
 use crate::{ClosedStreams, OrderedDiskCall, OutputChunk, Stream};
 
@@ -121,6 +122,15 @@ impl Pipes {
         stdin.write_all(&[0])
     }
 
+    /// Waits at the [fence] for the copies of the program's ends, which the tracer's caller has held.
+    /// Must follow `execve`, because the program may itself be a child of this process.
+    pub(crate) fn wait_for_copies(&self) {
+        if let Some(stdin) = &self.stdin {
+            fence::cover(stdin);
+        }
+        fence::wait_for_spawns();
+    }
+
     pub(crate) fn queue_stdin(&mut self, bytes: &[u8]) {
         self.stdin_queue.extend(bytes);
     }
@@ -149,30 +159,11 @@ impl Pipes {
         self.stdin_queue.len() < queued
     }
 
-    /// Closes stdin, and waits until the node can see EOF. A child that another thread of the
-    /// harness is spawning holds a copy of the pipe until it calls `execve`.
+    /// Closes stdin, after writing as much of the queued input as fits.
     pub(crate) fn close_stdin(&mut self) {
-        const MAX_POLLS: u32 = 500;
-        const POLL_TIMEOUT: Timespec = Timespec {
-            tv_sec: 0,
-            tv_nsec: 10_000_000,
-        };
-
         self.flush_stdin();
-        let Some(writer) = self.stdin.take() else {
-            return;
-        };
-        // Reopening the pipe yields a read end, which reports a hangup once no writer is left.
-        let Ok(reader) = File::open(format!("/proc/self/fd/{}", writer.as_raw_fd())) else {
-            return;
-        };
-        drop(writer);
-
-        for _ in 0..MAX_POLLS {
-            let mut hangup = [PollFd::new(&reader, PollFlags::HUP)];
-            if poll(&mut hangup, Some(&POLL_TIMEOUT)) == Ok(1) {
-                return;
-            }
+        if let Some(writer) = self.stdin.take() {
+            fence::close(writer.into());
         }
     }
 

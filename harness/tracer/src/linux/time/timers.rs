@@ -1,9 +1,9 @@
 //! The armed timers of a node's processes, and the effects of their expiration.
 
-use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use crate::system::Tracer;
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, SignalInfo, Tid};
 use crate::system::time::clock::{Clock, ClockKind, Deadline};
@@ -57,7 +57,7 @@ pub(crate) struct TimerfdLocation {
     pub(crate) process: Tid,
     pub(crate) fd: i32,
     /// The tracer's duplicate, if it could not get another one when the timer expires.
-    pub(crate) duplicate: Option<Rc<OwnedFd>>,
+    pub(crate) duplicate: Option<Rc<Duplicate>>,
 }
 
 #[derive(Debug, Default)]
@@ -166,7 +166,7 @@ impl Tracer {
         node: usize,
         tag: u64,
         location: &TimerfdLocation,
-    ) -> Option<Rc<OwnedFd>> {
+    ) -> Option<Rc<Duplicate>> {
         let others = self
             .threads
             .of_node(node)
@@ -181,7 +181,7 @@ impl Tracer {
             return is_open.then(|| Rc::clone(duplicate));
         }
         candidates
-            .filter_map(|(process, fd)| sys::duplicate_fd(&self.processes.get(&process)?.pidfd, fd))
+            .filter_map(|(process, fd)| Duplicate::of(&self.processes.get(&process)?.pidfd, fd))
             .find(|timer| timerfd::tag(timer) == Ok(Some(tag)))
             .map(Rc::new)
     }

@@ -12,6 +12,7 @@ use crate::Nondeterminism;
 use crate::system::Tracer;
 use crate::system::calls::call::{Call, TimeFormat};
 use crate::system::calls::{Handler, pipes};
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::inject::Injector;
 use crate::system::kernel::{proc, sys};
 use crate::system::scheduler::thread::{CallAction, Interest, ReadinessBuffers, Wait};
@@ -110,7 +111,7 @@ pub(crate) fn may_block(call: &Call) -> bool {
     }
 
     let fd = call.int_argument(0);
-    match sys::duplicate_fd(&call.pidfd, fd) {
+    match Duplicate::of(&call.pidfd, fd) {
         Some(duplicate) => {
             !sys::has_flag(&duplicate, libc::O_NONBLOCK) && sys::is_socket(&duplicate)
         }

@@ -1,0 +1,75 @@
+//! The tracer's duplicates of the file descriptors of tracees.
+
+use std::ops::Deref;
+use std::os::fd::OwnedFd;
+
+use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
+
+use crate::system::kernel::fence;
+
+/// One or more duplicated file descriptors. Dropping them waits at the [fence], after which only
+/// tracees keep the files open.
+#[derive(Debug)]
+pub(crate) struct Duplicate<T = OwnedFd> {
+    fds: T,
+    // Must be dropped after `fds`.
+    _wait: WaitOnDrop,
+}
+
+impl Duplicate {
+    /// Wraps a file descriptor that a tracee has just passed to the tracer.
+    pub(super) fn new(fd: OwnedFd) -> Duplicate {
+        fence::cover(&fd);
+        Duplicate {
+            fds: fd,
+            _wait: WaitOnDrop,
+        }
+    }
+
+    /// Duplicates `fd` of the process with `pidfd`. Returns `None` if `fd` is not open, or if the system
+    /// denies `pidfd_getfd`.
+    pub(crate) fn of(pidfd: &OwnedFd, fd: i32) -> Option<Duplicate> {
+        duplicate(pidfd, fd).map(Duplicate::new)
+    }
+}
+
+impl Duplicate<Vec<OwnedFd>> {
+    /// Like [`Duplicate::of`], for several file descriptors.
+    pub(crate) fn of_all(pidfd: &OwnedFd, fds: impl Iterator<Item = i32>) -> Option<Self> {
+        let mut duplicates = Duplicate {
+            fds: Vec::new(),
+            _wait: WaitOnDrop,
+        };
+        for fd in fds {
+            duplicates
+                .fds
+                .push(duplicate(pidfd, fd).inspect(fence::cover)?);
+        }
+        Some(duplicates)
+    }
+}
+
+impl<T> Deref for Duplicate<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.fds
+    }
+}
+
+#[derive(Debug)]
+struct WaitOnDrop;
+
+impl Drop for WaitOnDrop {
+    fn drop(&mut self) {
+        fence::wait_for_spawns();
+    }
+}
+
+fn duplicate(pidfd: &OwnedFd, fd: i32) -> Option<OwnedFd> {
+    // The file descriptor comes from a tracee, and rustix requires that it is not negative.
+    if fd < 0 {
+        return None;
+    }
+    pidfd_getfd(pidfd, fd, PidfdGetfdFlags::empty()).ok()
+}

@@ -1,0 +1,94 @@
+//! Keeps the children of other threads from delaying the effect of a `close`.
+//!
+//! Any other thread of this process may spawn a child, which has a copy of every file descriptor until
+//! it calls `execve`. Such a copy keeps its file open. For a span of real time, a tracee would see no end
+//! of input, or a lock would stay held.
+//!
+//! The spawns may come from code that we do not control, such as other tests of a user's crate, so a
+//! lock cannot exclude them. The tracer waits for them with a *fence* instead: a pipe whose write end
+//! every child copies too. A child closes its descriptors in ascending order, so the fence has a higher
+//! number than the descriptors that it [covers](cover).
+
+use std::cell::Cell;
+use std::io::{self, IoSlice, PipeReader};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd as _, AsRawFd, OwnedFd, RawFd};
+use std::os::unix::net::UnixDatagram;
+use std::time::Duration;
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::{fcntl_dupfd_cloexec, retry_on_intr};
+use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
+
+/// The pause between two checks of a fence.
+const CHECK_INTERVAL: Duration = Duration::from_micros(100);
+/// The number of checks (at least 5 s) after which a child is assumed never to call `execve`.
+const MAX_CHECKS: u32 = 50_000;
+/// The distance from the highest covered descriptor to the fence, which thus covers the next few too.
+const MARGIN: RawFd = 8;
+
+thread_local! {
+    /// The read and write ends of the fence that has been open since the last [`wait_for_spawns`].
+    static FENCE: Cell<Option<(PipeReader, OwnedFd)>> = const { Cell::new(None) };
+    /// The lowest number that the write end may have.
+    static MIN_FD: Cell<RawFd> = const { Cell::new(0) };
+}
+
+/// Ensures that [`wait_for_spawns`] waits for the copies of `fd`, which has just been opened.
+pub(crate) fn cover(fd: &impl AsRawFd) {
+    if fd.as_raw_fd() >= MIN_FD.get() {
+        MIN_FD.set(fd.as_raw_fd() + MARGIN);
+        wait_for_spawns();
+    }
+}
+
+/// Waits until the children that this process has created since the previous call on this thread have
+/// closed their copies of the covered descriptors. The first call returns at once.
+pub(crate) fn wait_for_spawns() {
+    // The next fence opens before this one closes, so that no child escapes both.
+    let Some((reader, writer)) = FENCE.replace(open_fence().ok()) else {
+        return;
+    };
+    drop(writer);
+
+    for _ in 0..MAX_CHECKS {
+        let mut hangup = [PollFd::new(&reader, PollFlags::HUP)];
+        if poll(&mut hangup, Some(&Timespec::default())) == Ok(1) {
+            return;
+        }
+        std::thread::sleep(CHECK_INTERVAL);
+    }
+}
+
+fn open_fence() -> io::Result<(PipeReader, OwnedFd)> {
+    let (reader, writer) = io::pipe()?;
+    Ok((reader, fcntl_dupfd_cloexec(writer, MIN_FD.get())?))
+}
+
+/// Closes the tracer's covered `end` of a pipe or a socket, so that a tracee sees the effect on the
+/// other end at once.
+pub(crate) fn close(end: OwnedFd) {
+    // If a child were the last owner, it could release the file after the fence. A message therefore
+    // owns the file, out of reach of further children, until the earlier ones have closed it.
+    let mailbox = send_to_new_socket(&end);
+    drop(end);
+    wait_for_spawns();
+
+    // Receiving a message without room for its descriptors discards them.
+    if let Ok(mailbox) = mailbox {
+        _ = mailbox.recv(&mut []);
+    }
+}
+
+/// Returns a socket with one unread message, which carries `fd`.
+fn send_to_new_socket(fd: &OwnedFd) -> io::Result<UnixDatagram> {
+    let (sender, mailbox) = UnixDatagram::pair()?;
+    let fds = [fd.as_fd()];
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
+    let mut control = SendAncillaryBuffer::new(&mut space);
+    control.push(SendAncillaryMessage::ScmRights(&fds));
+
+    let data = [IoSlice::new(&[0])];
+    retry_on_intr(|| sendmsg(&sender, &data, &mut control, SendFlags::empty()))?;
+    Ok(mailbox)
+}
