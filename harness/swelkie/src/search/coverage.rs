@@ -18,6 +18,8 @@ pub struct Coverage {
     pub runs: u64,
     /// The number of completed runs that injected a fault, or that were undecided before they could.
     pub runs_with_faults: u64,
+    /// The number of runs with a single kill or partition for which the time did not suffice.
+    pub missing_single_runs: u64,
     /// The runs that were neither valid nor invalid.
     pub undecided: Undecided,
     /// The total length of all runs, in virtual time unless they were live.
@@ -79,6 +81,7 @@ impl Coverage {
     pub(super) fn merge(&mut self, other: &Coverage) {
         self.runs += other.runs;
         self.runs_with_faults += other.runs_with_faults;
+        self.missing_single_runs += other.missing_single_runs;
         self.run_time += other.run_time;
         self.has_assertions |= other.has_assertions;
         self.warnings.merge(&other.warnings);

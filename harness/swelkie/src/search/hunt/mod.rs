@@ -160,6 +160,10 @@ impl Hunt {
         let start = Instant::now();
         let Some(profile) = self.profile(start, observer)? else {
             return Ok(HuntReport {
+                coverage: Coverage {
+                    missing_single_runs: self.single_runs(),
+                    ..Coverage::default()
+                },
                 is_budget_too_short: true,
                 signal: observer.stop(),
                 ..HuntReport::default()
@@ -172,7 +176,8 @@ impl Hunt {
         let budget = self.budget(start);
 
         let available = budget.map(Budget::remaining);
-        let (runs, tally) = self.search(swarm, available, start.elapsed(), observer);
+        let (runs, mut tally) = self.search(swarm, available, start.elapsed(), observer);
+        tally.coverage.missing_single_runs = self.single_runs().saturating_sub(tally.single_runs);
         let is_budget_too_short = self.has_too_few_runs(swarm, &runs, &tally);
         let mut report = HuntReport {
             findings: Vec::new(),
@@ -336,6 +341,14 @@ impl Hunt {
             .try_fold(0, |sum, (_, test)| test.len()?.checked_add(sum))
     }
 
+    /// Returns the number of runs of a [`Stage::Single`] that belong to this shard.
+    fn single_runs(&self) -> u64 {
+        std::iter::zip(&self.stages, &self.tests)
+            .filter(|(stage, _)| matches!(stage, Stage::Single(_)))
+            .filter_map(|(_, test)| test.len())
+            .sum()
+    }
+
     /// Returns `true` if the search found nothing, but ran out of time before that meant much.
     fn has_too_few_runs(&self, swarm: Swarm, runs: &[RunResult], tally: &Tally) -> bool {
         let coverage = &tally.coverage;
@@ -348,16 +361,8 @@ impl Hunt {
             return false;
         }
 
-        // No number of other runs makes up for never having crashed or partitioned the nodes.
-        let single_runs = std::iter::zip(&self.stages, &self.tests)
-            .filter(|(stage, _)| matches!(stage, Stage::Single(_)))
-            .filter_map(|(_, test)| test.len());
-        if tally.single_runs < single_runs.sum() {
-            return true;
-        }
-
         let mut draws = (0..MIN_RUNS).map(|seed| swarm.draw(Stage::Swarm, seed));
-        if draws.all(|draw| draw.kinds.is_empty()) {
+        if coverage.missing_single_runs == 0 && draws.all(|draw| draw.kinds.is_empty()) {
             coverage.runs < MIN_RUNS
         } else {
             !is_enough(coverage)
@@ -367,7 +372,8 @@ impl Hunt {
 
 /// Returns `true` if a search that can inject faults has made enough runs to pass.
 fn is_enough(coverage: &Coverage) -> bool {
-    coverage.runs >= MIN_RUNS && coverage.runs_with_faults > 0
+    // No number of other runs makes up for never having crashed or partitioned the nodes.
+    coverage.runs >= MIN_RUNS && coverage.runs_with_faults > 0 && coverage.missing_single_runs == 0
 }
 
 /// Creates an unused directory in `store` for the hunt that starts at `seed`, such as `hunt/7-1`.
@@ -555,11 +561,11 @@ mod tests {
     fn few_runs_pass_only_if_the_user_asked_for_them() {
         let spec = RunSpec::builder("echo").builtin("echo").build();
         // Three simple runs precede the drawn ones.
-        for (count, runs, single_runs, is_too_few) in [
-            (None, 4, 2, true),
-            (Some(50), 4, 2, true),
-            (Some(1), 4, 2, false),
-            (None, 10, 2, false),
+        for (count, runs, missing_single_runs, is_too_few) in [
+            (None, 4, 0, true),
+            (Some(50), 4, 0, true),
+            (Some(1), 4, 0, false),
+            (None, 10, 0, false),
             (None, 800, 1, true),
         ] {
             let mut options = HuntOptions::default();
@@ -570,10 +576,8 @@ mod tests {
                 profile: &Profile::default(),
             };
 
-            let mut tally = Tally {
-                single_runs,
-                ..Tally::default()
-            };
+            let mut tally = Tally::default();
+            tally.coverage.missing_single_runs = missing_single_runs;
             tally.coverage.runs = runs;
             tally.coverage.runs_with_faults = runs - 1;
             assert_eq!(
@@ -582,5 +586,30 @@ mod tests {
                 "{runs} of {count:?}"
             );
         }
+    }
+
+    #[test]
+    fn other_shards_do_not_make_up_for_a_missing_single_run() {
+        let spec = RunSpec::builder("echo").builtin("echo").build();
+        let options = HuntOptions {
+            search: SearchOptions {
+                budget: Some(Duration::ZERO),
+                jobs: Some(1),
+                ..SearchOptions::default()
+            },
+            ..HuntOptions::default()
+        };
+        let starved = hunt(&spec, options).unwrap();
+        assert!(starved.coverage.missing_single_runs > 0);
+
+        let mut busy = HuntReport::default();
+        busy.coverage.runs = 800;
+        busy.coverage.runs_with_faults = 700;
+        let merged_status = |shard| HuntReport::merge(vec![shard, busy.clone()]).exit_status();
+        assert_eq!(merged_status(starved.clone()), ExitStatus::Inconclusive);
+
+        let mut short = starved;
+        short.coverage.missing_single_runs = 0;
+        assert_eq!(merged_status(short), ExitStatus::Success);
     }
 }
