@@ -9,7 +9,7 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
 use swelkie::suite::{self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile, SuiteKind};
-use swelkie::{ExitStatus, Harness, Key, NodePath, Registry, RunSpec, ValueLabels};
+use swelkie::{ExitStatus, Harness, Key, NodePath, Registry, RunSpec, UsageError, ValueLabels};
 
 use crate::arguments::TestArguments;
 use crate::error::{bail_usage, usage_error};
@@ -75,6 +75,7 @@ fn overridden_keys() -> Vec<Key> {
         Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Latency, Key::Nemesis, Key::Seed,
     ])),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
+    mut_arg("test_count", |argument| argument.help("Run N seeds for each node")),
 )]
 pub(crate) struct CompareArguments {
     /// Compare every gossip strategy, and show what each is good for
@@ -206,7 +207,16 @@ impl CompareArguments {
         let mut tests = Vec::new();
         let mut plans = Vec::new();
         for Contender { name, spec } in &contenders {
-            let (test, plan) = plan_test(name, spec.clone(), seeds.clone(), harness)?;
+            let (test, plan) = match plan_test(name, spec.clone(), seeds.clone(), harness) {
+                Err(UsageError::InvalidValue {
+                    key: Key::Bin,
+                    error,
+                    ..
+                }) if is_named(&name) => {
+                    bail_usage!("--contender {}: {error}", name.escape_debug())
+                }
+                result => result?,
+            };
             tests.push(test);
             plans.push(plan);
         }

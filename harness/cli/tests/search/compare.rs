@@ -184,6 +184,7 @@ fn usage_errors_are_reported_before_running() {
         "--builtin flod",
         "--contender 'a=./x 1' --contender 'a=./x 2'",
         "--contender a=",
+        "--contender 'a=/missing/node 1'",
         "--bin ./x",
         "--builtin flood --env A=b",
         "--builtin flood --sort speed",
