@@ -19,7 +19,7 @@
 //! - That thread must not spawn processes after [`Tracer::run`], unless [`Tracer::poll_tick`] has
 //!   returned `true` since. They would inherit a setting that makes reading the clock fault.
 //! - Other threads may spawn processes at any time. The tracer waits for such a child to call `execve`,
-//!   for about five seconds at most, because the child could otherwise keep a node's file open.
+//!   for up to about ten seconds, because the child could otherwise keep a node's file open.
 //! - On x86-64, the first tracer installs a SIGSEGV handler, which passes real faults to its
 //!   predecessor.
 //! - Computation takes no virtual time. Reading the clock, writing output and changing the data
@@ -482,6 +482,8 @@ pub enum Nondeterminism {
         /// The name of the resource, as in `/proc/self/limits`.
         resource: &'static str,
     },
+    /// The tracer could not wait until a child of another thread had closed its copies of files.
+    InheritedFiles,
     /// A thread changed memory in a spin loop, which was interrupted after a period of real time.
     CountingSpinLoop,
     /// A thread was preempted after a period of real time.
@@ -517,6 +519,9 @@ impl fmt::Display for Nondeterminism {
                     f,
                     "this shell's hard limit on {resource} is below that of a simulated node"
                 )
+            }
+            Self::InheritedFiles => {
+                f.write_str("a child of the harness's process may have kept a node's file open")
             }
             Self::CountingSpinLoop => f.write_str("a thread changed memory while it busy-waited"),
             Self::LongComputation => {

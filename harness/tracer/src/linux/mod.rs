@@ -129,9 +129,7 @@ impl Tracer {
     /// # Errors
     /// Returns an error if the watchdog timer cannot be created.
     pub fn new() -> io::Result<Tracer> {
-        // Only the spawns after this call can be waited for.
-        fence::wait_for_spawns();
-
+        fence::reset();
         Ok(Tracer {
             nodes: Vec::new(),
             threads: Threads::default(),

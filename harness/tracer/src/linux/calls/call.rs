@@ -1,7 +1,7 @@
 //! A system call at which a thread is stopped, with access to its arguments and their memory.
 
 use std::cell::OnceCell;
-use std::fs::{File, Metadata};
+use std::fs::Metadata;
 use std::io::ErrorKind;
 use std::mem::offset_of;
 use std::os::fd::OwnedFd;
@@ -125,8 +125,7 @@ impl Call {
         match proc::fd_path(self.tid, fd).metadata() {
             // procfs may hide the files of a process that is not dumpable.
             Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-                let duplicate = Duplicate::of(&self.pidfd, fd)?;
-                File::from(duplicate.try_clone().ok()?).metadata().ok()
+                Duplicate::of(&self.pidfd, fd)?.into_metadata().ok()
             }
             result => result.ok(),
         }

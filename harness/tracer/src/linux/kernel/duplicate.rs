@@ -1,14 +1,19 @@
 //! The tracer's duplicates of the file descriptors of tracees.
 
+use std::fs::{File, Metadata};
+use std::io;
 use std::ops::Deref;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
 use crate::system::kernel::fence;
 
-/// One or more duplicated file descriptors. Dropping them waits at the [fence], after which only
-/// tracees keep the files open.
+/// One or more duplicated file descriptors. Dropping them waits at the [fence], so that no copy
+/// delays a later `close` of the tracee.
+///
+/// If the tracee has closed a file first, a child may still be releasing it when the wait ends. The
+/// remedy of [`fence::close`] would be too slow for every blocking call.
 #[derive(Debug)]
 pub(crate) struct Duplicate<T = OwnedFd> {
     fds: T,
@@ -16,20 +21,26 @@ pub(crate) struct Duplicate<T = OwnedFd> {
     _wait: WaitOnDrop,
 }
 
-impl Duplicate {
-    /// Wraps a file descriptor that a tracee has just passed to the tracer.
-    pub(super) fn new(fd: OwnedFd) -> Duplicate {
+impl<T: AsRawFd> Duplicate<T> {
+    /// Wraps a new file descriptor for a tracee's file.
+    pub(crate) fn new(fd: T) -> Duplicate<T> {
         fence::cover(&fd);
         Duplicate {
             fds: fd,
             _wait: WaitOnDrop,
         }
     }
+}
 
+impl Duplicate {
     /// Duplicates `fd` of the process with `pidfd`. Returns `None` if `fd` is not open, or if the system
     /// denies `pidfd_getfd`.
     pub(crate) fn of(pidfd: &OwnedFd, fd: i32) -> Option<Duplicate> {
         duplicate(pidfd, fd).map(Duplicate::new)
+    }
+
+    pub(crate) fn into_metadata(self) -> io::Result<Metadata> {
+        File::from(self.fds).metadata()
     }
 }
 

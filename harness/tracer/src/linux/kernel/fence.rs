@@ -22,7 +22,7 @@ use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg}
 
 /// The pause between two checks of a fence.
 const CHECK_INTERVAL: Duration = Duration::from_micros(100);
-/// The number of checks (at least 5 s) after which a child is assumed never to call `execve`.
+/// The number of checks (5 to 10 s) after which a child is assumed never to call `execve`.
 const MAX_CHECKS: u32 = 50_000;
 /// The distance from the highest covered descriptor to the fence, which thus covers the next few too.
 const MARGIN: RawFd = 8;
@@ -32,6 +32,20 @@ thread_local! {
     static FENCE: Cell<Option<(PipeReader, OwnedFd)>> = const { Cell::new(None) };
     /// The lowest number that the write end may have.
     static MIN_FD: Cell<RawFd> = const { Cell::new(0) };
+    /// `true` if a child may have outlasted a wait since the last [`take_failure`].
+    static HAS_FAILED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Opens the first fence of a run. Earlier children have no copies of its descriptors.
+pub(crate) fn reset() {
+    MIN_FD.set(0);
+    HAS_FAILED.set(false);
+    FENCE.set(open_fence().ok());
+}
+
+/// Returns `true` if a wait has timed out or had no fence since the previous call.
+pub(crate) fn take_failure() -> bool {
+    HAS_FAILED.take()
 }
 
 /// Ensures that [`wait_for_spawns`] waits for the copies of `fd`, which has just been opened.
@@ -43,10 +57,11 @@ pub(crate) fn cover(fd: &impl AsRawFd) {
 }
 
 /// Waits until the children that this process has created since the previous call on this thread have
-/// closed their copies of the covered descriptors. The first call returns at once.
+/// closed their copies of the covered descriptors.
 pub(crate) fn wait_for_spawns() {
     // The next fence opens before this one closes, so that no child escapes both.
     let Some((reader, writer)) = FENCE.replace(open_fence().ok()) else {
+        HAS_FAILED.set(true);
         return;
     };
     drop(writer);
@@ -58,6 +73,7 @@ pub(crate) fn wait_for_spawns() {
         }
         std::thread::sleep(CHECK_INTERVAL);
     }
+    HAS_FAILED.set(true);
 }
 
 fn open_fence() -> io::Result<(PipeReader, OwnedFd)> {

@@ -22,6 +22,7 @@ use std::ops::ControlFlow;
 use swelkie_protocol::Time;
 
 use crate::system::calls::call::{Call, ThreadId};
+use crate::system::kernel::fence;
 use crate::system::kernel::sys::{self, StopReason, Tid, Until, WaitStatus};
 use crate::system::scheduler::explore::{Explorer, Stall};
 use crate::system::scheduler::spin_loop::SpinLoop;
@@ -62,6 +63,9 @@ impl Tracer {
             && !matches!(halt, Halt::Idle | Halt::Interrupted)
         {
             debugger.observe_halt(&self.threads, node);
+        }
+        if fence::take_failure() {
+            self.record_nondeterminism(Nondeterminism::InheritedFiles);
         }
         self.nodes[node].pipes.drain();
         Stop { halt, time }

@@ -125,9 +125,9 @@ impl Pipes {
     /// Waits at the [fence] for the copies of the program's ends, which the tracer's caller has held.
     /// Must follow `execve`, because the program may itself be a child of this process.
     pub(crate) fn wait_for_copies(&self) {
-        if let Some(stdin) = &self.stdin {
-            fence::cover(stdin);
-        }
+        // The program's ends were opened together with these, and have neighboring numbers.
+        let outputs = [&self.stdout.file, &self.stderr.file];
+        self.stdin.iter().chain(outputs).for_each(fence::cover);
         fence::wait_for_spawns();
     }
 

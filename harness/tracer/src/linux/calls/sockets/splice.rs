@@ -11,6 +11,7 @@ use rustix::io::Errno;
 use super::transfer::room_in_stream;
 use super::{Failure, SocketCall};
 use crate::system::calls::call::Call;
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::{proc, sys};
 use crate::system::network::stack::Kind;
 
@@ -97,8 +98,8 @@ fn splice_to_pipe(context: &mut SocketCall, fd: i32, len: usize) -> Result<u64, 
     let data = data.map_err(|error| context.wait_for(PollFlags::IN, 0, error))?;
 
     let call = context.call;
-    let mut pipe = open_pipe(call, fd, File::options().write(true))?;
-    let result = pipe.write(&data).map_err(to_errno);
+    let pipe = open_pipe(call, fd, File::options().write(true))?;
+    let result = (&*pipe).write(&data).map_err(to_errno);
     if result == Err(Errno::PIPE) {
         sys::signal(call.process, Some(call.tid), libc::SIGPIPE);
     }
@@ -111,8 +112,8 @@ fn splice_to_pipe(context: &mut SocketCall, fd: i32, len: usize) -> Result<u64, 
 fn splice_from_pipe(context: &mut SocketCall, fd: i32, len: usize) -> Result<u64, Failure> {
     let call = context.call;
     let mut data = vec![0; room_in_stream(context, 0)?.min(len)];
-    let mut pipe = open_pipe(call, fd, File::options().read(true))?;
-    let result = pipe.read(&mut data).map_err(to_errno);
+    let pipe = open_pipe(call, fd, File::options().read(true))?;
+    let result = (&*pipe).read(&mut data).map_err(to_errno);
 
     let read = result.map_err(|error| wait_for_pipe(call, fd, PollFlags::IN, error))?;
     data.truncate(read);
@@ -120,10 +121,15 @@ fn splice_from_pipe(context: &mut SocketCall, fd: i32, len: usize) -> Result<u64
     Ok(read as u64)
 }
 
-fn open_pipe(call: &Call, fd: i32, options: &mut std::fs::OpenOptions) -> Result<File, Failure> {
+fn open_pipe(
+    call: &Call,
+    fd: i32,
+    options: &mut std::fs::OpenOptions,
+) -> Result<Duplicate<File>, Failure> {
     options
         .custom_flags(libc::O_NONBLOCK)
         .open(proc::fd_path(call.tid, fd))
+        .map(Duplicate::new)
         .map_err(|_| decline(call))
 }
 
