@@ -18,7 +18,7 @@ pub struct Coverage {
     pub runs: u64,
     /// The number of completed runs that injected a fault, or that were undecided before they could.
     pub runs_with_faults: u64,
-    /// The number of runs with a single kill or partition for which the time did not suffice.
+    /// The number of runs with a single kill or partition that were planned, but not completed.
     pub missing_single_runs: u64,
     /// The runs that were neither valid nor invalid.
     pub undecided: Undecided,

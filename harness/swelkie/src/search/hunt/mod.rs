@@ -353,7 +353,8 @@ impl Hunt {
     fn has_too_few_runs(&self, swarm: Swarm, runs: &[RunResult], tally: &Tally) -> bool {
         let coverage = &tally.coverage;
         let requested = self.requested_runs();
-        let has_all_runs = requested.is_some_and(|requested| coverage.runs >= requested);
+        let has_all_runs = requested.is_some_and(|requested| coverage.runs >= requested)
+            && coverage.missing_single_runs == 0;
         let has_error = runs
             .iter()
             .any(|run| matches!(run.outcome, RunOutcome::Error { .. }));
@@ -565,6 +566,7 @@ mod tests {
             (None, 4, 0, true),
             (Some(50), 4, 0, true),
             (Some(1), 4, 0, false),
+            (Some(1), 4, 1, true),
             (None, 10, 0, false),
             (None, 800, 1, true),
         ] {
@@ -595,7 +597,6 @@ mod tests {
             search: SearchOptions {
                 budget: Some(Duration::ZERO),
                 jobs: Some(1),
-                ..SearchOptions::default()
             },
             ..HuntOptions::default()
         };
