@@ -86,8 +86,11 @@ export async function saveScreenshot(target, name) {
 /** Waits until the report has mounted all sections. */
 export const ready = (page) => page.waitForSelector("body[data-ready]", { state: "attached" });
 
-/** Waits until pending view changes have been drawn. */
-export const settled = (page) => page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done, 50)))));
+/**
+ * Waits until pending view changes have been drawn. On a busy machine, `drawLazily` debounces a redraw by
+ * 120 ms. A longer timer that starts later also fires later, however slow the machine is.
+ */
+export const settled = (page) => page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done, 130)))));
 
 /** Expands the charts that are collapsed because they are flat. */
 export const expandFlatCharts = (page) => page.locator("details.flat").evaluateAll((charts) => charts.forEach((chart) => (chart.open = true)));
