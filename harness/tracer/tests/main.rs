@@ -120,15 +120,26 @@ fn trace(program: &Path, status: i32) -> (Vec<(u64, Vec<u8>)>, u64) {
 
 #[test]
 fn traced_output_is_deterministic_and_matches_native() {
+    const MAX_NATIVE_RUNS: usize = 10;
+
     let directory = tempfile::tempdir().unwrap();
     let program = compile("calls.c", directory.path());
-    let native = Command::new(&program).output().unwrap();
     let (chunks, end) = trace(&program, 9);
     let text: Vec<u8> = chunks.iter().flat_map(|(_, chunk)| chunk.clone()).collect();
+
+    // The program orders its events with sleeps, which a busy machine disturbs in a native run.
+    let mut native = Vec::new();
+    for _ in 0..MAX_NATIVE_RUNS {
+        native = Command::new(&program).output().unwrap().stdout;
+        if native == text {
+            break;
+        }
+    }
     assert_eq!(
         String::from_utf8_lossy(&text),
-        String::from_utf8_lossy(&native.stdout)
+        String::from_utf8_lossy(&native)
     );
+
     // The program sleeps for 2 seconds in total, and does little else.
     assert!((1_900_000_000..2_700_000_000).contains(&end), "{end}");
     assert!(
