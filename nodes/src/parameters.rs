@@ -1,6 +1,6 @@
 //! The parameters and guarantees of nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -26,6 +26,9 @@ pub enum ConfigError {
     /// `hunt` is set without `limit`.
     #[error("`hunt` applies only to rejected calls: also set `limit`")]
     HuntWithoutLimit,
+    /// The size of a sample is given both as a number and as a probability.
+    #[error("`share` replaces `fanout`: set only one of them")]
+    FanoutWithShare,
     /// Any other conflict, with a message for the user.
     #[error("{0}")]
     Other(String),
@@ -59,6 +62,26 @@ pub enum Kind {
     Fraction,
     /// One of the given keywords.
     Choice(&'static [&'static str]),
+}
+
+/// The conditions under which a node sends along the links of the topology.
+///
+/// A result names a topology only if the node followed it, and otherwise says that it had no
+/// effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TopologyUse {
+    /// The node makes no claim.
+    Undeclared,
+    /// The node sends to its neighbors. It may also contact other nodes.
+    Always,
+    /// The node chooses its peers without regard to the topology.
+    Never,
+    /// The node's [`among`](crate::strategy::Among) parameter decides. Naming a topology does not
+    /// change the default, on which the node's guarantees may depend.
+    ByParameter,
+    /// The node's [`among`](crate::strategy::Among) parameter decides, and is `neighbors` by
+    /// default if the user names a topology.
+    WhenNamed,
 }
 
 /// The conditions under which a node guarantees delivery.
@@ -99,7 +122,11 @@ impl Guarantees {
 /// # Panics
 /// The getters panic if the node does not declare the parameter, or declares it with another kind.
 #[derive(Clone, Debug)]
-pub struct Settings(pub(crate) BTreeMap<&'static str, Setting>);
+pub struct Settings {
+    pub(crate) values: BTreeMap<&'static str, Setting>,
+    /// The parameters that the spec sets.
+    pub(crate) given: BTreeSet<&'static str>,
+}
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Setting {
@@ -111,11 +138,17 @@ pub(crate) enum Setting {
 }
 
 impl Settings {
+    /// Returns `true` if the spec sets the parameter, even to its default.
+    #[must_use]
+    pub fn is_given(&self, name: &str) -> bool {
+        self.given.contains(name)
+    }
+
     /// Returns the value of a [`Kind::Duration`] parameter.
     #[must_use]
     #[track_caller]
     pub fn duration(&self, name: &str) -> Duration {
-        match self.0.get(name) {
+        match self.values.get(name) {
             Some(Setting::Duration(value)) => *value,
             _ => panic!("the parameter `{name}` is not declared as a duration"),
         }
@@ -125,7 +158,7 @@ impl Settings {
     #[must_use]
     #[track_caller]
     pub fn period(&self, name: &str) -> Option<Duration> {
-        match self.0.get(name) {
+        match self.values.get(name) {
             Some(Setting::Period(value)) => *value,
             _ => panic!("the parameter `{name}` is not declared as a period"),
         }
@@ -135,7 +168,7 @@ impl Settings {
     #[must_use]
     #[track_caller]
     pub fn number(&self, name: &str) -> usize {
-        match self.0.get(name) {
+        match self.values.get(name) {
             Some(Setting::Number(number)) => *number,
             _ => panic!("the parameter `{name}` is not declared as a number"),
         }
@@ -152,7 +185,7 @@ impl Settings {
     #[must_use]
     #[track_caller]
     pub fn fraction(&self, name: &str) -> f64 {
-        match self.0.get(name) {
+        match self.values.get(name) {
             Some(Setting::Fraction(fraction)) => *fraction,
             _ => panic!("the parameter `{name}` is not declared as a fraction"),
         }
@@ -163,7 +196,7 @@ impl Settings {
     /// Durations are in milliseconds and get the suffix `-ms`, as in `interval-ms`. `never` becomes
     /// `inf`, and fractions range from 0 to 1.
     pub fn unitless(&self) -> impl Iterator<Item = (String, String)> {
-        self.0.iter().map(|(&name, &setting)| match setting {
+        self.values.iter().map(|(&name, &setting)| match setting {
             Setting::Duration(value) | Setting::Period(Some(value)) => {
                 let millis = value.as_nanos() as f64 / 1e6;
                 (format!("{name}-ms"), millis.to_string())
@@ -179,7 +212,7 @@ impl Settings {
     #[must_use]
     #[track_caller]
     pub fn choice(&self, name: &str) -> &'static str {
-        match self.0.get(name) {
+        match self.values.get(name) {
             Some(Setting::Choice(choice)) => choice,
             _ => panic!("the parameter `{name}` is not declared as a choice"),
         }
@@ -197,7 +230,11 @@ impl Kind {
             Kind::Number => Setting::Number(text.parse().ok()?),
             Kind::Fraction => Setting::Fraction(parse_fraction(text, true).ok()?),
             Kind::Choice(choices) => {
-                let choice = choices.iter().find(|&&choice| choice == text)?;
+                // The British spelling is as common as ours.
+                let respelled = text.replace("neighbour", "neighbor");
+                let choice = choices
+                    .iter()
+                    .find(|&&choice| choice == text || choice == respelled)?;
                 Setting::Choice(choice)
             }
         };

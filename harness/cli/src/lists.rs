@@ -6,7 +6,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use swelkie::{ExitStatus, Harness};
 use swelkie_faults::FaultKind;
-use swelkie_nodes::registry::{Guarantees, Kind, NodeEntry, Registry};
+use swelkie_nodes::registry::{Guarantees, Kind, NodeEntry, Registry, TopologyUse};
 
 use super::flags::workload_parser;
 use super::print;
@@ -188,6 +188,12 @@ fn describe(entry: &NodeEntry, out: &mut String) {
         && !entry.hidden
     {
         let _ = writeln!(out, "    {}", describe_guarantees(guarantees));
+    }
+    match entry.topology {
+        TopologyUse::Never => out.push_str("    ignores the topology\n"),
+        TopologyUse::WhenNamed => out.push_str("    naming a topology sets among=neighbors\n"),
+        // The summary or the `among` parameter describes the others.
+        TopologyUse::Always | TopologyUse::ByParameter | TopologyUse::Undeclared => {}
     }
     if entry.process_only {
         let _ = writeln!(out, "    runs as real processes only, not with --sim");

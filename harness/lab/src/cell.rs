@@ -70,6 +70,9 @@ pub struct Cell {
     pub round: Duration,
     /// `true` if the cell is expensive and runs only with `--full`.
     pub full: bool,
+    /// The conditions that the experiment sets, apart from the strategy, with their values as
+    /// written.
+    pub written: Vec<(String, String)>,
     /// The `(name, value)` pairs that distinguish this cell from the others in its experiment.
     pub labels: Vec<(String, String)>,
     /// The expected results.
@@ -211,6 +214,17 @@ fn immunity_fault(nodes: Vec<usize>) -> Fault {
     }
 }
 
+/// Returns `false` for a fault of a clock or a disk, which the lab's nodes do not have.
+fn is_modeled(fault: &Fault) -> bool {
+    !matches!(
+        fault.action,
+        Action::Process {
+            fault: ProcessFault::Clock { .. } | ProcessFault::DiskError(_),
+            ..
+        }
+    )
+}
+
 fn format_millis(duration: Duration) -> String {
     (duration.as_nanos() as f64 / 1e6).to_string()
 }
@@ -285,14 +299,19 @@ impl Cell {
         }
     }
 
+    /// Returns the strategy and its parameters. The cell must have passed [`Cell::check`].
+    pub(crate) fn parsed_strategy(&self) -> ParsedSpec {
+        let parsed = self.registry.parse(&self.strategy);
+        parsed.expect("the strategy was validated")
+    }
+
     /// Returns all conditions and strategy parameters as `(name, value)` pairs, for CSV and charts.
     ///
     /// Durations are in milliseconds, fractions range from 0 to 1, and sizes are in bytes. A
     /// parameter with the same name as a condition is prefixed with the name of the strategy.
     #[must_use]
     pub(crate) fn named_conditions(&self) -> Vec<(String, String)> {
-        let parsed = self.registry.parse(&self.strategy);
-        let ParsedSpec { entry, settings } = parsed.expect("the strategy was validated");
+        let ParsedSpec { entry, settings } = self.parsed_strategy();
         let strategy = entry.name;
         let conditions = self.format_conditions(strategy);
 
@@ -432,7 +451,7 @@ impl Cell {
     }
 
     /// Makes the random choices of the fault schedule, if the cell has one.
-    fn draw_faults(&self, seed: Seed) -> Result<Option<faults::Plan>, CellError> {
+    pub(crate) fn draw_faults(&self, seed: Seed) -> Result<Option<faults::Plan>, CellError> {
         let Some(file) = &self.faults else {
             return Ok(None);
         };
@@ -456,11 +475,17 @@ impl Cell {
                 fault: fault.name.clone(),
             });
         }
+        if let Some(fault) = scheduled.iter().find(|fault| !is_modeled(fault)) {
+            return Err(CellError::UnmodeledFault {
+                file: file.name.clone(),
+                fault: fault.name.clone(),
+            });
+        }
         Ok(Some(plan))
     }
 
     /// Returns the number of nodes that make up `fraction` of the cluster.
-    fn count_nodes(&self, fraction: f64) -> usize {
+    pub(crate) fn count_nodes(&self, fraction: f64) -> usize {
         (fraction * f64::from(self.nodes)).round() as usize
     }
 
@@ -549,6 +574,17 @@ pub enum CellError {
          fixed targets; use `swelkie test` for this schedule"
     )]
     ReactiveFault {
+        /// The name of the schedule file.
+        file: String,
+        /// The name of the fault.
+        fault: String,
+    },
+    /// A fault affects a clock or a disk, and would have no effect.
+    #[error(
+        "fault `{fault}` in {file} affects a clock or a disk, which the lab does not model; use \
+         `swelkie test` for this schedule"
+    )]
+    UnmodeledFault {
         /// The name of the schedule file.
         file: String,
         /// The name of the fault.

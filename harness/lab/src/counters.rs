@@ -80,6 +80,7 @@ impl Counters {
                 rumors: Vec::with_capacity(rumors),
                 traffic: TrialTraffic::default(),
                 peak_load: 0,
+                met_fault: false,
                 end_reason: EndReason::Quiescent,
                 end_time: Time::ZERO,
             },
@@ -106,6 +107,7 @@ impl Counters {
         trial.rumors.resize(rumors, Reach::default());
         trial.traffic = TrialTraffic::default();
         trial.peak_load = 0;
+        trial.met_fault = false;
 
         self.stopped.clear();
         self.finished = false;

@@ -5,16 +5,18 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
 
 use super::cell::Cell;
+use super::effect::Ineffective;
 use super::estimate::{Agreement, Estimate, ExpectedValue};
 use super::interval::Confidence;
 use super::measure::{Measurements, Metric, Scale};
 
 /// The version of the result format and of the simulation. Older results are not reused.
-pub const VERSION: u32 = 7;
+pub const VERSION: u32 = 8;
 
 /// The result of running a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -29,6 +31,8 @@ pub struct CellResult {
     pub strategy: String,
     /// All conditions as `(name, value)` pairs, including those that do not vary.
     pub conditions: Vec<(String, String)>,
+    /// The conditions that the experiment sets, but that had no effect.
+    pub ineffective: Vec<Ineffective>,
     /// The quantities by which metrics are normalized.
     pub scale: Scale,
     /// The expected values, as written in the experiment.
@@ -66,6 +70,7 @@ impl CellResult {
             labels: cell.labels.clone(),
             strategy: cell.strategy.clone(),
             conditions: cell.named_conditions(),
+            ineffective: cell.ineffective_conditions(measurements.activity),
             scale: cell.scale(),
             expect,
             measurements,
@@ -82,6 +87,28 @@ impl CellResult {
     pub(crate) fn condition(&self, name: &str) -> Option<&str> {
         let (_, value) = self.conditions.iter().find(|(key, _)| key == name)?;
         Some(value)
+    }
+
+    /// Formats a condition for a chart, as in `loss 0.05` or `topology grid (no effect)`.
+    pub(crate) fn format_condition(&self, name: &str, value: &str) -> String {
+        // The name of a condition has its unit as a suffix, and a key has not.
+        let key = name.strip_suffix("-ms").unwrap_or(name);
+        match self
+            .ineffective
+            .iter()
+            .find(|condition| condition.name == key)
+        {
+            Some(condition) => format!("{name} {value} {}", condition.mark()),
+            None => format!("{name} {value}"),
+        }
+    }
+
+    /// Formats the labels on one line.
+    pub(crate) fn format_labels(&self) -> String {
+        let labels = self.labels.iter();
+        labels
+            .map(|(name, value)| self.format_condition(name, value))
+            .join(", ")
     }
 
     /// Estimates a metric. Returns `None` if no trial measured it.

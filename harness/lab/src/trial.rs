@@ -64,6 +64,8 @@ pub struct Trial {
     /// The maximum number of messages that one node received in a
     /// [`load_window`](super::Conditions::load_window).
     pub peak_load: u32,
+    /// `true` if a fault affected a node, or was active while a message was sent or received.
+    pub met_fault: bool,
     /// The reason why the trial ended.
     pub end_reason: EndReason,
     /// The time of the last event.

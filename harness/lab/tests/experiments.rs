@@ -129,11 +129,11 @@ fn rumor_mongering_matches_demers() {
 #[test]
 fn sampling_fails_on_sparse_graphs() {
     let filter = |cell: &Cell| {
-        let tree = !cell.topology.to_string().contains("grid");
-        let share = if tree { "share=0.9," } else { "share=0.63," };
+        let tree = cell.topology.to_string().contains("tree");
+        let share = if tree { "share=90%," } else { "share=63%," };
         cell.nodes == 25 && cell.strategy.contains(share)
     };
-    assert_agrees("sparse", 20_000, filter, 3);
+    assert_agrees("sparse", 20_000, filter, 4);
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn one_message_per_node_covers_63_percent() {
 
 #[test]
 fn probabilistic_flooding_covers_most_of_grid() {
-    let filter = |cell: &Cell| cell.strategy.starts_with("gossip:share=0.7,");
+    let filter = |cell: &Cell| cell.strategy.starts_with("gossip:share=70%,");
     assert_agrees("coin", 1_000, filter, 1);
 }
 

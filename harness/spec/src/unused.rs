@@ -1,6 +1,7 @@
 //! The options that have no effect in combination with the others.
 
 use swelkie_network::LatencyShape;
+use swelkie_protocol::Sensitivity;
 use swelkie_workloads::Keys;
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::registry;
@@ -34,11 +35,30 @@ impl RunSpec {
         }
     }
 
+    /// Returns `false` if no sensitivity names a unit at `level` of the hierarchy or above it.
+    /// Without any sensitivities the result is `true`, because planning rejects a hierarchy then.
+    fn restricts_audience_from_level(&self, level: u8) -> bool {
+        let sensitivities = self.sensitivities.as_deref().unwrap_or_default();
+        let restricted = level..Sensitivity::Everyone.level();
+        sensitivities.is_empty()
+            || sensitivities
+                .iter()
+                .any(|sensitivity| restricted.contains(&sensitivity.level()))
+    }
+
     /// Returns the reason why the option `key`, which is set, has no effect.
     fn why_unused(&self, key: Key, schema: Schema) -> Option<&'static str> {
         let properties = self.workload_properties();
         let (has_effect, reason) = match key {
             Key::Topology => (properties.uses_topology, "the workload sends no topology"),
+            Key::TeamSize => (
+                self.restricts_audience_from_level(1),
+                "every value is meant for everyone",
+            ),
+            Key::Branching => (
+                self.restricts_audience_from_level(2),
+                "no value is restricted to a unit above the team",
+            ),
             Key::KeyCount | Key::MaxWritesPerKey => (
                 matches!(properties.search.keys, Keys::Shared { .. }),
                 "the workload has no pool of keys",

@@ -282,6 +282,9 @@ pub struct RunInfo {
     /// `true` if `builtin` names a node that the user registered, and not one of Swelkie's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub custom_node: bool,
+    /// `true` if `builtin` names a node that ignores the topology of the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_topology: bool,
     /// The start time, in UTC.
     pub started: String,
     /// The wall-clock duration in seconds, including the checks and the writing of files.

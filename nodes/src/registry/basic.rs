@@ -1,6 +1,6 @@
 //! Registry entries for the built-in nodes that are not gossip strategies.
 
-use super::{Guarantees, Kind, NodeEntry, Parameter};
+use super::{Guarantees, Kind, NodeEntry, Parameter, TopologyUse};
 use crate::builtin::counter::{Counter, DeltaSign};
 use crate::builtin::echo::Echo;
 use crate::builtin::kafka::Kafka;
@@ -154,6 +154,8 @@ pub(super) static ENTRIES: &[NodeEntry] = &[
         summary: "all nodes share one file in $SWELKIE_SHARED and lock it for every request",
         workloads: &["broadcast", "g-set"],
         parameters: &[ACCESS, SYNC],
+        topology: TopologyUse::Never,
+        ignores_priorities: true,
         process_only: true,
         construct: |settings| {
             let access = match settings.choice("access") {

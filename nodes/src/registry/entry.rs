@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::lab::{Adjacency, Nodes, TypedNodes};
 use crate::node::Node;
-use crate::parameters::{ConfigError, Guarantees, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Parameter, Settings, TopologyUse};
 use crate::strategies::WORKLOADS;
 use crate::strategy::{Strategy, StrategyNode};
 
@@ -31,6 +31,10 @@ pub struct NodeEntry {
     pub parameters: &'static [Parameter],
     /// The faults under which the node is correct, or `None` if it makes no claim.
     pub guarantees: Option<Guarantees>,
+    /// The conditions under which the node sends along the links of the topology.
+    pub topology: TopologyUse,
+    /// `true` if the node is known to treat values of all priorities alike.
+    pub ignores_priorities: bool,
     /// `true` for nodes that are not meant for users: buggy nodes and the benchmark load.
     pub hidden: bool,
     /// The heading under which a gossip strategy is listed.
@@ -57,6 +61,8 @@ impl NodeEntry {
             workloads: &[],
             parameters: &[],
             guarantees: None,
+            topology: TopologyUse::Undeclared,
+            ignores_priorities: false,
             hidden: false,
             family: None,
             use_case: None,
@@ -75,6 +81,7 @@ impl NodeEntry {
             workloads: WORKLOADS,
             parameters: S::INFO.parameters,
             guarantees: S::INFO.guarantees,
+            topology: S::INFO.topology,
             causes_storm: S::CAUSES_STORM,
             construct_for_lab: Some(construct_for_lab::<S>),
             ..NodeEntry::node(name, construct::<S>)

@@ -11,6 +11,12 @@ const NAME_SYNTAX: &str = "an ASCII letter followed by letters, digits, `-` and 
 /// An error from adding a node to a registry.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RegisterError {
+    /// The node's use of the topology depends on a parameter that it lacks.
+    #[error(
+        "the `topology` that `{0}` declares needs the parameter `among`: add `Among::PARAMETER` to \
+         its parameters, or declare `TopologyUse::Always` or `Never`"
+    )]
+    MissingAmong(&'static str),
     /// The name cannot be written in a spec.
     #[error("cannot register `{}`: expected a name that is {NAME_SYNTAX}", .0.escape_debug())]
     InvalidName(&'static str),

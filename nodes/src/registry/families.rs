@@ -9,7 +9,7 @@ use crate::strategy::Strategy;
 /// The name of the strategy whose parameters define a hierarchy.
 pub(super) const LEADER: &str = "leader";
 
-/// Returns the entry of the strategy `S`, with the metadata that only listings use.
+/// Returns the entry of the strategy `S`, which ignores priorities, with the metadata of listings.
 const fn entry<S: Strategy + 'static>(
     name: &'static str,
     family: &'static str,
@@ -18,6 +18,7 @@ const fn entry<S: Strategy + 'static>(
     NodeEntry {
         family: Some(family),
         use_case: Some(use_case),
+        ignores_priorities: true,
         ..NodeEntry::strategy::<S>(name)
     }
 }
@@ -75,11 +76,14 @@ pub(super) static STRATEGIES: &[NodeEntry] = &[
         "large lossless clusters, at 3 messages per node",
     ),
     entry::<rumor::Monger>("rumor", "rumor", "reaching most of a large cluster cheaply"),
-    entry::<hierarchy::Leader>(
-        LEADER,
-        "hierarchy",
-        "values with priorities or limited audiences",
-    ),
+    NodeEntry {
+        ignores_priorities: false,
+        ..entry::<hierarchy::Leader>(
+            LEADER,
+            "hierarchy",
+            "values with priorities or limited audiences",
+        )
+    },
     entry::<lifetime::Expiring>("expiring", "lifetime", "values that become obsolete"),
     entry::<lifetime::Strangers>(
         "strangers",

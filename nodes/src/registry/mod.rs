@@ -13,6 +13,8 @@
 //! ```
 
 mod basic;
+#[cfg(test)]
+mod declarations;
 mod entry;
 mod error;
 mod families;
@@ -32,9 +34,9 @@ use crate::node::Node;
 use crate::panic::catch_panic;
 use crate::parameters::Setting;
 use crate::strategies::hierarchy::Leader;
-use crate::strategy::Strategy;
+use crate::strategy::{Among, Strategy};
 
-pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 pub use entry::{Constructor, LabConstructor, NodeEntry};
 pub use error::{RegisterError, SpecError};
 
@@ -87,6 +89,22 @@ pub struct ParsedSpec {
     pub entry: NodeEntry,
     /// The values of all parameters, including defaults.
     pub settings: Settings,
+}
+
+impl ParsedSpec {
+    /// Returns whether the node sends along the links of the topology, or `None` if it does not
+    /// declare that.
+    #[must_use]
+    pub fn follows_topology(&self) -> Option<bool> {
+        match self.entry.topology {
+            TopologyUse::Undeclared => None,
+            TopologyUse::Always => Some(true),
+            TopologyUse::Never => Some(false),
+            TopologyUse::ByParameter | TopologyUse::WhenNamed => {
+                Some(Among::from_settings(&self.settings) == Among::Neighbors)
+            }
+        }
+    }
 }
 
 impl Registry {
@@ -182,14 +200,30 @@ impl Registry {
         })
     }
 
+    /// Returns the spec to run if the user names a topology. That is `spec` itself, with
+    /// `among=neighbors` added for a node that follows a [named](TopologyUse::WhenNamed) topology.
+    ///
+    /// Does not validate `spec`, so its values may be placeholders.
+    #[must_use]
+    pub fn for_named_topology(&self, spec: &str) -> String {
+        let among = Among::PARAMETER.name;
+        let follows = self
+            .find(spec)
+            .is_some_and(|entry| entry.topology == TopologyUse::WhenNamed);
+        if follows && assignments(spec).all(|(name, _)| name != among) {
+            with_parameter(spec, among, "neighbors")
+        } else {
+            spec.to_owned()
+        }
+    }
+
     /// Parses a spec. Does not check for conflicting parameters.
     ///
     /// # Errors
     /// Returns an error if the node is unknown or a parameter is invalid.
     pub fn parse(&self, spec: &str) -> Result<ParsedSpec, SpecError> {
         let entry = *self.get(spec)?;
-        let (_, assignments) = split_spec(spec);
-        let settings = parse_settings(&entry, assignments)?;
+        let settings = parse_settings(&entry, spec)?;
         Ok(ParsedSpec { entry, settings })
     }
 
@@ -301,6 +335,17 @@ fn check_parameters(entry: &NodeEntry) -> Result<(), RegisterError> {
             return Err(RegisterError::InvalidDefault { node, parameter });
         }
     }
+
+    let needs_among = matches!(
+        entry.topology,
+        TopologyUse::ByParameter | TopologyUse::WhenNamed
+    );
+    let has_among = entry.parameters.iter().any(|parameter| {
+        parameter.name == Among::PARAMETER.name && parameter.kind == Among::PARAMETER.kind
+    });
+    if needs_among && !has_among {
+        return Err(RegisterError::MissingAmong(node));
+    }
     Ok(())
 }
 
@@ -310,38 +355,55 @@ fn split_spec(spec: &str) -> (&str, &str) {
     (name.trim(), assignments)
 }
 
-/// Parses `PARAMETER=VALUE,…` into a value for each parameter of `entry`.
-fn parse_settings(entry: &NodeEntry, assignments: &str) -> Result<Settings, SpecError> {
-    let mut settings = BTreeMap::new();
-    for assignment in assignments.split(',') {
-        if assignment.trim().is_empty() {
-            continue;
-        }
-        let (name, setting) = parse_assignment(entry, assignment)?;
-        if settings.insert(name, setting).is_some() {
+/// Returns the name of each parameter that `spec` sets, with its value as written. The value is
+/// `None` if the `=` is missing.
+pub fn assignments(spec: &str) -> impl Iterator<Item = (&str, Option<&str>)> {
+    let (_, assignments) = split_spec(spec);
+    assignments
+        .split(',')
+        .filter(|assignment| !assignment.trim().is_empty())
+        .map(|assignment| match assignment.split_once('=') {
+            Some((name, value)) => (name.trim(), Some(value.trim())),
+            None => (assignment.trim(), None),
+        })
+}
+
+/// Returns `spec` with the assignment `name=value` appended.
+#[must_use]
+pub fn with_parameter(spec: &str, name: &str, value: &str) -> String {
+    let (node, assignments) = split_spec(spec);
+    match assignments.trim() {
+        "" => format!("{node}:{name}={value}"),
+        assignments => format!("{node}:{assignments},{name}={value}"),
+    }
+}
+
+/// Parses the assignments of `spec` into a value for each parameter of `entry`.
+fn parse_settings(entry: &NodeEntry, spec: &str) -> Result<Settings, SpecError> {
+    let mut values = BTreeMap::new();
+    for (name, value) in assignments(spec) {
+        let (name, setting) = parse_assignment(entry, name, value)?;
+        if values.insert(name, setting).is_some() {
             return Err(SpecError::Repeated { name });
         }
     }
+    let given = values.keys().copied().collect();
 
     for parameter in entry.parameters {
-        settings.entry(parameter.name).or_insert_with(|| {
+        values.entry(parameter.name).or_insert_with(|| {
             let default = parameter.kind.parse(parameter.default);
             default.expect("`register` has checked the default")
         });
     }
-    Ok(Settings(settings))
+    Ok(Settings { values, given })
 }
 
-/// Parses `PARAMETER=VALUE` into the name and value of one of the node's parameters.
+/// Parses one assignment into the name and value of one of the node's parameters.
 fn parse_assignment(
     entry: &NodeEntry,
-    assignment: &str,
+    name: &str,
+    value: Option<&str>,
 ) -> Result<(&'static str, Setting), SpecError> {
-    let (name, value) = match assignment.split_once('=') {
-        Some((name, value)) => (name.trim(), Some(value.trim())),
-        None => (assignment.trim(), None),
-    };
-
     let parameter = entry
         .parameters
         .iter()

@@ -73,7 +73,7 @@ fn errors_suggest_valid_alternatives() {
     );
     assert_eq!(
         message("sample:among=all"),
-        "invalid value `all` for `among`: expected one of others, neighbours (default others)"
+        "invalid value `all` for `among`: expected one of others, neighbors (default others)"
     );
     assert_eq!(
         message("flood-retry:retry=1s,retry=2s"),

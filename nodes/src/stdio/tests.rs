@@ -243,7 +243,7 @@ fn discards_truncated_record() {
     assert!(node.read().contains("broadcast_ok"));
     assert_eq!(
         std::fs::read_to_string(directory.store()).unwrap(),
-        "{\"rumor\":1}\n{\"neighbours\":[]}\n{\"rumor\":4}\n"
+        "{\"rumor\":1}\n{\"neighbors\":[]}\n{\"rumor\":4}\n"
     );
     let mut node = durable(&directory);
     node.write(READ);

@@ -15,7 +15,6 @@
 //! The documentation of each strategy covers its algorithm, parameters, message cost, fault
 //! tolerance and references. See [`strategy`](crate::strategy) for the trait that they implement.
 
-mod among;
 pub(crate) mod anti_entropy;
 pub mod flood;
 mod gossip_message;
@@ -27,7 +26,6 @@ pub(crate) mod shared_with;
 pub(crate) mod state;
 pub(crate) mod tree;
 
-use among::Among;
 pub use gossip_message::GossipMessage;
 
 /// The workloads that every strategy supports. Both disseminate a grow-only set.

@@ -32,6 +32,7 @@
 //!     │ store r if the strategy is durable, acknowledge, send
 //! ```
 
+mod among;
 mod context;
 mod effects;
 mod known;
@@ -45,7 +46,8 @@ pub mod wire;
 
 use std::fmt;
 
-pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
+pub use among::Among;
 pub use context::{Context, ContextParts, SharedContext};
 pub use effects::{Effects, Multicast, Payloads};
 pub use known::KnownRumors;
@@ -98,6 +100,8 @@ pub struct StrategyInfo {
     pub summary: &'static str,
     /// The parameters that a node spec can set.
     pub parameters: &'static [Parameter],
+    /// The conditions under which the strategy sends along the links of the topology.
+    pub topology: TopologyUse,
     /// The faults under which the strategy guarantees delivery, or `None` if it makes no claim.
     pub guarantees: Option<Guarantees>,
 }
@@ -107,6 +111,7 @@ impl StrategyInfo {
     pub const DEFAULT: StrategyInfo = StrategyInfo {
         summary: "",
         parameters: &[],
+        topology: TopologyUse::Undeclared,
         guarantees: None,
     };
 }

@@ -38,7 +38,7 @@ pub(crate) struct Network<N: Nodes> {
     pub rng: Rng,
     loss: f64,
     partitioned: bool,
-    sent: usize,
+    sends: Vec<(Time, Peer, Peer)>,
     /// Ordered by arrival time, because the latency is constant.
     in_flight: VecDeque<(Time, Packet<N::Message>)>,
     timers: BTreeMap<Time, Vec<(Peer, N::Timer)>>,
@@ -51,14 +51,14 @@ impl<N: Nodes> Network<N> {
             rng,
             loss: 0.0,
             partitioned: false,
-            sent: 0,
+            sends: Vec::new(),
             in_flight: VecDeque::new(),
             timers: BTreeMap::new(),
         }
     }
 
     pub(crate) fn send(&mut self, from: Peer, to: Peer, message: N::Message) {
-        self.sent += 1;
+        self.sends.push((self.now, from, to));
         if self.loss == 0.0 || !self.rng.random_bool(self.loss) {
             let packet = Packet { from, to, message };
             self.in_flight.push_back((self.now + LATENCY, packet));
@@ -98,7 +98,13 @@ impl<N: Nodes> Cluster<N> {
 
     /// Returns the number of messages sent between nodes, including lost messages.
     pub(crate) fn sent(&self) -> usize {
-        self.network.sent
+        self.network.sends.len()
+    }
+
+    /// Returns the time, sender and destination of each message between nodes, including lost
+    /// messages.
+    pub(crate) fn sends(&self) -> &[(Time, Peer, Peer)] {
+        &self.network.sends
     }
 
     /// Returns `true` if no message is in flight and no timer is set.

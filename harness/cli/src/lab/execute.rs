@@ -15,8 +15,10 @@ use swelkie_lab::experiment::store::{Record, ResultStore};
 use swelkie_lab::experiment::table::Table;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
+use swelkie_lab::threshold::Threshold;
 use swelkie_protocol::Seed;
 use swelkie_protocol::units::short_duration;
+use swelkie_report::summary::safe;
 
 use super::progress::ExperimentProgress;
 use super::results::{ExperimentResults, report_results};
@@ -49,6 +51,10 @@ pub(crate) fn run_all(
     let mut summary_rows = Vec::new();
     let mut worst = ExitStatus::Success;
     for mut experiment in experiments {
+        if has_several && !flags.common.quiet {
+            let separator = if summary_rows.is_empty() { "" } else { "\n" };
+            print(&format!("{separator}# {}\n", safe(&experiment.name)))?;
+        }
         let start = Instant::now();
         let (status, results) = run_experiment(&mut experiment, flags, harness, signals.flag())?;
         summary_rows.push(summary_row(experiment.name, &results, start.elapsed()));
@@ -87,10 +93,13 @@ fn format_summary(rows: Vec<Vec<String>>) -> String {
     table.render(terminal::stdout_width())
 }
 
-/// Applies `--seed` and `--full` to an experiment.
+/// Applies `--seed`, `--metrics` and `--full` to an experiment.
 fn prepare(experiment: &mut Experiment, flags: &ExperimentFlags) {
     if let Some(seed) = flags.seed {
         experiment.seed = Seed(seed);
+    }
+    if !flags.metrics.is_empty() {
+        experiment.metrics.clone_from(&flags.metrics);
     }
     experiment.prepare(flags.full);
 }
@@ -107,7 +116,7 @@ fn run_experiment(
     let mut running_shard = None;
     if let Some(shard) = flags.shard {
         directory.push(shard.directory());
-        running_shard = RunningShard::start(experiment, shard, &flags.common, &directory)?;
+        running_shard = RunningShard::start(experiment, shard, &directory)?;
         restrict_to_shard(experiment, shard);
     }
 
@@ -144,6 +153,7 @@ fn restrict_to_shard(experiment: &mut Experiment, shard: Shard) {
     let cells = std::mem::take(&mut experiment.cells);
     experiment.cells = shard::select(cells, shard.index, shard.count);
     experiment.title += &format!(": shard {shard}");
+    experiment.conclusion = None;
 
     // Expected values are checked only after merging, so that a batch system does not mistake a
     // mismatch for a failed shard.
@@ -181,7 +191,7 @@ fn run_tasks(
             runner::run_cell(cell, experiment.seed, experiment.trials, control)
         },
     )?;
-    let thresholds = run_or_load(
+    let stored_thresholds = run_or_load(
         &experiment.searches,
         directory,
         flags,
@@ -193,12 +203,19 @@ fn run_tasks(
     )?;
     progress.clear();
 
-    // The results are in the order of the cells, and an interrupt only omits the last ones. Only
+    // The results are in the order of the tasks, and an interrupt only omits the last ones. Only
     // their measurements are used, because labels and expected values may have been edited since.
     let cells = stored_cells
         .into_iter()
         .zip(&experiment.cells)
         .map(|(stored, cell)| CellResult::new(cell, experiment.seed, stored.measurements))
+        .collect();
+    let thresholds = stored_thresholds
+        .into_iter()
+        .zip(&experiment.searches)
+        .map(|(stored, search)| {
+            Threshold::new(search, experiment.seed, stored.range, stored.observed)
+        })
         .collect();
     Ok(ExperimentResults {
         cells,

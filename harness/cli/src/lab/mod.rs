@@ -27,10 +27,10 @@ pub(crate) use shards::report_merges;
 /// The text at the end of `swelkie lab --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  swelkie lab my-experiment.toml
-  swelkie lab run demers rounds
-  swelkie lab threshold --builtin sample --vary fanout --n 25
   swelkie lab list
+  swelkie lab run sparse
+  swelkie lab threshold --builtin sample --vary share --n 25 --topology grid
+  swelkie lab my-experiment.toml
   swelkie lab my-experiment.toml --shard 3/8 --out /shared/results
   swelkie merge /shared/results
 
@@ -61,7 +61,7 @@ pub(crate) struct ExperimentFlags {
     /// Run more trials for narrower intervals, and include the experiment's slow cells
     #[arg(long)]
     full: bool,
-    /// Show these comma-separated metrics
+    /// Show these comma-separated metrics instead of the experiment's
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
     metrics: Vec<Metric>,
     /// Hide progress and tables, and print only problems

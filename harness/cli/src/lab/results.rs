@@ -1,4 +1,5 @@
-//! Writes the results of an experiment: CSV files, the HTML report, tables and a verdict.
+//! Writes the results of an experiment: CSV files, the HTML report, and the summary for the
+//! terminal.
 
 use std::fs::File;
 use std::io::BufWriter;
@@ -9,15 +10,15 @@ use itertools::Itertools as _;
 use swelkie::ExitStatus;
 use swelkie::shards::ShardProblem;
 use swelkie_lab::estimate::Agreement;
-use swelkie_lab::experiment::{Experiment, html, table};
+use swelkie_lab::experiment::{Experiment, conclusion, html, table};
 use swelkie_lab::result::CellResult;
 use swelkie_lab::threshold::Threshold;
-use swelkie_protocol::text::grouped;
 use swelkie_report::page::{Badge, Fact, Page, PageKind};
-use swelkie_report::summary::safe;
+use swelkie_report::summary::{SummaryWriter, safe};
 
 use super::ExperimentFlags;
-use crate::{print, terminal};
+use crate::print;
+use crate::terminal::{self, DEFAULT_WIDTH};
 
 /// The results of an experiment.
 pub(crate) struct ExperimentResults {
@@ -48,18 +49,39 @@ impl ExperimentResults {
         self.counts().total() > 0 || !self.shard_problems.is_empty()
     }
 
+    /// Returns `true` if there is anything to show in an HTML report.
+    fn has_page(&self) -> bool {
+        !self.cells.is_empty() || !self.thresholds.is_empty() || self.has_verdict()
+    }
+
+    /// Returns `true` if an interrupt or a missing shard has left out some results.
+    fn is_partial(&self, experiment: &Experiment) -> bool {
+        self.cells.len() < experiment.cells.len()
+            || self.thresholds.len() < experiment.searches.len()
+            || !self.shard_problems.is_empty()
+    }
+
+    /// Returns the answer of the experiment, sentence by sentence.
+    fn conclusion(&self, experiment: &Experiment) -> Vec<String> {
+        // The author's conclusion was written before these results, which may contradict it.
+        let (status, _) = self.verdict();
+        if let Some(written) = &experiment.conclusion
+            && status == ExitStatus::Success
+            && !self.is_partial(experiment)
+        {
+            return vec![written.trim().to_owned()];
+        }
+
+        let mut sentences = conclusion::of_thresholds(&experiment.searches, &self.thresholds);
+        sentences.extend(conclusion::of_cells(&self.cells));
+        sentences
+    }
+
     /// Counts the results that have an expected value, by their agreement with that value.
     pub(crate) fn counts(&self) -> AgreementCounts {
-        let of_cells = self
-            .cells
-            .iter()
-            .flat_map(CellResult::comparisons)
-            .map(|comparison| comparison.agreement);
-        let of_thresholds = self.thresholds.iter().filter_map(Threshold::check);
-
         let mut counts = AgreementCounts::default();
-        for agreement in of_cells.chain(of_thresholds) {
-            match agreement {
+        for check in table::checks(&self.cells, &self.thresholds) {
+            match check.agreement {
                 Agreement::Agrees(_) => counts.agree += 1,
                 Agreement::Disagrees(_) => counts.disagree += 1,
                 Agreement::Inconclusive(_) => counts.inconclusive += 1,
@@ -105,7 +127,7 @@ impl AgreementCounts {
     }
 }
 
-/// Writes the result files and prints the tables and the verdict. Returns the exit status.
+/// Writes the result files and prints the summary. Returns the exit status.
 pub(crate) fn report_results(
     experiment: &Experiment,
     results: &ExperimentResults,
@@ -115,30 +137,63 @@ pub(crate) fn report_results(
     write_files(experiment, results, directory)?;
 
     let (status, verdict) = results.verdict();
-    let verdict_line = if results.has_verdict() {
-        format!("\n{}: {verdict}\n", experiment.name)
-    } else {
-        String::new()
-    };
-
-    let mut out = String::new();
     if !flags.quiet {
-        let color = false;
-        let mut title = terminal::summary_writer(color);
-        title.wrapped(&experiment.title, 0);
-        out += &title.into_text();
-        out += &format_tables(results, flags);
-        out += &verdict_line;
-
-        let page = directory.join(PageKind::Experiment.file_name());
-        out += &format!("results in {}\n", directory.display());
-        out += &format!("charts in {}\n", page.display());
+        print(&format_summary(experiment, results, directory))?;
     } else if status != ExitStatus::Success {
         // A problem is reported even with `--quiet`.
-        out += &verdict_line;
+        print(&format!("{}: {verdict}\n", experiment.name))?;
     }
-    print(&out)?;
     Ok(status)
+}
+
+/// Formats the conclusion, the tables with their notes, and the comparison with expected values.
+fn format_summary(
+    experiment: &Experiment,
+    results: &ExperimentResults,
+    directory: &Path,
+) -> String {
+    let ExperimentResults {
+        cells, thresholds, ..
+    } = results;
+    let color = false;
+    let text_width = terminal::stdout_width()
+        .unwrap_or(DEFAULT_WIDTH)
+        .min(DEFAULT_WIDTH);
+    let mut out = SummaryWriter::new(color).with_width(text_width);
+
+    for sentence in results.conclusion(experiment) {
+        out.wrapped(&safe(&sentence), 0);
+    }
+
+    let metrics = table::shown_metrics(&experiment.metrics, cells);
+    for table in [table::brief(cells, &metrics), table::thresholds(thresholds)] {
+        if !table.rows.is_empty() {
+            out.blank_line();
+            for line in table.render(terminal::stdout_width()).lines() {
+                out.line(line);
+            }
+        }
+    }
+
+    out.blank_line();
+    for note in table::notes(cells, thresholds) {
+        out.wrapped(&safe(&note), 2);
+    }
+    if results.has_verdict() {
+        let (_, verdict) = results.verdict();
+        out.wrapped(&format!("{verdict}."), 2);
+    }
+    for check in table::checks(cells, thresholds) {
+        if !matches!(check.agreement, Agreement::Agrees(_)) {
+            let line = format!("  {}: {} {}", check.labels, check.quantity, check.agreement);
+            out.wrapped(&safe(&line), 4);
+        }
+    }
+    if results.has_page() {
+        let page = directory.join(PageKind::Experiment.file_name());
+        out.line(&format!("Charts and details: {}", page.display()));
+    }
+    out.into_text()
 }
 
 /// Writes the CSV files and the HTML report. A file that would have no results is not written.
@@ -158,71 +213,34 @@ pub(super) fn write_files(
         let file = File::create(directory.join("thresholds.csv"))?;
         table::thresholds_csv(thresholds, BufWriter::new(file))?;
     }
-    if !cells.is_empty() || !thresholds.is_empty() || results.has_verdict() {
+    if results.has_page() {
         page(experiment, results).save(directory)?;
     }
     Ok(())
 }
 
-/// Returns the HTML report. It has a verdict only if the experiment has expected values.
+/// Returns the HTML report, whose headline is the conclusion.
 fn page(experiment: &Experiment, results: &ExperimentResults) -> Page {
-    let mut page = Page {
-        kind: PageKind::Experiment,
-        badge: None,
-        subject: experiment.name.clone(),
-        headline: experiment.title.clone(),
-        facts: vec![Fact::new("seed", experiment.seed.0)],
-        body: html::render(experiment, &results.cells, &results.thresholds),
+    let (status, verdict) = results.verdict();
+    // Only a problem gets a badge. "Passed" would seem to be about the conclusion, which may well
+    // be that a strategy fails.
+    let badge = match status {
+        ExitStatus::Success if results.is_partial(experiment) => Some(Badge::Incomplete),
+        ExitStatus::Success => None,
+        _ => Some(Badge::for_exit_status(status)),
     };
 
-    if !results.cells.is_empty() {
-        let cells = grouped(results.cells.len() as u64);
-        page.facts.push(Fact::new("cells", cells));
-    }
-
+    let mut facts = vec![Fact::new("seed", experiment.seed.0)];
     if results.has_verdict() {
-        let (status, verdict) = results.verdict();
-        // An interrupted experiment has not checked every expected value.
-        let is_partial = results.cells.len() < experiment.cells.len()
-            || results.thresholds.len() < experiment.searches.len();
-        page.badge = match status {
-            ExitStatus::Success if is_partial => Some(Badge::Incomplete),
-            _ => Some(Badge::for_exit_status(status)),
-        };
-        page.facts.push(Fact::new("result", verdict));
+        facts.push(Fact::new("check", verdict));
     }
-    page
-}
 
-/// Formats the tables that have rows, followed by a note for each cell with message storms.
-fn format_tables(results: &ExperimentResults, flags: &ExperimentFlags) -> String {
-    let ExperimentResults {
-        cells, thresholds, ..
-    } = results;
-    let metrics = if flags.metrics.is_empty() {
-        table::default_metrics(cells)
-    } else {
-        flags.metrics.clone()
-    };
-
-    let tables = [
-        table::metrics(cells, &metrics),
-        table::comparisons(cells),
-        table::thresholds(thresholds),
-    ];
-    let mut out: String = tables
-        .iter()
-        .filter(|table| !table.rows.is_empty())
-        .map(|table| format!("\n{}\n", table.render(terminal::stdout_width())))
-        .collect();
-
-    for cell in cells.iter().filter(|cell| cell.measurements.storms > 0) {
-        out += &format!(
-            "{}: {} of {} trials ended early as message storms\n",
-            cell.strategy,
-            cell.measurements.storms,
-            cell.trials()
-        );
+    Page {
+        kind: PageKind::Experiment,
+        badge,
+        subject: experiment.title.clone(),
+        headline: results.conclusion(experiment).join(" "),
+        facts,
+        body: html::render(experiment, &results.cells, &results.thresholds),
     }
-    out
 }

@@ -44,7 +44,6 @@ impl RunningShard {
     pub(super) fn start(
         experiment: &Experiment,
         shard: Shard,
-        flags: &ExperimentFlags,
         directory: &Path,
     ) -> Result<Option<RunningShard>> {
         if experiment.cells.is_empty() {
@@ -54,11 +53,12 @@ impl RunningShard {
         let definitions = experiment.cells.iter().map(|cell| define(cell, experiment));
         let work = ShardResults::Experiment(ExperimentShard {
             title: experiment.title.clone(),
+            conclusion: experiment.conclusion.clone(),
             description: experiment.description.clone(),
             source: experiment.source.clone(),
             trials: experiment.trials,
             seed: experiment.seed.0,
-            metrics: flags.metrics.clone(),
+            metrics: experiment.metrics.clone(),
             cells: definitions.collect(),
             results: BTreeMap::new(),
         });
@@ -148,7 +148,6 @@ struct MergedExperiment {
     /// The texts and parameters of the experiment. Its cells are known only by their results.
     experiment: Experiment,
     results: ExperimentResults,
-    flags: ExperimentFlags,
     directory: PathBuf,
     wall: Duration,
 }
@@ -165,8 +164,10 @@ impl MergedExperiment {
             experiment: Experiment {
                 name: safe(&merge.name),
                 title: shard.title,
+                conclusion: shard.conclusion,
                 description: shard.description,
                 source: shard.source,
+                metrics: shard.metrics,
                 trials: shard.trials,
                 full_trials: shard.trials,
                 seed: Seed(shard.seed),
@@ -177,10 +178,6 @@ impl MergedExperiment {
                 cells: shard.results.into_values().collect(),
                 thresholds: Vec::new(),
                 shard_problems: merge.problems,
-            },
-            flags: ExperimentFlags {
-                metrics: shard.metrics,
-                ..ExperimentFlags::default()
             },
             wall: merge.wall,
         }
@@ -205,7 +202,7 @@ impl MergedExperiment {
         results::report_results(
             &self.experiment,
             &self.results,
-            &self.flags,
+            &ExperimentFlags::default(),
             &self.directory,
         )
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::Args;
-use swelkie::nodes::registry::SpecError;
+use swelkie::nodes::registry::{SpecError, assignments, with_parameter};
 use swelkie::{ExitStatus, Harness, InputFile, Registry, Seed};
 use swelkie_lab::PROGRAM_HELP;
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
@@ -15,8 +15,8 @@ use crate::error::{bail_usage, usage_error};
 /// The text at the end of `swelkie lab threshold --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  swelkie lab threshold --builtin sample --vary fanout --target 0.99,0.999 --n 5,10,25,100,1000
-  swelkie lab threshold --builtin sample --vary share --n 25 --loss 5% --trials 1000000
+  swelkie lab threshold --builtin sample --vary share --n 25 --topology grid
+  swelkie lab threshold --builtin sample --vary fanout --n 10,100 --loss 5% --target 99%
   swelkie lab threshold --builtin rumor:direction=pull --vary k --n 100 --target 0.9
 
 A range such as 16…17 means that the trials cannot resolve the threshold further. Increase --trials
@@ -53,15 +53,15 @@ pub(crate) struct ThresholdArguments {
     /// Set the step between candidate fractions [default: 0.001 up to 100 nodes, finer for more]
     #[arg(long, value_name = "STEP")]
     resolution: Option<f64>,
-    /// Use this neighbor graph: total, grid, tree4, …
-    #[arg(long, default_value = "total")]
-    topology: String,
-    /// Set the message latency
-    #[arg(long, default_value = "1ms")]
-    latency: String,
-    /// Drop this fraction of messages
-    #[arg(long, default_value = "0%")]
-    loss: String,
+    /// Use this neighbor graph: grid, line, tree4, … [default: total, the complete graph]
+    #[arg(long)]
+    topology: Option<String>,
+    /// Set the message latency [default: 1ms]
+    #[arg(long)]
+    latency: Option<String>,
+    /// Drop this fraction of messages [default: 0%]
+    #[arg(long)]
+    loss: Option<String>,
     /// Inject the faults of this schedule
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
@@ -104,17 +104,16 @@ impl ThresholdArguments {
     /// Returns an experiment that consists of the requested search.
     fn experiment(&self, registry: &Registry) -> Result<Experiment> {
         let spec = self.builtin.trim();
-        match registry.resolve(spec) {
-            Ok(_) => {}
+        let name = match registry.resolve(spec) {
+            Ok(entry) => entry.name,
             Err(error @ SpecError::UnknownNode { similar: None, .. }) => {
                 bail_usage!("{error}\nhelp: {PROGRAM_HELP}");
             }
             Err(error) => return Err(usage_error(error)),
-        }
+        };
 
         let vary = &self.vary;
-        let (name, assignments) = spec.split_once(':').unwrap_or((spec, ""));
-        if assigns_parameter(assignments, vary) {
+        if assignments(spec).any(|(parameter, _)| parameter == vary) {
             bail_usage!(
                 "--builtin {spec} sets `{vary}`, which --vary searches for\n\
                  help: remove the parameter from --builtin, or vary another"
@@ -122,29 +121,13 @@ impl ThresholdArguments {
         }
 
         // The search replaces the placeholder in braces with each candidate value.
-        let separator = if assignments.is_empty() { "" } else { "," };
-        let strategy = format!("{name}:{assignments}{separator}{vary}={{{vary}}}");
+        let strategy = with_parameter(spec, vary, &format!("{{{vary}}}"));
 
-        let title = format!(
-            "The smallest {vary} of {spec} that reaches all nodes ({})",
-            self.describe_conditions()
-        );
+        let title = format!("The smallest {vary} of {spec} that reaches all nodes");
         let directory = format!("threshold-{name}-{vary}");
         let block = self.search_block(strategy);
         Experiment::from_search(&directory, title, block, Seed(self.seed), registry)
             .map_err(usage_error)
-    }
-
-    /// Describes the conditions that all searches share, such as `topology grid, latency 1ms, …`.
-    fn describe_conditions(&self) -> String {
-        let mut text = format!(
-            "topology {}, latency {}, loss {}",
-            self.topology, self.latency, self.loss
-        );
-        if let Some(path) = &self.faults {
-            text += &format!(", faults {}", path.display());
-        }
-        text
     }
 
     fn search_block(&self, strategy: String) -> SearchBlock {
@@ -155,9 +138,9 @@ impl ThresholdArguments {
             conditions: Block {
                 strategy: Some(Values::single(strategy)),
                 nodes: Values::new(&self.nodes),
-                topology: Some(Values::single(&self.topology)),
-                latency: Some(Values::single(&self.latency)),
-                loss: Some(Values::single(&self.loss)),
+                topology: Values::new(&self.topology),
+                latency: Values::new(&self.latency),
+                loss: Values::new(&self.loss),
                 faults: faults.map(|file| Values::single(file.path().to_string_lossy())),
                 ..Block::default()
             },
@@ -167,12 +150,4 @@ impl ThresholdArguments {
             expect: None,
         }
     }
-}
-
-/// Returns `true` if `assignments`, such as `fanout=3,share=0.5`, sets `parameter`.
-fn assigns_parameter(assignments: &str, parameter: &str) -> bool {
-    assignments
-        .split(',')
-        .filter_map(|assignment| assignment.split('=').next())
-        .any(|name| name.trim() == parameter)
 }

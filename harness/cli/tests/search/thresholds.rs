@@ -46,7 +46,7 @@ fn result_directories(directory: &std::path::Path) -> Vec<std::path::PathBuf> {
 fn searches_with_other_conditions_keep_their_reports() {
     let directory = tempfile::tempdir().unwrap();
     for topology in ["total", "grid"] {
-        let flags = "--builtin sample:among=neighbours --vary fanout --target 0.5 --n 9 --topology";
+        let flags = "--builtin sample:among=neighbors --vary fanout --target 0.5 --n 9 --topology";
         let flags: Vec<&str> = flags.split(' ').chain([topology]).collect();
         assert_eq!(threshold(directory.path(), &flags).status.code(), Some(0));
     }

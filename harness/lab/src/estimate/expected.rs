@@ -33,6 +33,16 @@ pub enum Agreement {
     Inconclusive(String),
 }
 
+impl fmt::Display for Agreement {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            Agreement::Agrees(precision) => write!(f, "agrees {precision}"),
+            Agreement::Disagrees(reason) => write!(f, "DISAGREES: {reason}"),
+            Agreement::Inconclusive(reason) => write!(f, "inconclusive: {reason}"),
+        }
+    }
+}
+
 impl ExpectedValue {
     /// Returns the numeric value.
     #[must_use]

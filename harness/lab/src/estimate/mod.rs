@@ -24,6 +24,7 @@ pub(crate) use expected::FLOAT_TOLERANCE;
 pub use expected::{Agreement, ExpectedValue, ParseExpectedValueError};
 use number::format_margin;
 pub use number::format_significant;
+pub(crate) use number::{format_percent_up, format_trimmed};
 
 /// A point estimate with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]

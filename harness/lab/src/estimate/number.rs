@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use swelkie_protocol::text::three_digits;
+
 use super::Estimate;
 
 /// Magnitudes outside `SMALL..LARGE` use scientific notation.
@@ -75,6 +77,43 @@ impl fmt::Display for Estimate {
 }
 
 impl Estimate {
+    /// Formats a fraction as a percentage without its interval: `14%`, `99.2%` or `>99.9%`.
+    ///
+    /// Only the last digit is uncertain. The result is `0%` or `100%` only if the value is.
+    #[must_use]
+    pub fn format_percent(&self) -> String {
+        let percent = self.value * 100.0;
+        if percent == 0.0 || percent == 100.0 {
+            return format!("{percent}%");
+        }
+
+        // Three digits are enough, but near 100% the digits that matter are those of the rest.
+        let wanted = places_for(percent, 3).max(places_for(100.0 - percent, 2));
+        let places = supported_places(self.interval.half_width() * 100.0, wanted);
+        let unit = 10_f64.powi(-places);
+        let (sign, shown) = if percent < unit / 2.0 {
+            ("<", unit)
+        } else if percent >= 100.0 - unit / 2.0 {
+            (">", 100.0 - unit)
+        } else {
+            ("", percent)
+        };
+        format!("{sign}{}%", format_places(shown, places, Notation::Plain))
+    }
+
+    /// Formats the value without its interval. Only the last digit is uncertain, and decimals
+    /// end at the third significant digit.
+    #[must_use]
+    pub fn format_value(&self) -> String {
+        let wanted = places_for(self.value, 3);
+        let places = supported_places(self.interval.half_width(), wanted);
+        if places >= wanted {
+            three_digits(self.value)
+        } else {
+            format_places(self.value, places, Notation::Plain)
+        }
+    }
+
     /// Formats as `18.04 ± 0.02`. Suitable for means, whose intervals are symmetric.
     #[must_use]
     pub(crate) fn format_with_margin(&self) -> String {
@@ -94,8 +133,33 @@ impl Estimate {
     }
 }
 
+/// Returns the number of decimal places, from 0 to `wanted`, that an interval supports: those up
+/// to the leading digit of its width.
+fn supported_places(half_width: f64, wanted: i32) -> i32 {
+    let supported = if half_width == 0.0 {
+        wanted
+    } else if half_width.is_finite() {
+        places_for(2.0 * half_width, 1)
+    } else {
+        0
+    };
+    supported.min(wanted).max(0)
+}
+
+/// Formats a fraction as a percentage that is rounded up to two significant digits, so that a
+/// sufficient value remains sufficient. Above 99%, nothing is rounded.
+pub(crate) fn format_percent_up(fraction: f64) -> String {
+    let percent = fraction * 100.0;
+    let shown = if percent > 99.0 {
+        percent
+    } else {
+        rounded(percent, places_for(percent, 2), f64::ceil)
+    };
+    format!("{}%", format_trimmed(shown))
+}
+
 /// Formats with at most six significant digits and no trailing zeros, such as `3` or `0.25`.
-pub(super) fn format_trimmed(value: f64) -> String {
+pub(crate) fn format_trimmed(value: f64) -> String {
     let text = format_significant(value, 6);
     if !text.contains('.') || text.contains('e') {
         return text;

@@ -221,3 +221,54 @@ proptest! {
         prop_assert_eq!(format!("{:.places$}", read.value()), text);
     }
 }
+
+fn around(value: f64, half_width: f64) -> Estimate {
+    Estimate {
+        value,
+        interval: Interval {
+            low: value - half_width,
+            high: value + half_width,
+        },
+        trials: 1000,
+    }
+}
+
+#[test]
+fn brief_forms_have_only_the_digits_that_the_interval_supports() {
+    for (fraction, half_width, expected) in [
+        (0.1423, 0.0097, "14%"),
+        (0.1423, 0.0002, "14.2%"),
+        (0.9921, 0.0025, "99.2%"),
+        (0.9996, 0.0007, ">99.9%"),
+        (0.9996, 0.0001, "99.96%"),
+        (0.0002, 0.0006, "<0.1%"),
+        (1.0, 0.002, "100%"),
+        (0.0, 0.002, "0%"),
+        (0.75, 0.0, "75.0%"),
+    ] {
+        assert_eq!(around(fraction, half_width).format_percent(), expected);
+    }
+    for (value, half_width, expected) in [
+        (8.0, 0.0, "8"),
+        (2.863, 0.077, "2.9"),
+        (3.9466, 0.006, "3.95"),
+        (39.31, 3.5, "39"),
+        (3152.04, 9.8, "3,152"),
+        (7.25, f64::INFINITY, "7"),
+    ] {
+        assert_eq!(around(value, half_width).format_value(), expected);
+    }
+}
+
+#[test]
+fn sufficient_percentage_is_rounded_up() {
+    for (fraction, expected) in [
+        (0.952, "96%"),
+        (0.96, "96%"),
+        (0.0115, "1.2%"),
+        (0.994, "99.4%"),
+        (1.0, "100%"),
+    ] {
+        assert_eq!(format_percent_up(fraction), expected);
+    }
+}

@@ -7,21 +7,48 @@ use swelkie_protocol::units::parse_fraction;
 
 use super::file::{Block, SearchBlock, Values};
 use super::load::Loader;
-use super::matrix::{Combination, Labeler, combinations};
+use super::matrix::{Combination, combinations, labels};
 use super::values::CellParser;
-use crate::cell::{Cell, Expectation};
+use crate::cell::{Cell, Expectation, STRATEGY};
 use crate::estimate::ExpectedValue;
 use crate::measure::Metric;
 use crate::threshold::{
     Candidates, CandidatesError, Search, TARGET, default_trials, min_trials, placeholder,
 };
 
+/// Checks that some strategy uses each variable of `blocks` and of the defaults. Otherwise, the
+/// values that the user meant to compare would silently collapse into one cell.
+pub(super) fn check_variables(loader: &Loader, blocks: &[&Block]) -> Result<(), Diagnostic> {
+    let all_blocks = blocks.iter().copied().chain([loader.defaults()]);
+    let strategies: Vec<&Spanned<String>> = all_blocks
+        .clone()
+        .filter_map(|block| block.strategy.as_ref())
+        .flat_map(Values::as_slice)
+        .collect();
+
+    for (name, values) in all_blocks.flat_map(|block| &block.vary) {
+        let placeholder = placeholder(name);
+        let is_used = strategies
+            .iter()
+            .any(|strategy| strategy.get_ref().contains(&placeholder));
+        if !is_used {
+            let help = if Block::keys().contains(&name.as_str()) {
+                format!("`{name}` is a condition; list its values outside `vary`")
+            } else {
+                format!("use it as in `sample:fanout={placeholder}`")
+            };
+            let error = loader.error(values.span(), format!("no strategy uses `{placeholder}`"));
+            return Err(error.with_help(help));
+        }
+    }
+    Ok(())
+}
+
 /// Expands `[[cells]]` blocks into labeled cells.
 pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Cell>, Diagnostic> {
     let defaults = loader.defaults();
     let mut cells = Vec::new();
-    // For each cell, the values that it was parsed from.
-    let mut cell_values = Vec::new();
+    let mut descriptions = Vec::new();
     let mut seen = BTreeSet::new();
 
     for spanned in blocks {
@@ -37,16 +64,19 @@ pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Ce
 
             // A strategy that does not use a variable gives the same cell for all its values.
             if seen.insert((cell.key(), written_expectations(&cell))) {
+                descriptions.push(parser.description(&cell)?);
                 cells.push(cell);
-                cell_values.push(values);
             }
         }
     }
 
     // A label names the values that differ between cells, so it needs all of them.
-    let labeler = Labeler::new(&cell_values);
-    for (cell, values) in cells.iter_mut().zip(&cell_values) {
-        cell.labels = labeler.labels(&cell.strategy, values);
+    for (cell, labels) in cells.iter_mut().zip(labels(&descriptions)) {
+        cell.labels = labels;
+    }
+    // A single cell still needs a label for its row in the tables.
+    if let [cell] = cells.as_mut_slice() {
+        cell.labels = vec![(STRATEGY.to_owned(), cell.strategy.clone())];
     }
     Ok(cells)
 }
@@ -66,8 +96,7 @@ pub(super) fn threshold_searches(
 ) -> Result<Vec<Search>, Diagnostic> {
     let defaults = loader.defaults();
     let mut searches = Vec::new();
-    // For each search, the values that it was parsed from.
-    let mut search_values = Vec::new();
+    let mut descriptions = Vec::new();
 
     for spanned in blocks {
         let block = spanned.get_ref();
@@ -81,15 +110,20 @@ pub(super) fn threshold_searches(
             if let Some(thresholds) = &block.expect {
                 search.expect = expected_value(loader, thresholds, index, count)?;
             }
+
+            // The searched parameter has a column of its own.
+            let mut description = parser.description(&search.cell)?;
+            description
+                .parameters
+                .retain(|(name, _)| *name != search.parameter);
+            descriptions.push(description);
             searches.push(search);
-            search_values.push(values);
         }
     }
 
     // A label names the values that differ between searches, so it needs all of them.
-    let labeler = Labeler::new(&search_values);
-    for (search, values) in searches.iter_mut().zip(&search_values) {
-        search.cell.labels = labeler.labels(&search.cell.strategy, values);
+    for (search, labels) in searches.iter_mut().zip(labels(&descriptions)) {
+        search.cell.labels = labels;
     }
     Ok(searches)
 }

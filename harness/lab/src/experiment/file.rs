@@ -19,8 +19,10 @@ use crate::measure::Metric;
 #[serde(default, deny_unknown_fields, expecting = "a table")]
 pub(super) struct ExperimentFile {
     pub title: Option<String>,
+    pub conclusion: Option<String>,
     pub description: String,
     pub source: String,
+    pub metrics: Vec<Metric>,
     pub seed: u64,
     pub trials: Option<NonZeroU64>,
     #[serde(rename = "full-trials")]
@@ -105,6 +107,11 @@ impl Block {
             ("round", &self.round),
             ("strategy", &self.strategy),
         ]
+    }
+
+    /// Returns the keys of all conditions, in the order of [`Block::conditions`].
+    pub(super) fn keys() -> [&'static str; 19] {
+        Block::default().conditions().map(|(key, _)| key)
     }
 
     /// Returns the axes of the matrix: the conditions, then the variables. Those that this block

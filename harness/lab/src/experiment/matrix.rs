@@ -1,12 +1,12 @@
-//! Expansion of a block into every combination of its values.
+//! Expansion of a block into every combination of its values, and the labels of the results.
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools as _;
 use swelkie_protocol::diagnostic::Spanned;
 
 use super::file::{Block, Values};
 use crate::cell::STRATEGY;
-use crate::threshold::TARGET;
 
 /// One value for each condition and variable.
 pub(crate) type Combination = BTreeMap<String, Spanned<String>>;
@@ -28,46 +28,56 @@ pub(crate) fn combinations(axes: &[(&str, &Values)]) -> Vec<Combination> {
     product
 }
 
-/// Labels the cells of an experiment with the values that are not the same in all of them.
-pub(super) struct Labeler<'a> {
-    /// The names of those values, in order of first appearance.
-    varying: Vec<&'a str>,
+/// `(name, value)` pairs, with the values as written in the experiment.
+type Pairs = Vec<(String, String)>;
+
+/// The values that may tell a cell from the others.
+pub(super) struct Description {
+    /// The strategy with its parameters.
+    pub spec: String,
+    /// The name of the strategy.
+    pub strategy: String,
+    /// The parameters that `spec` sets.
+    pub parameters: Pairs,
+    /// The conditions.
+    pub conditions: Pairs,
 }
 
-impl<'a> Labeler<'a> {
-    pub(super) fn new(combinations: &'a [Combination]) -> Labeler<'a> {
-        let mut varying: Vec<&str> = Vec::new();
-        for name in combinations.iter().flat_map(Combination::keys) {
-            let first = combinations[0].get(name);
-            let differs = combinations.iter().any(|values| values.get(name) != first);
-            if differs && !varying.contains(&name.as_str()) {
-                varying.push(name);
-            }
-        }
+/// Returns the labels of each cell: its values that are not the same in all cells.
+pub(super) fn labels(cells: &[Description]) -> Vec<Pairs> {
+    // The parameters of a single strategy each get a column, which is narrower than whole specs.
+    let has_one_strategy = cells.iter().map(|cell| &cell.strategy).all_equal();
+    let values: Vec<Pairs> = cells
+        .iter()
+        .map(|cell| cell.values(has_one_strategy))
+        .collect();
 
-        // A strategy label already shows the values of its variables.
-        if varying.contains(&STRATEGY) {
-            let conditions = Block::default().conditions().map(|(key, _)| key);
-            varying.retain(|name| conditions.contains(name) || *name == TARGET);
-        }
-        Labeler { varying }
+    let mut all_labels = Vec::new();
+    for own in &values {
+        let mut labels = own.clone();
+        labels.retain(|label| !values.iter().all(|other| other.contains(label)));
+        all_labels.push(labels);
     }
+    all_labels
+}
 
-    /// Returns the labels of the cell with `values`. `strategy` has its variables substituted.
-    pub(super) fn labels(&self, strategy: &str, values: &Combination) -> Vec<(String, String)> {
-        let mut labels = Vec::new();
-        for &name in &self.varying {
-            if name == STRATEGY {
-                labels.push((name.to_owned(), strategy.to_owned()));
-            } else if let Some(value) = values.get(name) {
-                labels.push((name.to_owned(), value.get_ref().clone()));
-            }
+impl Description {
+    /// Returns the conditions, followed by the strategy or, if `by_parameter`, by its parameters.
+    fn values(&self, by_parameter: bool) -> Pairs {
+        let mut values = self.conditions.clone();
+        if !by_parameter {
+            values.push((STRATEGY.to_owned(), self.spec.clone()));
+            return values;
         }
 
-        // A cell without a varying value still needs a label for its row in the tables.
-        if labels.is_empty() {
-            labels.push((STRATEGY.to_owned(), strategy.to_owned()));
+        for (name, value) in &self.parameters {
+            let label = if Block::keys().contains(&name.as_str()) {
+                format!("{}.{name}", self.strategy)
+            } else {
+                name.clone()
+            };
+            values.push((label, value.clone()));
         }
-        labels
+        values
     }
 }

@@ -5,9 +5,10 @@
 //! values, which the measurements are checked against.
 //!
 //! ```text
-//!   experiment.toml ─► file ─► expand ─► cells ─► runner ─► results ─► store, table, html
+//!   experiment.toml ─► file ─► expand ─► cells ─► runner ─► results ─► store, conclusion, table, html
 //! ```
 
+pub mod conclusion;
 mod expand;
 mod file;
 pub mod html;
@@ -29,6 +30,7 @@ use swelkie_protocol::Seed;
 use swelkie_protocol::diagnostic::{Diagnostic, Source, Spanned};
 
 use crate::cell::Cell;
+use crate::measure::Metric;
 use crate::threshold::Search;
 use file::ExperimentFile;
 pub use file::{Block, SearchBlock, Values};
@@ -47,10 +49,14 @@ pub struct Experiment {
     pub name: String,
     /// The title of the report.
     pub title: String,
+    /// The author's answer in a sentence or two, which holds if the expected values do.
+    pub conclusion: Option<String>,
     /// An introduction, with paragraphs separated by blank lines.
     pub description: String,
     /// The source of the expected values.
     pub source: String,
+    /// The metrics that the experiment is about. If empty, they are the default ones.
+    pub metrics: Vec<Metric>,
     /// The number of trials per cell.
     pub trials: u64,
     /// The number of trials per cell with `--full`.
@@ -88,13 +94,27 @@ impl Experiment {
         let defaults = default_block.map(Spanned::into_inner).unwrap_or_default();
         let loader = Loader::new(path, source, defaults, registry);
 
+        let searched = file
+            .threshold
+            .iter()
+            .map(|block| &block.get_ref().conditions);
+        let blocks: Vec<&Block> = file
+            .cells
+            .iter()
+            .map(Spanned::get_ref)
+            .chain(searched)
+            .collect();
+        expand::check_variables(&loader, &blocks)?;
+
         let trials = file.trials.map_or(DEFAULT_TRIALS, NonZeroU64::get);
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         Ok(Experiment {
             title: file.title.unwrap_or_else(|| name.to_string()),
             name: name.into_owned(),
+            conclusion: file.conclusion,
             description: file.description,
             source: file.source,
+            metrics: file.metrics,
             trials,
             full_trials: match file.full_trials {
                 Some(trials) => trials.get(),
@@ -129,8 +149,10 @@ impl Experiment {
         Ok(Experiment {
             name: format!("{name}-{digest:08x}"),
             title,
+            conclusion: None,
             description: String::new(),
             source: String::new(),
+            metrics: Vec::new(),
             trials: 0,
             full_trials: 0,
             seed,

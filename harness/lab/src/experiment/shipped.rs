@@ -45,9 +45,10 @@ pub fn list() -> impl Iterator<Item = (&'static str, String)> {
 /// # Errors
 /// Returns an error if there is no such experiment.
 pub fn find(name: &str) -> Result<Experiment, UnknownExperiment> {
+    let respelled = name.replace("neighbour", "neighbor");
     FILES
         .iter()
-        .find(|(shipped, _)| *shipped == name)
+        .find(|(shipped, _)| *shipped == respelled)
         .map(parse)
         .ok_or_else(|| UnknownExperiment(name.to_owned()))
 }
@@ -69,6 +70,7 @@ mod tests {
                 "{name}"
             );
             assert!(!experiment.source.is_empty(), "{name}");
+            assert!(experiment.conclusion.is_some(), "{name}");
         }
     }
 }

@@ -2,32 +2,31 @@
 
 use std::io::{self, Write};
 
+use itertools::Itertools as _;
 use swelkie_protocol::text;
+use swelkie_protocol::units::exact_fraction;
 
 use crate::Milestone;
+use crate::effect::{Ineffective, Reason};
 use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::Metric;
 use crate::result::CellResult;
 use crate::threshold::{Candidates, Threshold};
 
-/// Returns the metrics to show if the user selects none.
-///
-/// Metrics without data are omitted. If a cell reaches all nodes in fewer than half of its trials,
-/// partial-coverage metrics are added, because they are more informative.
+/// Returns the metrics to show: those that were `chosen`, or else reliability, latency and cost.
 #[must_use]
-pub fn default_metrics(results: &[CellResult]) -> Vec<Metric> {
-    let reached_all = Metric::Reached(Milestone::P100);
-    let rounds = Metric::Rounds(Milestone::P100);
+pub fn shown_metrics(chosen: &[Metric], results: &[CellResult]) -> Vec<Metric> {
+    if !chosen.is_empty() {
+        return chosen.to_vec();
+    }
 
-    let mut metrics = vec![reached_all];
-    if measured_values(results, reached_all).any(|fraction| fraction < 0.5) {
-        metrics.extend([Metric::Reached(Milestone::P50), Metric::Coverage]);
-    }
-    if measured_values(results, rounds).next().is_some() {
-        metrics.push(rounds);
-    }
-    metrics.extend([Metric::MessagesPerNode, Metric::BytesPerBroadcast]);
+    let mut metrics = vec![
+        Metric::Reached(Milestone::P100),
+        Metric::Time(Milestone::P100),
+        Metric::MessagesPerNode,
+    ];
+    // A rejected broadcast counts against the reliability, but is not the strategy's fault.
     if measured_values(results, Metric::Rejected).any(|fraction| fraction > 0.0) {
         metrics.push(Metric::Rejected);
     }
@@ -70,13 +69,8 @@ type Labels = Vec<(String, String)>;
 
 /// Returns the distinct label names in order of first appearance.
 fn label_names<'a>(label_sets: impl Iterator<Item = &'a Labels>) -> Vec<String> {
-    let mut names: Vec<String> = Vec::new();
-    for (name, _) in label_sets.flatten() {
-        if !names.contains(name) {
-            names.push(name.clone());
-        }
-    }
-    names
+    let names = label_sets.flatten().map(|(name, _)| name.clone());
+    names.unique().collect()
 }
 
 /// Returns the value for each of `names`, or an empty string if `labels` lacks it.
@@ -96,161 +90,265 @@ fn owned<const N: usize>(texts: [&str; N]) -> [String; N] {
     texts.map(str::to_owned)
 }
 
-/// Builds a table of `metrics` with one row per cell.
-#[must_use]
-pub fn metrics(results: &[CellResult], metrics: &[Metric]) -> Table {
-    let names = label_names(results.iter().map(|result| &result.labels));
-    let mut headers = names.clone();
-    headers.extend(metrics.iter().map(Metric::to_string));
-    headers.push("trials".to_owned());
+/// Returns a table with the label columns of `results`, each of which has its labels and its
+/// ineffective conditions.
+///
+/// A condition that had no effect on some result gets a column even if it does not vary, so that
+/// the row of that result can say so.
+fn label_columns(results: &[(&Labels, &[Ineffective])]) -> Table {
+    let mut headers = label_names(results.iter().map(|(labels, _)| *labels));
+    let mut constants = Labels::new();
+    for condition in results.iter().flat_map(|(_, ineffective)| *ineffective) {
+        if !headers.contains(&condition.name) {
+            headers.push(condition.name.clone());
+            constants.push((condition.name.clone(), condition.value.clone()));
+        }
+    }
 
     let mut rows = Vec::new();
-    for result in results {
-        let mut row = label_values(&names, &result.labels);
-        for &metric in metrics {
-            row.push(match result.estimate(metric, Confidence::P95) {
-                Some(estimate) => format_estimate(metric, &estimate),
-                None => NO_DATA.to_owned(),
-            });
+    for &(labels, ineffective) in results {
+        let mut row = label_values(&headers, &[labels.as_slice(), &constants].concat());
+        for (name, value) in headers.iter().zip(&mut row) {
+            if let Some(condition) = ineffective.iter().find(|condition| condition.name == *name) {
+                *value = format!("{value} {}", condition.mark());
+            }
         }
-        row.push(result.trials().to_string());
         rows.push(row);
     }
 
     Table {
-        rows,
+        text_columns: headers.len(),
         headers,
-        text_columns: names.len(),
+        rows,
+    }
+}
+
+/// Builds a table of `metrics` without their intervals, with one row per cell.
+#[must_use]
+pub fn brief(results: &[CellResult], metrics: &[Metric]) -> Table {
+    let mut table = metric_columns(results, metrics, format_brief);
+    table
+        .headers
+        .extend(metrics.iter().map(|metric| metric.heading()));
+    table
+}
+
+/// Builds a table of `metrics` with their intervals, with one row per cell.
+pub(super) fn detailed(results: &[CellResult], metrics: &[Metric]) -> Table {
+    let mut table = metric_columns(results, metrics, format_estimate);
+    table.headers.extend(metrics.iter().map(Metric::to_string));
+    table
+}
+
+/// Returns a table of labels and metrics that lacks the headers of the metrics.
+fn metric_columns(
+    results: &[CellResult],
+    metrics: &[Metric],
+    format: fn(Metric, &Estimate) -> String,
+) -> Table {
+    let labels: Vec<_> = results
+        .iter()
+        .map(|result| (&result.labels, result.ineffective.as_slice()))
+        .collect();
+    let mut table = label_columns(&labels);
+
+    for (row, result) in table.rows.iter_mut().zip(results) {
+        for &metric in metrics {
+            row.push(match result.estimate(metric, Confidence::P95) {
+                Some(estimate) => format(metric, &estimate),
+                None => NO_DATA.to_owned(),
+            });
+        }
+    }
+    table
+}
+
+/// Formats an estimate without its interval, and a fraction as a percentage.
+pub(super) fn format_brief(metric: Metric, estimate: &Estimate) -> String {
+    if metric.is_fraction() {
+        estimate.format_percent()
+    } else {
+        estimate.format_value()
     }
 }
 
 /// Formats an estimate: fractions with their interval, and other metrics as `mean ± margin`.
-#[must_use]
-pub(crate) fn format_estimate(metric: Metric, estimate: &Estimate) -> String {
-    match metric {
-        Metric::Reached(_) | Metric::Rejected | Metric::Coverage | Metric::Residue => {
-            estimate.to_string()
-        }
-        _ => estimate.format_with_margin(),
+pub(super) fn format_estimate(metric: Metric, estimate: &Estimate) -> String {
+    if metric.is_fraction() {
+        estimate.to_string()
+    } else {
+        estimate.format_with_margin()
     }
 }
 
-/// Builds a table of expected and measured values with one row per expectation.
+/// Returns the lines that belong below the tables: the size of the cells, the reasons why
+/// conditions had no effect, and the message storms.
 #[must_use]
-pub fn comparisons(results: &[CellResult]) -> Table {
-    let names = label_names(results.iter().map(|result| &result.labels));
-    let mut headers = names.clone();
-    headers.extend(owned([
-        "metric",
-        "expected",
-        "measured (99.9%)",
-        "trials",
-        "",
-    ]));
+pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
+    let mut notes = Vec::from_iter(describe_cells(cells));
 
-    let mut rows = Vec::new();
-    for result in results {
-        for comparison in result.comparisons() {
+    let of_cells = cells.iter().flat_map(|cell| &cell.ineffective);
+    let of_thresholds = thresholds
+        .iter()
+        .flat_map(|threshold| &threshold.ineffective);
+    notes.extend(
+        of_cells
+            .chain(of_thresholds)
+            .map(ToString::to_string)
+            .unique(),
+    );
+
+    for cell in cells.iter().filter(|cell| cell.measurements.storms > 0) {
+        notes.push(format!(
+            "{}: {} of {} trials ended early as message storms",
+            cell.strategy,
+            cell.measurements.storms,
+            cell.trials()
+        ));
+    }
+    notes
+}
+
+/// Describes what all cells share, as in `Each row: 5,000 trials, 25 nodes, topology grid.`
+fn describe_cells(cells: &[CellResult]) -> Option<String> {
+    let first = cells.first()?;
+    let mut parts = vec![text::counted(first.trials(), "trial", "trials")];
+
+    let columns = brief(cells, &[]).headers;
+    let lacks_column = |name: &str| columns.iter().all(|column| column != name);
+    if lacks_column("nodes") {
+        parts.push(text::counted(first.scale.nodes.into(), "node", "nodes"));
+    }
+    for name in ["topology", "strategy"] {
+        if lacks_column(name) {
+            parts.push(format!("{name} {}", first.condition(name)?));
+        }
+    }
+    Some(format!("Each row: {}.", parts.join(", ")))
+}
+
+/// The comparison of one result with its expected value, for display.
+pub struct Check {
+    /// The labels of the cell or the search.
+    pub labels: String,
+    /// The name of the metric, or of the parameter that was searched.
+    pub quantity: String,
+    /// The expected value.
+    pub expected: String,
+    /// The measurement, with its 99.9% interval.
+    pub measured: String,
+    /// The result of the comparison.
+    pub agreement: Agreement,
+}
+
+/// Compares each result that has an expected value with that value.
+#[must_use]
+pub fn checks(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<Check> {
+    let mut checks = Vec::new();
+    for cell in cells {
+        for comparison in cell.comparisons() {
             let estimate = comparison.estimate.as_ref();
-            let mut row = label_values(&names, &result.labels);
-            row.extend([
-                comparison.metric.to_string(),
-                comparison.expected.to_string(),
-                estimate.map_or(NO_DATA.to_owned(), ToString::to_string),
-                result.trials().to_string(),
-                verdict(&comparison.agreement),
-            ]);
-            rows.push(row);
+            checks.push(Check {
+                labels: cell.format_labels(),
+                quantity: comparison.metric.to_string(),
+                expected: comparison.expected.to_string(),
+                measured: estimate.map_or(NO_DATA.to_owned(), ToString::to_string),
+                agreement: comparison.agreement,
+            });
         }
     }
 
+    for threshold in thresholds {
+        let Some(agreement) = threshold.check() else {
+            continue;
+        };
+        let mut labels = threshold
+            .labels
+            .iter()
+            .map(|(name, value)| format!("{name} {value}"));
+        checks.push(Check {
+            labels: format!(
+                "{}, nodes {}, target {}",
+                labels.join(", "),
+                threshold.nodes,
+                exact_fraction(threshold.target)
+            ),
+            quantity: threshold.parameter.clone(),
+            expected: format_optional(threshold.expect.as_ref()),
+            measured: threshold.to_string(),
+            agreement,
+        });
+    }
+    checks
+}
+
+/// Builds a table of expected and measured values with one row per check.
+pub(super) fn comparisons(checks: Vec<Check>) -> Table {
+    let headers = owned(["conditions", "of", "expected", "measured (99.9%)", ""]);
+    let rows = checks.into_iter().map(|check| {
+        let verdict = check.agreement.to_string();
+        vec![
+            check.labels,
+            check.quantity,
+            check.expected,
+            check.measured,
+            verdict,
+        ]
+    });
     Table {
-        rows,
-        headers,
-        // The name of the metric is text too.
-        text_columns: names.len() + 1,
+        headers: headers.to_vec(),
+        rows: rows.collect(),
+        text_columns: 2,
     }
 }
 
-/// Formats the result of a comparison.
-fn verdict(agreement: &Agreement) -> String {
-    match agreement {
-        Agreement::Agrees(precision) => format!("agrees {precision}"),
-        Agreement::Disagrees(reason) => format!("DISAGREES: {reason}"),
-        Agreement::Inconclusive(reason) => format!("inconclusive: {reason}"),
-    }
-}
-
-/// Builds a table with one row per threshold, including any expected values.
+/// Builds a table with one row per threshold.
 #[must_use]
 pub fn thresholds(thresholds: &[Threshold]) -> Table {
-    let names = label_names(thresholds.iter().map(|threshold| &threshold.labels));
-    let has_expectations = thresholds
+    let labels: Vec<_> = thresholds
         .iter()
-        .any(|threshold| threshold.expect.is_some());
-
-    let mut headers = names.clone();
-    headers.extend(owned(["nodes", "target"]));
-    headers.push(parameter_header(thresholds));
-    headers.extend(owned(["% of peers", "P(reached-all)", "theory", "trials"]));
-    if has_expectations {
-        // The column of verdicts has no header.
-        headers.extend(owned(["expected", ""]));
-    }
-
-    let mut rows = Vec::new();
-    for threshold in thresholds {
-        let mut row = label_values(&names, &threshold.labels);
-        row.extend(threshold_columns(threshold));
-        if has_expectations {
-            row.push(format_optional(threshold.expect.as_ref()));
-            row.push(threshold.check().as_ref().map_or(String::new(), verdict));
-        }
-        rows.push(row);
-    }
-
-    Table {
-        rows,
-        headers,
-        // The number of nodes and the target identify a row too.
-        text_columns: names.len() + 2,
-    }
-}
-
-/// Names the parameters that were searched for, such as `fanout or share`.
-fn parameter_header(thresholds: &[Threshold]) -> String {
-    let mut parameters: Vec<&str> = thresholds
-        .iter()
-        .map(|threshold| threshold.parameter.as_str())
+        .map(|threshold| (&threshold.labels, threshold.ineffective.as_slice()))
         .collect();
-    parameters.dedup();
-    parameters.join(" or ")
+    let mut table = label_columns(&labels);
+
+    let mut parameters = thresholds
+        .iter()
+        .map(|threshold| &threshold.parameter)
+        .unique();
+    table.headers.extend(owned(["nodes", "target"]));
+    table
+        .headers
+        .push(format!("smallest {}", parameters.join(" or ")));
+    let has_theory = thresholds
+        .iter()
+        .any(|threshold| threshold.theory.is_some());
+    if has_theory {
+        table.headers.push("theory".to_owned());
+    }
+
+    for (row, threshold) in table.rows.iter_mut().zip(thresholds) {
+        row.push(text::grouped(threshold.nodes.into()));
+        row.push(exact_fraction(threshold.target));
+        row.push(threshold.to_string());
+        if has_theory {
+            row.push(match (threshold.theory, threshold.candidates) {
+                (None, _) => NO_DATA.to_owned(),
+                (Some(count), Candidates::Counts(_)) => count.to_string(),
+                (Some(fraction), Candidates::Fractions(_)) => {
+                    format!("{}%", format_significant(fraction * 100.0, 3))
+                }
+            });
+        }
+    }
+    table
 }
 
-/// Formats the columns from `nodes` to `trials` of the table of thresholds.
-fn threshold_columns(threshold: &Threshold) -> [String; 7] {
-    let [_, upper_bound] = threshold.values();
-    let percent_of_peers = upper_bound.map(|value| {
-        let percent = threshold.fraction_of_peers(value) * 100.0;
-        format!("{}%", format_significant(percent, 3))
-    });
-    let reached_all = threshold
-        .upper_bound_estimate()
-        .map(|estimate| estimate.to_string());
-    let theory = threshold.theory.map(|value| match threshold.candidates {
-        Candidates::Counts(_) => value.to_string(),
-        Candidates::Fractions(_) => format_significant(value, 4),
-    });
-
-    [
-        threshold.nodes.to_string(),
-        threshold.target.to_string(),
-        threshold.to_string(),
-        percent_of_peers.unwrap_or_else(|| NO_DATA.to_owned()),
-        reached_all.unwrap_or_else(|| NO_DATA.to_owned()),
-        theory.unwrap_or_else(|| NO_DATA.to_owned()),
-        threshold.trials.to_string(),
-    ]
+/// Returns the keys of the conditions that had no effect, separated by spaces, for CSV.
+fn ineffective_keys(ineffective: &[Ineffective]) -> String {
+    let certain = ineffective
+        .iter()
+        .filter(|condition| condition.reason != Reason::UndeclaredTopology);
+    certain.map(|condition| &condition.name).join(" ")
 }
 
 /// Writes all metrics as CSV, with one row per cell and metric, and one column per condition.
@@ -260,7 +358,7 @@ fn threshold_columns(threshold: &Threshold) -> [String; 7] {
 pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
     let names = label_names(results.iter().map(|result| &result.conditions));
     let mut csv = csv::Writer::from_writer(out);
-    let headers = owned(["metric", "value", "low", "high", "trials"]);
+    let headers = owned(["no-effect", "metric", "value", "low", "high", "trials"]);
     csv.write_record(names.iter().chain(&headers))?;
 
     for result in results {
@@ -270,6 +368,7 @@ pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
             };
             let mut row = label_values(&names, &result.conditions);
             row.extend([
+                ineffective_keys(&result.ineffective),
                 metric.to_string(),
                 estimate.value.to_string(),
                 format_bound(estimate.interval.low),
@@ -314,6 +413,7 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
         "reached-all",
         "theory",
         "trials",
+        "no-effect",
     ]);
     csv.write_record(headers.iter().chain(&conditions))?;
 
@@ -331,7 +431,8 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
             format_optional(high),
             format_optional(reached_all),
             format_optional(threshold.theory),
-            threshold.trials.to_string(),
+            threshold.trials().to_string(),
+            ineffective_keys(&threshold.ineffective),
         ];
         row.extend(label_values(&conditions, &threshold.labels));
         csv.write_record(row)?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use swelkie_faults as faults;
 use swelkie_network::Latency;
-use swelkie_nodes::registry::{NodeEntry, SpecError};
+use swelkie_nodes::registry::{NodeEntry, SpecError, assignments};
 use swelkie_protocol::diagnostic::{Diagnostic, Span, did_you_mean};
 use swelkie_protocol::units::{
     Unit, UnitError, parse_duration, parse_fraction, parse_rate, parse_size,
@@ -14,10 +14,11 @@ use swelkie_protocol::units::{
 use swelkie_protocol::{Peer, Seed};
 use swelkie_workloads::topology::{self, Shape, Topology};
 
+use super::file::Block;
 use super::load::Loader;
-use super::matrix::Combination;
+use super::matrix::{Combination, Description};
 use crate::cell::{
-    Cell, CellError, CellTopology, ClockMode, ScheduleFile, Until, adjacency, node_ids,
+    Cell, CellError, CellTopology, ClockMode, STRATEGY, ScheduleFile, Until, adjacency, node_ids,
 };
 use crate::{Origin, PROGRAM_HELP, executable};
 
@@ -60,7 +61,10 @@ impl<'a> CellParser<'a> {
             mean => mean,
         };
 
-        let strategy = self.strategy()?;
+        let mut strategy = self.strategy()?;
+        if self.get("topology").is_some() {
+            strategy = self.loader.registry().for_named_topology(&strategy);
+        }
 
         Ok(Cell {
             build: self.build(&strategy)?,
@@ -87,8 +91,44 @@ impl<'a> CellParser<'a> {
             horizon: self.duration("horizon")?.unwrap_or(DEFAULT_HORIZON),
             round: self.duration("round")?.unwrap_or(hop),
             full: false,
+            written: self.written_conditions(),
             labels: Vec::new(),
             expect: Vec::new(),
+        })
+    }
+
+    /// Returns the conditions that are set, apart from the strategy.
+    fn written_conditions(&self) -> Vec<(String, String)> {
+        Block::keys()
+            .into_iter()
+            .filter(|&key| key != STRATEGY)
+            .filter_map(|key| Some((key.to_owned(), self.get(key)?.to_owned())))
+            .collect()
+    }
+
+    /// Returns the values from which the labels of `cell`, which is valid, are chosen.
+    pub(super) fn description(&self, cell: &Cell) -> Result<Description, Diagnostic> {
+        // A blank in the column of most conditions means "none", but these two always have a value.
+        let mut conditions = vec![
+            ("nodes".to_owned(), cell.nodes.to_string()),
+            ("topology".to_owned(), cell.topology.to_string()),
+        ];
+        let written = cell.written.iter().cloned();
+        conditions.extend(written.filter(|(key, _)| key != "nodes" && key != "topology"));
+
+        let spec = self.strategy()?;
+        let entry = cell
+            .registry
+            .find(&spec)
+            .expect("the strategy was validated");
+        let parameters = assignments(&spec)
+            .map(|(name, value)| (name.to_owned(), value.unwrap_or_default().to_owned()))
+            .collect();
+        Ok(Description {
+            strategy: entry.name.to_owned(),
+            spec,
+            parameters,
+            conditions,
         })
     }
 
@@ -117,7 +157,9 @@ impl<'a> CellParser<'a> {
                 | CellError::Panicked { .. }
                 | CellError::MessageStorm { .. } => "strategy",
                 CellError::Topology(_) => "topology",
-                CellError::ReactiveFault { .. } | CellError::ListedOperations(_) => "faults",
+                CellError::ReactiveFault { .. }
+                | CellError::UnmodeledFault { .. }
+                | CellError::ListedOperations(_) => "faults",
                 CellError::TooLarge(_) => "broadcasts",
                 CellError::HorizonTooLong(_) => "horizon",
             };

@@ -183,11 +183,42 @@ impl Metric {
         description
     }
 
+    /// Returns the heading of the metric's column, in plain words.
+    #[must_use]
+    pub fn heading(self) -> String {
+        match self {
+            Metric::Reached(milestone) => format!("reached {}", nodes_at(milestone)),
+            Metric::Time(milestone) => format!("ms to reach {}", nodes_at(milestone)),
+            Metric::Rounds(milestone) => format!("rounds to reach {}", nodes_at(milestone)),
+            Metric::Coverage => "nodes reached".to_owned(),
+            Metric::Residue => "nodes missed".to_owned(),
+            Metric::LastTime => "ms to last delivery".to_owned(),
+            _ => self.name().replace('-', " "),
+        }
+    }
+
+    /// Returns `true` if the metric ranges from 0 to 1, and is shown as a percentage.
+    #[must_use]
+    pub fn is_fraction(self) -> bool {
+        matches!(
+            self,
+            Metric::Reached(_) | Metric::Rejected | Metric::Coverage | Metric::Residue
+        )
+    }
+
     fn entry(self) -> &'static (Metric, &'static str, &'static str) {
         METRICS
             .iter()
             .find(|(metric, _, _)| *metric == self)
             .expect("every metric is in the table")
+    }
+}
+
+fn nodes_at(milestone: Milestone) -> String {
+    match milestone {
+        Milestone::P100 => "all".to_owned(),
+        Milestone::P50 => "half".to_owned(),
+        Milestone::P90 | Milestone::P99 => format!("{}%", milestone.percent()),
     }
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::effect::Activity;
 use super::estimate::Estimate;
 use super::interval::{Confidence, Interval, Moments, Proportion};
 use super::{EndReason, Milestone, Trial};
@@ -82,6 +83,8 @@ pub struct Measurements {
     pub reached: BTreeMap<u8, u64>,
     /// The number of trials that ended in a message storm.
     pub storms: u64,
+    /// The kinds of event that occurred in any trial.
+    pub activity: Activity,
     sums: [Moments; Sum::COUNT],
 }
 
@@ -101,6 +104,7 @@ impl Measurements {
     pub(crate) fn add(&mut self, trial: &Trial, detail: Detail) {
         self.add_to_coverage_histogram(trial.min_coverage_percent(), 1);
         self.storms += u64::from(trial.end_reason == EndReason::MessageStorm);
+        self.activity |= Activity::of(trial);
 
         // Fixed-point values keep the sums exact, and so independent of the order of the trials.
         // `estimate` divides by the same scales.
@@ -152,6 +156,7 @@ impl Measurements {
             self.add_to_coverage_histogram(percent, trials);
         }
         self.storms += other.storms;
+        self.activity |= other.activity;
         for (sum, other) in self.sums.iter_mut().zip(&other.sums) {
             *sum += *other;
         }

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use swelkie_nodes::registry::{Kind, NodeEntry};
 use swelkie_protocol::text::unknown;
 
+use crate::estimate::format_trimmed;
+
 /// The candidate values of a parameter, in ascending order.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -104,7 +106,16 @@ impl Candidates {
         (candidate as f64 + 1.0) * step
     }
 
-    /// Formats a candidate for strategies and reports, with as many decimal places as the step.
+    /// Formats a value of the parameter for a reader: a fraction as a percentage.
+    #[must_use]
+    pub fn display(&self, value: f64) -> String {
+        match self {
+            Candidates::Counts(_) => value.to_string(),
+            Candidates::Fractions(_) => format!("{}%", format_trimmed(value * 100.0)),
+        }
+    }
+
+    /// Formats a candidate for strategies, with as many decimal places as the step.
     #[must_use]
     pub fn format(&self, candidate: usize) -> String {
         let places = match *self {

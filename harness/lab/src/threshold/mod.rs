@@ -20,10 +20,13 @@ mod result;
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use swelkie_nodes::registry::ParsedSpec;
 use swelkie_protocol::Seed;
+use swelkie_workloads::topology::Shape;
 
-use super::cell::{Cell, CellError};
+use super::cell::{Cell, CellError, CellTopology};
+use super::effect::Activity;
 use super::estimate::ExpectedValue;
 use super::interval::{Confidence, Interval, Proportion};
 use super::runner::{self, Control};
@@ -49,7 +52,16 @@ pub struct Search {
     pub expect: Option<ExpectedValue>,
 }
 
-/// The name of the target probability among the labels of a search.
+/// The trials of a search.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Observations {
+    /// The trials that reached all nodes, by the index of their candidate.
+    pub reached_all: BTreeMap<usize, Proportion>,
+    /// The kinds of event that occurred in any trial.
+    pub activity: Activity,
+}
+
+/// The key of the target probability among the values of a search.
 pub(crate) const TARGET: &str = "target";
 
 /// The number of intervals assumed by the Bonferroni correction.
@@ -62,6 +74,12 @@ const INITIAL_TRIALS: u64 = 1000;
 
 /// The factor by which the trials of an undecided candidate grow.
 const TRIALS_GROWTH: u64 = 4;
+
+/// The number of evenly spaced candidates below the threshold that are measured for its chart.
+const CURVE_POINTS: usize = 12;
+
+/// The number of trials for each of those candidates.
+const CURVE_TRIALS: u64 = 400;
 
 /// Returns the default limit on trials per candidate: about ten seconds on one core, at most
 /// 100,000 trials, but always at least twice [`min_trials`].
@@ -135,27 +153,33 @@ impl Search {
     /// Finds the range of the threshold: from the first candidate that may reach the target to the
     /// first one that is known to exceed it.
     fn find(&self, seed: Seed, control: Control) -> Result<Threshold, Aborted> {
-        // The trials of each candidate. The second search reuses those of the first.
-        let mut results: BTreeMap<usize, Proportion> = BTreeMap::new();
+        // The second search reuses the trials of the first.
+        let mut observed = Observations::default();
         let count = self.candidates.len();
 
         let first_possible = exponential_search(0, count, |candidate| {
-            let observed = results.entry(candidate).or_default();
-            let interval = self.measure(candidate, observed, seed, control)?;
+            let interval = self.measure(candidate, &mut observed, seed, control)?;
             Ok(interval.high >= self.target)
         })?;
         let first_certain = exponential_search(first_possible, count, |candidate| {
-            let observed = results.entry(candidate).or_default();
-            let interval = self.measure(candidate, observed, seed, control)?;
+            let interval = self.measure(candidate, &mut observed, seed, control)?;
             Ok(interval.low > self.target)
         })?;
 
-        Ok(Threshold::new(
-            self,
-            seed,
-            [first_possible, first_certain],
-            &results,
-        ))
+        // The searches leave wide gaps in the curve. Without a threshold, filling them would mean
+        // running the most expensive candidates.
+        if first_possible < count {
+            let step = first_possible.div_ceil(CURVE_POINTS).max(1);
+            for candidate in (0..first_possible).step_by(step) {
+                if !observed.reached_all.contains_key(&candidate) {
+                    let trials = CURVE_TRIALS.min(self.trials);
+                    self.extend(candidate, trials, &mut observed, seed, control)?;
+                }
+            }
+        }
+
+        let range = [first_possible, first_certain];
+        Ok(Threshold::new(self, seed, range, observed))
     }
 
     /// Adds trials of `candidate` to `observed` until its interval excludes the target or the trial
@@ -163,51 +187,72 @@ impl Search {
     fn measure(
         &self,
         candidate: usize,
-        observed: &mut Proportion,
+        observed: &mut Observations,
         seed: Seed,
         control: Control,
     ) -> Result<Interval, Aborted> {
-        let cell = self.candidate_cell(candidate);
         loop {
-            let interval = observed.interval(INTERVAL_CONFIDENCE);
-            let is_final = !interval.contains(self.target) || observed.trials >= self.trials;
-            // `observed` starts empty, unless the first search has already measured this candidate.
-            if observed.trials > 0 && is_final {
+            // There are no trials yet, unless the first search has measured this candidate.
+            let so_far = *observed.reached_all.entry(candidate).or_default();
+            let interval = so_far.interval(INTERVAL_CONFIDENCE);
+            let is_final = !interval.contains(self.target) || so_far.trials >= self.trials;
+            if so_far.trials > 0 && is_final {
                 return Ok(interval);
             }
 
-            let total = (TRIALS_GROWTH * observed.trials)
+            let total = (TRIALS_GROWTH * so_far.trials)
                 .max(INITIAL_TRIALS)
                 .min(self.trials);
-            // Only coverage matters, so none of the trials is detailed.
-            let batch = runner::run_trials(&cell, seed, observed.trials..total, 0, control)
-                .map_err(Aborted::Failed)?
-                .ok_or(Aborted::Canceled)?;
-            *observed += batch.reaching(Milestone::P100);
+            self.extend(candidate, total, observed, seed, control)?;
         }
     }
 
+    /// Runs trials of `candidate` until `observed` has `total` of them.
+    fn extend(
+        &self,
+        candidate: usize,
+        total: u64,
+        observed: &mut Observations,
+        seed: Seed,
+        control: Control,
+    ) -> Result<(), Aborted> {
+        let cell = self.candidate_cell(candidate);
+        let so_far = observed.reached_all.entry(candidate).or_default();
+
+        // Only coverage matters, so none of the trials is detailed.
+        let batch = runner::run_trials(&cell, seed, so_far.trials..total, 0, control)
+            .map_err(Aborted::Failed)?
+            .ok_or(Aborted::Canceled)?;
+        *so_far += batch.reaching(Milestone::P100);
+        observed.activity |= batch.activity;
+        Ok(())
+    }
+
     /// Returns the theoretical threshold, if there is one. Theory covers a single broadcast with
-    /// the `sample` strategy among all nodes, without a fault schedule.
+    /// the `sample` strategy among all nodes, which nothing but message loss hinders or cuts short.
     #[must_use]
     pub fn theory(&self) -> Option<f64> {
         let cell = self.candidate_cell(0);
-        let ParsedSpec { entry, settings } = cell.registry.parse(&cell.strategy).ok()?;
+        let parsed = cell.parsed_strategy();
+        let is_complete_graph = matches!(cell.topology, CellTopology::Shape(Shape::Total))
+            || parsed.follows_topology() == Some(false);
+        let may_end_early =
+            cell.idle.is_some() || cell.written.iter().any(|(key, _)| key == "horizon");
+
+        let ParsedSpec { entry, settings } = parsed;
         let is_plain_sampling = entry.name == "sample"
-            && settings.choice("among") == "others"
+            && is_complete_graph
             && settings.choice("back") == "yes"
             && cell.faults.is_none()
             && cell.immune == 0.0
             && cell.immune_hubs == 0.0
             && cell.broadcasts == 1;
-        if !is_plain_sampling {
+        if !is_plain_sampling || may_end_early {
             return None;
         }
 
         match self.parameter.as_str() {
-            "fanout" if settings.fraction("share") == 0.0 => {
-                theory::min_fanout(cell.nodes, self.target, cell.loss).map(f64::from)
-            }
+            "fanout" => theory::min_fanout(cell.nodes, self.target, cell.loss).map(f64::from),
             "share" => theory::min_share(cell.nodes, self.target, cell.loss),
             _ => None,
         }

@@ -1,14 +1,14 @@
 //! The stored result of a search: one line of JSON in `thresholds.jsonl`.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
 
-use super::{Candidates, Search, TARGET};
+use super::{Candidates, Observations, Search};
+use crate::effect::Ineffective;
 use crate::estimate::{Agreement, Estimate, ExpectedValue, FLOAT_TOLERANCE};
-use crate::interval::{Confidence, Proportion};
+use crate::interval::Confidence;
 use crate::result::VERSION;
 
 /// The widest range of counts that can confirm an expected count, in steps.
@@ -28,6 +28,8 @@ pub struct Threshold {
     /// The topology, and the other conditions that distinguish this search from others, except for
     /// `nodes` and `target`.
     pub labels: Vec<(String, String)>,
+    /// The conditions that the experiment sets, but that had no effect.
+    pub ineffective: Vec<Ineffective>,
     /// The strategy, with a placeholder for the parameter.
     pub strategy: String,
     /// The name of the parameter.
@@ -45,43 +47,37 @@ pub struct Threshold {
     /// The indices of the smallest and largest candidates that could be the threshold. An index
     /// equal to the number of candidates means that no candidate reaches the target.
     pub range: [usize; 2],
-    /// The trials at the upper end of `range`, which is known to reach the target.
-    pub upper_bound_trials: Option<Proportion>,
-    /// The total number of trials over all candidates.
-    pub trials: u64,
+    /// The trials of the candidates.
+    pub observed: Observations,
 }
 
-/// Formats as `7`, `16…17`, `23 or more, or none`, or `none`.
+/// Formats as `7`, `95.2%…95.8%`, `23 or more, or none`, or `none`.
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        let [low, high] = self.range;
-        let count = self.candidates.len();
-        if low >= count {
-            return f.write_str("none");
+        let [low, high] = self
+            .values()
+            .map(|bound| bound.map(|value| self.candidates.display(value)));
+        match (low, high) {
+            (None, _) => f.write_str("none"),
+            (Some(low), None) => write!(f, "{low} or more, or none"),
+            (Some(low), Some(high)) if low == high => f.write_str(&low),
+            (Some(low), Some(high)) => write!(f, "{low}…{high}"),
         }
-
-        f.write_str(&self.candidates.format(low))?;
-        if high >= count {
-            f.write_str(" or more, or none")?;
-        } else if high != low {
-            write!(f, "…{}", self.candidates.format(high))?;
-        }
-        Ok(())
     }
 }
 
 impl Threshold {
-    /// Creates the result of `search`. `results` holds the trials of each candidate, by index.
+    /// Creates the result of `search`.
     #[must_use]
     pub fn new(
         search: &Search,
         seed: Seed,
         range: [usize; 2],
-        results: &BTreeMap<usize, Proportion>,
+        observed: Observations,
     ) -> Threshold {
-        // The number of nodes and the target have their own columns.
+        // The number of nodes has its own column.
         let mut labels = search.cell.labels.clone();
-        labels.retain(|(name, _)| name != "nodes" && name != TARGET);
+        labels.retain(|(name, _)| name != "nodes");
         // A threshold means little without its topology, so that is shown even if it never varies.
         if !labels.iter().any(|(name, _)| name == "topology") {
             labels.push(("topology".to_owned(), search.cell.topology.to_string()));
@@ -91,6 +87,9 @@ impl Threshold {
             version: VERSION,
             key: search.key(seed),
             labels,
+            ineffective: search
+                .candidate_cell(0)
+                .ineffective_conditions(observed.activity),
             strategy: search.cell.strategy.clone(),
             parameter: search.parameter.clone(),
             candidates: search.candidates,
@@ -99,8 +98,7 @@ impl Threshold {
             expect: search.expect.clone(),
             theory: search.theory(),
             range,
-            upper_bound_trials: results.get(&range[1]).copied(),
-            trials: results.values().map(|observed| observed.trials).sum(),
+            observed,
         }
     }
 
@@ -116,17 +114,15 @@ impl Threshold {
     /// Estimates the probability of reaching all nodes at the upper bound of the threshold.
     #[must_use]
     pub(crate) fn upper_bound_estimate(&self) -> Option<Estimate> {
-        let observed = self.upper_bound_trials?;
+        let observed = *self.observed.reached_all.get(&self.range[1])?;
         Some(Estimate::proportion(observed, Confidence::P999))
     }
 
-    /// Converts a parameter value to a fraction of the n − 1 peers.
+    /// Returns the total number of trials over all candidates.
     #[must_use]
-    pub(crate) fn fraction_of_peers(&self, value: f64) -> f64 {
-        match self.candidates {
-            Candidates::Counts(_) => value / f64::from(self.nodes - 1),
-            Candidates::Fractions(_) => value,
-        }
+    pub fn trials(&self) -> u64 {
+        let candidates = self.observed.reached_all.values();
+        candidates.map(|observed| observed.trials).sum()
     }
 
     /// Compares the range with the expected threshold. Returns `None` if there is none.

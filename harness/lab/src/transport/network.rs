@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use swelkie_faults::{Action, FaultEdge, FaultStep, Plan, ProcessFault};
+use swelkie_faults::{Action, FaultEdge, FaultStep, NetworkPlan, Plan, ProcessFault};
 use swelkie_network::{
     Arrival, Endpoint, EndpointSet, FaultId, Latency, Layout, LinkFault, Links, Network,
     NetworkSettings, Packet, SendOutcome,
@@ -31,6 +31,8 @@ pub(crate) struct NetworkTransport {
     next_step: usize,
     /// For each fault, `true` if it stops nodes permanently.
     permanent: Vec<bool>,
+    /// The number of active link faults. The network settings of the schedule count as one.
+    link_faults: usize,
     /// The network. Its payloads are message handles.
     network: Network<u32>,
     states: Vec<NodeState>,
@@ -104,6 +106,7 @@ impl NetworkTransport {
             steps: plan.schedule.steps(),
             next_step: 0,
             permanent,
+            link_faults: 0,
             plan,
             states: vec![NodeState::default(); conditions.nodes as usize],
             packets: 0,
@@ -171,6 +174,14 @@ impl Transport for NetworkTransport {
         }
         self.next_step = 0;
         self.packets = 0;
+        let NetworkPlan {
+            latency,
+            fifo,
+            permanent,
+            ..
+        } = &self.plan.network;
+        self.link_faults =
+            usize::from(latency.is_some() || fifo.is_some() || !permanent.is_empty());
         self.states.fill_with(NodeState::default);
     }
 
@@ -195,6 +206,7 @@ impl Transport for NetworkTransport {
         let mut dests = shared.effects.dests.iter();
         for multicast in &shared.messages {
             counters.record_sent(now, multicast);
+            counters.trial.met_fault |= self.link_faults > 0;
             for dest in dests.by_ref().take(multicast.count as usize) {
                 // The message is stored with one copy per destination, so a duplicate or a loss
                 // changes its reference count.
@@ -212,6 +224,7 @@ impl Transport for NetworkTransport {
     }
 
     fn deliver(&mut self, members: &mut Members) {
+        members.counters.trial.met_fault |= self.link_faults > 0;
         match self.network.poll(members.shared.now) {
             None => {}
             Some(Arrival::Dropped { packet, .. }) => drop_copy(members, packet.payload),
@@ -316,6 +329,7 @@ impl NetworkTransport {
         match self.plan.schedule.faults[index].action.clone() {
             Action::Operator { .. } => unreachable!("a cell rejects operator faults"),
             Action::Link { links, fault } => {
+                self.link_faults += 1;
                 self.network
                     .start_fault(now, FaultId(index as u32), links, fault);
             }
@@ -325,6 +339,7 @@ impl NetworkTransport {
                 forever,
                 wipe,
             } => {
+                members.counters.trial.met_fault = true;
                 self.update_audience(members, index, &nodes);
                 let kill = Kill {
                     forever,
@@ -362,8 +377,8 @@ impl NetworkTransport {
                 self.kill(members, node, temporary);
                 self.end_kill(members, node);
             }
-            // A restart does not affect a node that is already down, and the lab does not model
-            // clocks or disks.
+            // A restart does not affect a node that is already down, and a cell rejects faults
+            // of clocks and disks.
             ProcessFault::Restart | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => {}
         }
     }
@@ -384,6 +399,7 @@ impl NetworkTransport {
     fn end_fault(&mut self, members: &mut Members, index: usize) {
         match self.plan.schedule.faults[index].action.clone() {
             Action::Link { .. } => {
+                self.link_faults -= 1;
                 let now = members.shared.now;
                 self.network.end_fault(now, FaultId(index as u32));
             }

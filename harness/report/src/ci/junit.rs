@@ -189,7 +189,9 @@ fn run_parameters(report: &Report) -> Vec<(&'static str, String)> {
         ("swelkie", run.swelkie.clone()),
         ("host", run.host.clone()),
     ];
-    if let Some(topology) = spec.topology() {
+    if let Some(topology) = spec.topology()
+        && !run.ignores_topology
+    {
         parameters.push(("topology", topology.to_string()));
     }
     if let Some(directory) = &run.directory {

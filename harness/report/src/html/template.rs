@@ -219,6 +219,12 @@ fn navigation(report: &Report) -> Markup {
 fn run_facts(report: &Report, data: &ReportData) -> Vec<Fact> {
     let spec = &report.spec;
     let network = match spec.topology() {
+        Some(topology) if report.run.ignores_topology => {
+            format!(
+                "latency {}, topology {topology} (no effect)",
+                spec.latency()
+            )
+        }
         Some(topology) => format!("latency {}, topology {topology}", spec.latency()),
         None => format!("latency {}", spec.latency()),
     };

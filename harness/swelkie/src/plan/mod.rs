@@ -3,6 +3,7 @@
 //! Invalid options are detected here, before any node starts.
 
 mod assertions;
+mod builtin;
 mod faults;
 mod labels;
 mod operations;
@@ -37,6 +38,7 @@ use crate::harness::Harness;
 use crate::harness::container_command;
 
 pub(crate) use assertions::effective_assertions;
+pub(crate) use builtin::{ignored_options, ignores_topology};
 pub(crate) use faults::{ResolvedFaults, read_schedule};
 pub use labels::ValueLabels;
 pub(crate) use programs::{Nodes, passed_variables};
@@ -88,6 +90,7 @@ impl Plan {
     /// Returns the same errors as [`Plan::new`].
     pub fn with_harness(spec: &RunSpec, harness: &Harness) -> Result<Plan, UsageError> {
         validate::validate(spec, harness)?;
+        let spec = &builtin::resolve(spec, &harness.registry);
         let names: Vec<NodeId> = spec
             .nodes()
             .iter()
@@ -139,7 +142,7 @@ impl Plan {
                 has_real_sockets: spec.builtin.is_none() && (!spec.sim() || spec.host_network()),
                 operation_source,
             },
-            warnings: warnings(spec, &faults, &timeouts),
+            warnings: warnings(spec, harness, &faults, &timeouts),
             faults,
             logged_node: None,
             debugged: None,
@@ -151,7 +154,8 @@ impl Plan {
         Ok(Plan { config, resolved })
     }
 
-    /// Returns the specification that the plan was built from.
+    /// Returns the specification of the run. A strategy that follows the named topology has an
+    /// explicit `among=neighbors` in it.
     #[must_use]
     pub fn spec(&self) -> &RunSpec {
         &self.resolved.spec
@@ -286,7 +290,12 @@ fn participants(spec: &RunSpec, nodes: Vec<NodeId>) -> Participants {
     }
 }
 
-fn warnings(spec: &RunSpec, faults: &ResolvedFaults, timeouts: &Timeouts) -> Vec<Warning> {
+fn warnings(
+    spec: &RunSpec,
+    harness: &Harness,
+    faults: &ResolvedFaults,
+    timeouts: &Timeouts,
+) -> Vec<Warning> {
     let about_faults = faults
         .plan
         .warnings
@@ -308,6 +317,7 @@ fn warnings(spec: &RunSpec, faults: &ResolvedFaults, timeouts: &Timeouts) -> Vec
     about_faults
         .chain(about_variables)
         .chain(about_unused)
+        .chain(builtin::warnings(spec, &harness.registry))
         .chain(faults.overridden_options(spec))
         .chain(faults.unused_wipe(spec))
         .chain(timeouts.warning.clone())

@@ -205,6 +205,7 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
             .custom_program()
             .map(|program| program.to_string_lossy().into_owned()),
         custom_node: harness.tests_custom_node(spec),
+        ignores_topology: crate::plan::ignores_topology(spec, &harness.registry),
         started: humantime::format_rfc3339_seconds(started).to_string(),
         directory: store.directory().map(ToOwned::to_owned),
         // JSON cannot hold a path that is not UTF-8.

@@ -50,6 +50,8 @@ pub struct HuntShard {
 pub struct ExperimentShard {
     /// The title of the report.
     pub title: String,
+    /// The author's conclusion.
+    pub conclusion: Option<String>,
     /// The introduction of the report.
     pub description: String,
     /// The source of the expected values.
@@ -58,7 +60,7 @@ pub struct ExperimentShard {
     pub trials: u64,
     /// The seed from which all trial seeds are derived.
     pub seed: u64,
-    /// The metrics that the user chose to show, if any.
+    /// The metrics to show, unless they are the default ones.
     pub metrics: Vec<Metric>,
     /// All cells, including those of other shards.
     pub cells: Vec<CellDefinition>,

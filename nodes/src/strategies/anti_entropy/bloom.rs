@@ -42,7 +42,7 @@ use super::{
     AMONG, AntiEntropy, BATCH, Digest, DigestReply, Entry, FLOW, Flow, INTERVAL, KeyRange, PEER,
     Summary,
 };
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, StrategyInfo, Wire, wire};
 
 /// The Bloom filter digest. See the [module documentation](self).
@@ -157,6 +157,7 @@ impl Digest for Bloom {
                 summary: "filter bits per value; 5 more bits give a tenth of the false positives",
             },
         ],
+        topology: TopologyUse::ByParameter,
         guarantees: Some(Guarantees::ALL),
     };
 

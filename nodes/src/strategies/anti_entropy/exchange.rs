@@ -26,8 +26,7 @@ use rand::RngExt as _;
 
 use super::{Flow, Message, Summary};
 use crate::parameters::{ConfigError, Settings};
-use crate::strategies::Among;
-use crate::strategy::{Context, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire};
+use crate::strategy::{Among, Context, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire};
 
 /// The tag of the timer that starts each round.
 const ROUND: Tag = Tag(0);

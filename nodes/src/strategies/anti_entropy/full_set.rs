@@ -32,7 +32,7 @@
 use super::{
     AMONG, AntiEntropy, BATCH, Digest, DigestReply, FLOW, Flow, INTERVAL, Listing, PEER, Summary,
 };
-use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::parameters::{ConfigError, Guarantees, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, StrategyInfo};
 
 /// The digest that lists all keys. With `HASH_FIRST`, the keys are sent only if the hashes of the
@@ -54,6 +54,7 @@ impl<const HASH_FIRST: bool> Digest for KeyList<HASH_FIRST> {
             "anti-entropy that sends all keys to a peer in every round"
         },
         parameters: &[INTERVAL, FLOW, PEER, AMONG, BATCH],
+        topology: TopologyUse::ByParameter,
         guarantees: Some(Guarantees::ALL),
     };
     const ASK_FIRST: bool = HASH_FIRST;

@@ -39,7 +39,7 @@ use super::listing::diff_keys;
 use super::{
     AMONG, AntiEntropy, BATCH, Digest, DigestReply, Entry, FLOW, Flow, INTERVAL, PEER, Summary,
 };
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Rumor, StrategyInfo, Wire, wire};
 
 /// The Merkle tree digest. See the [module documentation](self).
@@ -338,6 +338,7 @@ impl Digest for Merkle {
                 summary: "average number of values per leaf above which the tree gains a level",
             },
         ],
+        topology: TopologyUse::ByParameter,
         guarantees: Some(Guarantees::ALL),
     };
     const ASK_FIRST: bool = true;

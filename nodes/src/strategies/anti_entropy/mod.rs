@@ -12,7 +12,7 @@
 //! - `interval` (100ms): the time between a node's rounds.
 //! - `flow` (`push-pull`): `push`, `pull` or `push-pull`.
 //! - `peer` (`random`): choose peers at `random` or `round-robin`.
-//! - `among` (`others`): choose from all `others`, or from the topology's `neighbours`.
+//! - `among` (`others`): choose from all `others`, or from the topology's `neighbors`.
 //! - `batch` (1000): the maximum number of rumors, or 64-bit digest words, in one message.
 //!
 //! # Cost
@@ -48,6 +48,7 @@ pub(crate) mod scuttlebutt;
 mod tests;
 
 use crate::parameters::{Kind, Parameter};
+use crate::strategy::Among;
 
 pub(crate) use bloom::Bloom;
 pub(crate) use exchange::{AntiEntropy, Digest, DigestReply};
@@ -77,12 +78,7 @@ const PEER: Parameter = Parameter {
     default: "random",
     summary: "peer selection for each round: random or round-robin",
 };
-const AMONG: Parameter = Parameter {
-    name: "among",
-    kind: Kind::Choice(&["others", "neighbours"]),
-    default: "others",
-    summary: "peers to choose from: all other nodes, or the topology's neighbors",
-};
+const AMONG: Parameter = Among::PARAMETER;
 const BATCH: Parameter = Parameter {
     name: "batch",
     kind: Kind::Count,

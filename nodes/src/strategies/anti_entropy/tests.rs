@@ -239,7 +239,7 @@ fn contacts_one_peer_per_interval() {
 
 #[test]
 fn contacts_only_neighbors_if_configured() {
-    let mut probe = probe::<SetHash>("set-hash:among=neighbours");
+    let mut probe = probe::<SetHash>("set-hash:among=neighbors");
     probe.neighbors = vec![Peer(2), Peer(4)];
     let mut contacted: Vec<u32> = (0..40).flat_map(|_| probe.wait().remove(0).0).collect();
     contacted.sort_unstable();

@@ -25,7 +25,7 @@
 //! Unlike the nodes in the paper, these do not remember what they have forwarded.
 
 use super::once::Push;
-use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::parameters::{ConfigError, Guarantees, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo};
 
 /// The `flood-forever` strategy. See the [module documentation](self).
@@ -36,6 +36,7 @@ impl Strategy for Forever {
     const INFO: StrategyInfo = StrategyInfo {
         summary: "floods without duplicate suppression, which causes a broadcast storm",
         parameters: &[],
+        topology: TopologyUse::Always,
         guarantees: Some(Guarantees::NONE),
     };
     const CAUSES_STORM: bool = true;

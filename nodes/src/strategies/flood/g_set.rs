@@ -26,7 +26,7 @@
 //!   deltas until they are acknowledged.
 
 use super::replica::{BATCH, Policy, Replica};
-use crate::parameters::{Guarantees, Kind, Parameter};
+use crate::parameters::{Guarantees, Kind, Parameter, TopologyUse};
 use crate::strategy::StrategyInfo;
 
 /// The `g-set` strategy. See the [module documentation](self).
@@ -49,6 +49,7 @@ impl Policy for Periodic {
             },
             BATCH,
         ],
+        topology: TopologyUse::Never,
         guarantees: Some(Guarantees::ALL),
     };
     const INTERVAL: &'static str = "gossip";
@@ -79,7 +80,7 @@ mod tests {
         assert_eq!(
             bench.receive("c1", r#"{"type":"add","element":1,"msg_id":5}"#),
             [
-                r#"store {"neighbours":"all"}"#,
+                r#"store {"neighbors":"all"}"#,
                 r#"store {"rumor":1}"#,
                 r#"c1 {"type":"add_ok","in_reply_to":5}"#,
             ]

@@ -18,7 +18,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::parameters::{ConfigError, Guarantees, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
 /// The `flood` strategy. See the [module documentation](self).
@@ -44,6 +44,7 @@ impl Strategy for Flood {
     const INFO: StrategyInfo = StrategyInfo {
         summary: "forwards each new value to its neighbors once; in memory only",
         parameters: &[],
+        topology: TopologyUse::Always,
         guarantees: Some(Guarantees::FAULT_FREE),
     };
 
@@ -105,7 +106,7 @@ mod tests {
             node.receive("c0", topology),
             [
                 r#"c0 {"type":"topology_ok","in_reply_to":1}"#,
-                r#"store {"neighbours":["n2","n3"]}"#
+                r#"store {"neighbors":["n2","n3"]}"#
             ]
         );
         let sent = node.receive(

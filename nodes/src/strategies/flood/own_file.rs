@@ -30,7 +30,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::replica::BATCH;
-use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::parameters::{ConfigError, Guarantees, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
 /// The `own-file` strategy. See the [module documentation](self).
@@ -56,6 +56,7 @@ impl Strategy for OwnFile {
     const INFO: StrategyInfo = StrategyInfo {
         summary: "stores each new value in its own file and forwards it to its neighbors once",
         parameters: &[BATCH],
+        topology: TopologyUse::Always,
         guarantees: Some(Guarantees {
             reaches_all: true,
             tolerates_loss: false,

@@ -26,7 +26,7 @@
 //! RFC 2328 (OSPF), sections 13.3, 13.5 and 13.6, for reliable flooding in link-state routing.
 
 use super::replica::{BATCH, Policy, Replica};
-use crate::parameters::{Guarantees, Kind, Parameter};
+use crate::parameters::{Guarantees, Kind, Parameter, TopologyUse};
 use crate::strategy::StrategyInfo;
 
 /// The `flood-retry` strategy. See the [module documentation](self).
@@ -49,6 +49,7 @@ impl Policy for Eager {
             },
             BATCH,
         ],
+        topology: TopologyUse::Always,
         guarantees: Some(Guarantees::ALL),
     };
     const INTERVAL: &'static str = "retry";

@@ -40,7 +40,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
 /// The `expiring` strategy. See the [module documentation](self).
@@ -125,6 +125,7 @@ impl Strategy for Expiring {
                 summary: "period for which clients can read a value",
             },
         ],
+        topology: TopologyUse::Always,
         guarantees: Some(Guarantees::FAULT_FREE),
     };
 

@@ -37,7 +37,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
 /// The number of random members that a node tries when it looks for a stranger.
@@ -111,6 +111,7 @@ impl Strategy for Strangers {
                 summary: "time between anti-entropy rounds with a random member",
             },
         ],
+        topology: TopologyUse::Always,
         guarantees: Some(Guarantees::ALL),
     };
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::parameters::{Kind, Parameter, Settings};
-use crate::strategies::Among;
+use crate::strategy::Among;
 
 /// The parameters of rumor mongering, covering all variants in section 1.4 of Demers et al.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,12 +107,7 @@ pub(super) const PARAMETERS: &[Parameter] = &[
         default: "100ms",
         summary: "length of a cycle, in which a node makes one call",
     },
-    Parameter {
-        name: "among",
-        kind: Kind::Choice(&["others", "neighbours"]),
-        default: "others",
-        summary: "peers to call: all other nodes, or the topology's neighbors",
-    },
+    Among::PARAMETER,
     Parameter {
         name: "limit",
         kind: Kind::Number,

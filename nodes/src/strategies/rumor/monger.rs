@@ -23,7 +23,8 @@
 //!   consecutive if there is feedback. With `coin`, it is lost with probability 1/`k` in each.
 //! - `k` (4): the parameter of the counter or coin. If 0, interest is never lost.
 //! - `interval` (100ms): the length of a cycle.
-//! - `among` (`others`): call any of the `others`, or only the topology's `neighbours`.
+//! - `among`: call any of the `others`, or only the topology's `neighbors`. The default is
+//!   `neighbors` if the user names a topology.
 //! - `limit` (0): the number of calls that a node accepts per cycle, or 0 for no limit.
 //! - `hunt` (0): the number of other peers to try in the same cycle if a call is rejected.
 //!
@@ -47,7 +48,7 @@
 use super::config::{Config, PARAMETERS};
 use super::hot::{ContactOutcome, HotList};
 use super::message::{Contact, Feedback};
-use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::parameters::{ConfigError, Guarantees, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag};
 
 /// The `rumor` strategy. See the [module documentation](self).
@@ -70,6 +71,7 @@ impl Strategy for Monger {
     const INFO: StrategyInfo = StrategyInfo {
         summary: "rumor mongering: shares hot rumors with one peer per cycle until losing interest",
         parameters: PARAMETERS,
+        topology: TopologyUse::WhenNamed,
         guarantees: Some(Guarantees::NONE),
     };
 

@@ -5,8 +5,9 @@
 //!
 //! # Parameters
 //! - `fanout` (4): the number of peers to forward to.
-//! - `share` (0): if positive, forward to each peer with this probability instead.
-//! - `among` (`others`): sample from all `others`, or from the topology's `neighbours`.
+//! - `share`: if set, forward to each peer with this probability instead.
+//! - `among`: sample from all `others`, or from the topology's `neighbors`. The default is
+//!   `neighbors` if the user names a topology.
 //! - `back` (`yes`): with `no`, the sample excludes the rumor's sender.
 //!
 //! # Cost
@@ -20,10 +21,9 @@
 //! Kermarrec, Massoulié, Ganesh, "Probabilistic Reliable Dissemination in Large-Scale Systems",
 //! IEEE TPDS 14 (2003): a fanout of ln n + c reaches all n nodes with probability exp(−e^(−c)).
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
-use crate::strategies::Among;
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategies::flood::once::Push;
-use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo};
+use crate::strategy::{Among, Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo};
 
 /// The `sample` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,13 +48,12 @@ pub(super) enum SampleSize {
 }
 
 impl SampleSize {
-    /// Reads the `fanout` and `share` parameters of a node spec.
-    pub(super) fn from_settings(settings: &Settings) -> SampleSize {
-        let probability = settings.fraction("share");
-        if probability > 0.0 {
-            SampleSize::Bernoulli(probability)
-        } else {
-            SampleSize::Fixed(settings.number_u32("fanout"))
+    /// Reads the `fanout` and `share` parameters of a node spec, which may set only one of them.
+    pub(super) fn from_settings(settings: &Settings) -> Result<SampleSize, ConfigError> {
+        match (settings.is_given("fanout"), settings.is_given("share")) {
+            (true, true) => Err(ConfigError::FanoutWithShare),
+            (false, true) => Ok(SampleSize::Bernoulli(settings.fraction("share"))),
+            (_, false) => Ok(SampleSize::Fixed(settings.number_u32("fanout"))),
         }
     }
 }
@@ -89,14 +88,9 @@ impl Strategy for Sample {
                 name: "share",
                 kind: Kind::Fraction,
                 default: "0",
-                summary: "if positive, forward to each peer with this probability instead",
+                summary: "if set, forward to each peer with this probability instead",
             },
-            Parameter {
-                name: "among",
-                kind: Kind::Choice(&["others", "neighbours"]),
-                default: "others",
-                summary: "peers to sample from: all other nodes, or the topology's neighbors",
-            },
+            Among::PARAMETER,
             Parameter {
                 name: "back",
                 kind: Kind::Choice(&["yes", "no"]),
@@ -104,6 +98,7 @@ impl Strategy for Sample {
                 summary: "whether the sample may include the sender",
             },
         ],
+        topology: TopologyUse::WhenNamed,
         guarantees: Some(Guarantees::NONE),
     };
 
@@ -113,7 +108,7 @@ impl Strategy for Sample {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            size: SampleSize::from_settings(settings),
+            size: SampleSize::from_settings(settings)?,
             among: Among::from_settings(settings),
             include_sender: settings.choice("back") == "yes",
         })
@@ -179,7 +174,7 @@ mod tests {
 
     #[test]
     fn can_exclude_sender_and_non_neighbors() {
-        let spec = "sample:share=100%,among=neighbours,back=no";
+        let spec = "sample:share=100%,among=neighbors,back=no";
         let mut probe = Probe::<Sample>::new(spec, 25);
         probe.neighbors = vec![Peer(4), Peer(8), Peer(2)];
         let sent = probe.receive(8, Push { rumor: Rumor(1) });
@@ -188,7 +183,7 @@ mod tests {
 
     /// Returns the fraction of broadcasts from node 0 that reach all nodes.
     fn all_reached(probability: f64, topology: &[Vec<Peer>]) -> Mean {
-        let spec = format!("sample:share={probability},among=neighbours,back=no");
+        let spec = format!("sample:share={probability},among=neighbors,back=no");
         let size = topology.len() as u32;
         let reached: Vec<f64> = (0..2000)
             .map(|seed| {

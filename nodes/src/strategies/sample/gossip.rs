@@ -25,7 +25,7 @@
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
 /// The `gossip` strategy. See the [module documentation](self).
@@ -73,6 +73,7 @@ impl Strategy for Gossip {
                 summary: "number of initial hops that always forward; 1 means only the origin",
             },
         ],
+        topology: TopologyUse::Always,
         guarantees: Some(Guarantees::NONE),
     };
 

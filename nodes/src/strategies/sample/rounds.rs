@@ -11,10 +11,11 @@
 //!
 //! # Parameters
 //! - `fanout` (4): the number of peers per round.
-//! - `share` (0): if positive, select each peer with this probability instead.
+//! - `share`: if set, select each peer with this probability instead.
 //! - `subset` (1): the probability that a selected peer receives a given rumor.
 //! - `interval` (100ms): the length of a round.
-//! - `among` (`others`): sample from all `others`, or from the topology's `neighbours`.
+//! - `among`: sample from all `others`, or from the topology's `neighbors`. The default is
+//!   `neighbors` if the user names a topology.
 //!
 //! # Cost
 //! `fanout` messages per node for each round in which the node received new rumors, regardless of
@@ -35,9 +36,10 @@ use serde::{Deserialize, Serialize};
 use swelkie_protocol::Rng;
 
 use super::fanout::SampleSize;
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
-use crate::strategies::Among;
-use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
+use crate::strategy::{
+    Among, Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire,
+};
 
 /// The `sample-rounds` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
@@ -85,7 +87,7 @@ impl Strategy for SampleRounds {
                 name: "share",
                 kind: Kind::Fraction,
                 default: "0",
-                summary: "if positive, send to each peer with this probability instead",
+                summary: "if set, send to each peer with this probability instead",
             },
             Parameter {
                 name: "subset",
@@ -99,13 +101,9 @@ impl Strategy for SampleRounds {
                 default: "100ms",
                 summary: "length of a round",
             },
-            Parameter {
-                name: "among",
-                kind: Kind::Choice(&["others", "neighbours"]),
-                default: "others",
-                summary: "peers to sample from: all other nodes, or the topology's neighbors",
-            },
+            Among::PARAMETER,
         ],
+        topology: TopologyUse::WhenNamed,
         guarantees: Some(Guarantees::NONE),
     };
 
@@ -115,7 +113,7 @@ impl Strategy for SampleRounds {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            size: SampleSize::from_settings(settings),
+            size: SampleSize::from_settings(settings)?,
             subset: settings.fraction("subset"),
             interval: settings.duration("interval"),
             among: Among::from_settings(settings),

@@ -1,8 +1,7 @@
 //! The forwarding parameters that `hop-limit` and `visited` share.
 
 use crate::parameters::{Kind, Parameter, Settings};
-use crate::strategies::Among;
-use crate::strategy::{Context, Rumor, Strategy};
+use crate::strategy::{Among, Context, Rumor, Strategy};
 
 pub(super) const FANOUT: Parameter = Parameter {
     name: "fanout",
@@ -11,10 +10,8 @@ pub(super) const FANOUT: Parameter = Parameter {
     summary: "number of random peers to forward to; 0 for all",
 };
 pub(super) const AMONG: Parameter = Parameter {
-    name: "among",
-    kind: Kind::Choice(&["neighbours", "others"]),
-    default: "neighbours",
-    summary: "peers to forward to: the topology's neighbors, or all other nodes",
+    default: "neighbors",
+    ..Among::PARAMETER
 };
 pub(super) const MEMORY: Parameter = Parameter {
     name: "memory",

@@ -12,7 +12,7 @@
 //! # Parameters
 //! - `hops` (32): the maximum number of hops.
 //! - `fanout` (0): the number of random peers to forward to, or 0 for all.
-//! - `among` (`neighbours`): forward to the topology's `neighbours`, or to all `others`.
+//! - `among` (`neighbors`): forward to the topology's `neighbors`, or to all `others`.
 //! - `memory` (`yes`): with `no`, forward every copy instead of only the first.
 //!
 //! # Cost
@@ -34,7 +34,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::forwarding::{AMONG, FANOUT, Forwarding, MEMORY};
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
 /// The `hop-limit` strategy. See the [module documentation](self).
@@ -90,6 +90,7 @@ impl Strategy for HopLimit {
             AMONG,
             MEMORY,
         ],
+        topology: TopologyUse::ByParameter,
         guarantees: Some(Guarantees::FAULT_FREE),
     };
 

@@ -61,7 +61,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
 /// The node that acts as the hub.
@@ -321,6 +321,7 @@ impl Strategy for Hub {
                 summary: "send to the hub immediately, or just before it broadcasts",
             },
         ],
+        topology: TopologyUse::Never,
         guarantees: Some(Guarantees::FAULT_FREE),
     };
 

@@ -91,7 +91,7 @@ enum Topology {
 enum StoredLine<'a> {
     /// A delivered value.
     Rumor(#[serde(borrow)] &'a RawValue),
-    #[serde(rename = "neighbours")]
+    #[serde(rename = "neighbors")]
     Neighbors(StoredNeighbors),
     /// The node was a spare, and has been added.
     Admitted,

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_cli::App;
 use swelkie_cli::strategy::{
-    ConfigError, Context, Kind, NoRecord, Parameter, Peer, Rumor, Settings, Strategy, StrategyInfo,
-    Tag, Wire, wire,
+    Among, ConfigError, Context, Kind, NoRecord, Parameter, Peer, Rumor, Settings, Strategy,
+    StrategyInfo, Tag, TopologyUse, Wire, wire,
 };
 
 fn main() -> ExitCode {
@@ -24,6 +24,7 @@ struct Mine;
 struct Config {
     fanout: u32,
     delay: Duration,
+    among: Among,
 }
 
 /// The message that nodes exchange. Use an enum for several kinds of message.
@@ -57,7 +58,10 @@ impl Strategy for Mine {
                 default: "200ms",
                 summary: "the time between the two pushes",
             },
+            Among::PARAMETER,
         ],
+        // Push to any node, or only to neighbors if the user names a topology.
+        topology: TopologyUse::WhenNamed,
         ..StrategyInfo::DEFAULT
     };
 
@@ -69,6 +73,7 @@ impl Strategy for Mine {
         Ok(Config {
             fanout: settings.number_u32("fanout"),
             delay: settings.duration("delay"),
+            among: Among::from_settings(settings),
         })
     }
 
@@ -99,7 +104,8 @@ fn spread(rumor: Rumor, cx: &mut Context<Mine>) {
 }
 
 fn push(rumor: Rumor, cx: &mut Context<Mine>) {
-    cx.send_to_sample(cx.others(), cx.config().fanout, None, Push { rumor });
+    let peers = cx.config().among.peers(cx);
+    cx.send_to_sample(peers, cx.config().fanout, None, Push { rumor });
 }
 
 #[cfg(test)]

@@ -126,7 +126,7 @@ fn random_strategies_match_exact_expectation() {
         (
             "rounds",
             json!({"interval": 100, "latency": 100, "hops": 3}),
-            "strategy = \"sample-rounds:among=neighbours\"\nnodes = 4\ntopology = \"line\"\n\
+            "strategy = \"sample-rounds:among=neighbors\"\nnodes = 4\ntopology = \"line\"\n\
              latency = \"100ms\"",
         ),
     ] {

@@ -52,6 +52,14 @@ impl Axis {
         Axis { range, logarithmic }
     }
 
+    /// Creates a linear axis from zero to a little beyond `max`.
+    pub(super) fn up_to(max: f64) -> Axis {
+        Axis {
+            range: 0.0..max * (1.0 + LINEAR_MARGIN),
+            logarithmic: false,
+        }
+    }
+
     /// Moves a value outside the range, such as an infinite one, to the nearest end of the axis.
     pub(super) fn clamp(&self, value: f64) -> f64 {
         value.max(self.range.start).min(self.range.end)

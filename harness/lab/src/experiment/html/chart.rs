@@ -175,6 +175,18 @@ impl Chart {
         }
     }
 
+    /// Makes the y axis range from 0 to 100.
+    pub(super) fn with_percent_axis(mut self) -> Chart {
+        self.y = Axis::up_to(100.0);
+        self
+    }
+
+    /// Makes the x axis linear, from 0 to `max`.
+    pub(super) fn with_x_up_to(mut self, max: f64) -> Chart {
+        self.x = Axis::up_to(max);
+        self
+    }
+
     /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
     pub(super) fn render(&self) -> Markup {
         let x = self.x.range.clone();

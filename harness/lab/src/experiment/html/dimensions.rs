@@ -38,7 +38,7 @@ pub(super) fn group_cells(cells: &[CellResult]) -> Option<Grouping<'_>> {
             .conditions
             .iter()
             .filter(|(name, _)| name != x_name && differing.contains_key(name.as_str()))
-            .map(|(name, value)| format!("{name} {value}"))
+            .map(|(name, value)| cell.format_condition(name, value))
             .collect::<Vec<_>>()
             .join(", ");
 

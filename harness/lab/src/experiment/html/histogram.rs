@@ -20,7 +20,7 @@ const MIN_HEIGHT: f64 = 2.0;
 
 /// Renders the histogram of a cell as a `<figure>`.
 pub(super) fn histogram(cell: &CellResult) -> Markup {
-    let name = labels(cell);
+    let name = cell.format_labels();
     html! {
         figure {
             figcaption { (name) }
@@ -73,13 +73,4 @@ fn draw(canvas: &Canvas, cell: &CellResult) -> DrawResult {
 
 fn percent_label(value: &f64) -> String {
     format!("{value:.0}%")
-}
-
-/// Formats the labels of a cell on one line.
-pub(super) fn labels(cell: &CellResult) -> String {
-    cell.labels
-        .iter()
-        .map(|(name, value)| format!("{name} {value}"))
-        .collect::<Vec<_>>()
-        .join(", ")
 }

@@ -14,7 +14,7 @@ const COST: Metric = Metric::MessagesPerNode;
 const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
 
 /// The conditions that a strategy has to cope with. Cells compete only if they share all of them.
-const ENVIRONMENT: [&str; 12] = [
+pub(crate) const ENVIRONMENT: [&str; 12] = [
     "nodes",
     "latency-ms",
     "latency-shape",

@@ -1,3 +1,4 @@
+mod answers;
 mod thresholds;
 
 use insta::assert_snapshot;

@@ -1,9 +1,8 @@
-use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
 use crate::estimate::Agreement;
 use crate::runner::Control;
-use crate::threshold::{Candidates, Threshold};
+use crate::threshold::{Candidates, Observations, Threshold};
 use swelkie_nodes::Registry;
 use swelkie_protocol::Seed;
 
@@ -85,9 +84,12 @@ fn theory_applies_only_to_plain_sampling() {
         searches(&text)[0].theory().is_some()
     };
     assert!(has_theory("sample:fanout={fanout}", ", loss = \"1%\""));
-    assert!(!has_theory("sample:among=neighbours,fanout={fanout}", ""));
+    let grid = ", topology = 'grid'";
+    assert!(!has_theory("sample:fanout={fanout}", grid));
+    assert!(has_theory("sample:among=others,fanout={fanout}", grid));
+    assert!(has_theory("sample:fanout={fanout}", ", topology = 'total'"));
+    assert!(!has_theory("sample:fanout={fanout}", ", horizon = '2ms'"));
     assert!(!has_theory("sample:back=no,fanout={fanout}", ""));
-    assert!(!has_theory("sample:share=0.3,fanout={fanout}", ""));
     assert!(!has_theory("sample:fanout={fanout}", ", broadcasts = 2"));
     assert!(!has_theory("sample-rounds:fanout={fanout}", ""));
 }
@@ -96,7 +98,7 @@ fn theory_applies_only_to_plain_sampling() {
 fn narrow_range_containing_expected_value_agrees() {
     let check = |range: [usize; 2], expected: &str| {
         let search = search("fanout", 25, "0.99", &format!("expect = \"{expected}\""));
-        let threshold = Threshold::new(&search, SEED, range, &BTreeMap::new());
+        let threshold = Threshold::new(&search, SEED, range, Observations::default());
         threshold.check().expect("the search has an expected value")
     };
     let agrees = |precision: &str| Agreement::Agrees(precision.to_owned());

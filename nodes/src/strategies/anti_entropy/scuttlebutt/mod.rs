@@ -53,7 +53,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     AMONG, AntiEntropy, BATCH, Digest, DigestReply, FLOW, Flow, INTERVAL, KeyRange, PEER, Summary,
 };
-use crate::parameters::{ConfigError, Guarantees, Settings};
+use crate::parameters::{ConfigError, Guarantees, Settings, TopologyUse};
 use crate::strategy::{Context, Rumor, StrategyInfo, Wire, wire};
 
 /// The version vector digest. See the [module documentation](self).
@@ -327,6 +327,7 @@ impl Digest for Scuttlebutt {
     const INFO: StrategyInfo = StrategyInfo {
         summary: "anti-entropy with version vectors and per-origin deltas",
         parameters: &[INTERVAL, FLOW, PEER, AMONG, BATCH],
+        topology: TopologyUse::ByParameter,
         guarantees: Some(Guarantees::ALL),
     };
 

@@ -73,7 +73,7 @@ use std::time::Duration;
 
 use swelkie_protocol::hierarchy::{Hierarchy, HierarchyShape, Unit};
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Priority, Rumor, Strategy, StrategyInfo, Tag};
 use link::PeerLink;
 
@@ -307,6 +307,7 @@ impl Strategy for Leader {
                 "delay before checking that a leader that acknowledged a value is still up",
             ),
         ],
+        topology: TopologyUse::Never,
         guarantees: Some(Guarantees::ALL),
     };
 

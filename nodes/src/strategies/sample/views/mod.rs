@@ -39,7 +39,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
 
 /// The `views` strategy. See the [module documentation](self).
@@ -144,6 +144,7 @@ impl Strategy for RandomViews {
                 summary: "time to wait for a link's confirmation; doubles with each attempt",
             },
         ],
+        topology: TopologyUse::Never,
         guarantees: Some(Guarantees::FAULT_FREE),
     };
 

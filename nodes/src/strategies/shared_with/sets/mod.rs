@@ -24,7 +24,7 @@
 //! - `interval` (100ms): the length of a round.
 //! - `retry` (500ms): the time to wait for an acknowledgment before a peer is eligible again.
 //! - `batch` (1000): the maximum number of rumors per message.
-//! - `among` (`others`): a complete set has all `others`, or the topology's `neighbours`.
+//! - `among` (`others`): a complete set has all `others`, or the topology's `neighbors`.
 //!
 //! # Cost
 //! Each pair of nodes exchanges each rumor once, or twice if the messages cross. That is n(n−1)/2
@@ -46,9 +46,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
-use crate::strategies::{Among, GossipMessage};
-use crate::strategy::{Context, Neighbors, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
+use crate::strategies::GossipMessage;
+use crate::strategy::{
+    Among, Context, Neighbors, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire,
+};
 
 /// The `shared-with` strategy. See the [module documentation](self).
 #[derive(Debug, Default)]
@@ -274,13 +276,9 @@ impl Strategy for SharedWith {
                 default: "1000",
                 summary: "maximum number of values per message",
             },
-            Parameter {
-                name: "among",
-                kind: Kind::Choice(&["others", "neighbours"]),
-                default: "others",
-                summary: "peers to send to: all other nodes, or the topology's neighbors",
-            },
+            Among::PARAMETER,
         ],
+        topology: TopologyUse::ByParameter,
         guarantees: Some(Guarantees::ALL),
     };
     const DURABLE: bool = true;

@@ -122,7 +122,7 @@ fn restarted_node_skips_stored_holders() {
 
 #[test]
 fn sends_only_to_neighbors_if_configured() {
-    let mut probe = Probe::<SharedWith>::new("shared-with:among=neighbours,on=send", 9);
+    let mut probe = Probe::<SharedWith>::new("shared-with:among=neighbors,on=send", 9);
     probe.neighbors = vec![Peer(2), Peer(7)];
     probe.broadcast(5);
     assert_eq!(run_rounds(&mut probe, 99), [[2, 7]]);
@@ -151,7 +151,7 @@ fn read_counts(cluster: &mut Cluster) -> Vec<usize> {
 #[test]
 fn on_ack_tolerates_loss_partitions_and_kills() {
     for seed in 0..5 {
-        for spec in ["shared-with", "shared-with:among=neighbours"] {
+        for spec in ["shared-with", "shared-with:among=neighbors"] {
             let mut cluster = cluster(seed, spec);
             cluster.set_loss(0.5);
             broadcast(&mut cluster, 0..30);

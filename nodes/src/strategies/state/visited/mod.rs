@@ -21,7 +21,7 @@
 //! - `list` (`sent`): `sent` or `path`.
 //! - `hops` (0): the maximum number of hops, or 0 for no limit.
 //! - `fanout` (0): the number of random unlisted peers to forward to, or 0 for all.
-//! - `among` (`neighbours`): forward to the topology's `neighbours`, or to all `others`.
+//! - `among` (`neighbors`): forward to the topology's `neighbors`, or to all `others`.
 //! - `memory` (`yes`): with `no`, forward every copy instead of only the first.
 //!
 //! # Cost
@@ -43,7 +43,7 @@
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::forwarding::{AMONG, FANOUT, Forwarding, MEMORY};
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Wire, wire};
 
 /// The `visited` strategy. See the [module documentation](self).
@@ -135,6 +135,7 @@ impl Strategy for Visited {
             AMONG,
             MEMORY,
         ],
+        topology: TopologyUse::ByParameter,
         guarantees: Some(Guarantees::FAULT_FREE),
     };
 

@@ -58,7 +58,7 @@ use std::time::Duration;
 use rand::RngExt as _;
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, Peer, Rumor, Strategy, StrategyInfo, Tag};
 use log::HubLog;
 use message::{Down, LogPosition, Message, WasHub};
@@ -416,6 +416,7 @@ impl Strategy for HubAcked {
                 summary: "time that a reply may take, beyond `down` or `ack`, before it times out",
             },
         ],
+        topology: TopologyUse::Never,
         guarantees: Some(Guarantees::ALL),
     };
 

@@ -19,7 +19,7 @@ pub(crate) enum Message {
         steps: u64,
     },
     /// A request to add the sender to the receiver's active view.
-    #[serde(rename = "neighbour")]
+    #[serde(rename = "neighbor")]
     Neighbor {
         /// `true` for a high-priority request, which the receiver must accept.
         urgent: bool,

@@ -54,7 +54,7 @@ use std::time::Duration;
 
 use swelkie_protocol::Time;
 
-use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings};
+use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag};
 use message::Message;
 use views::{PartialViews, ViewSizes};
@@ -339,6 +339,7 @@ impl Strategy for Plumtree {
                 summary: "time between heartbeats",
             },
         ],
+        topology: TopologyUse::Never,
         guarantees: Some(Guarantees::ALL),
     };
 

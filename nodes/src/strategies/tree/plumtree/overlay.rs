@@ -1,10 +1,10 @@
 //! The HyParView membership protocol, which maintains the overlay.
 //!
 //! ```text
-//!   n9 ─ join ─► n4 ─ forward-join ─► its neighbors ─ … 6 steps ─► n7 ─ neighbour ─► n9
+//!   n9 ─ join ─► n4 ─ forward-join ─► its neighbors ─ … 6 steps ─► n7 ─ neighbor ─► n9
 //!   every tick:     alive ─► all neighbors and one non-neighbor
 //!   after 5 ticks:  an unresponsive neighbor is dropped and a passive peer is promoted:
-//!                   n9 ─ neighbour ─► n3 ─ accept ─► n9
+//!                   n9 ─ neighbor ─► n3 ─ accept ─► n9
 //!   every 4 ticks:  a shuffle of 6 steps exchanges passive peers
 //! ```
 //!

@@ -1,0 +1,151 @@
+//! Detection of the conditions that an experiment sets, but that do not affect a cell.
+//!
+//! A result that is labeled with such a condition would be misread, so every table, sentence and
+//! chart marks the condition.
+
+use std::fmt;
+use std::ops::BitOrAssign;
+
+use serde::{Deserialize, Serialize};
+use swelkie_protocol::Seed;
+use swelkie_workloads::topology::Shape;
+
+use crate::Trial;
+use crate::cell::{Cell, CellTopology, ClockMode};
+
+/// The kinds of event that occurred in at least one trial.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Activity {
+    /// `true` if a timer fired.
+    pub timers: bool,
+    /// `true` if a fault may have affected a node or a message.
+    pub faults: bool,
+}
+
+impl Activity {
+    pub(crate) fn of(trial: &Trial) -> Activity {
+        Activity {
+            timers: trial.traffic.timers > 0,
+            faults: trial.met_fault,
+        }
+    }
+}
+
+impl BitOrAssign for Activity {
+    fn bitor_assign(&mut self, other: Activity) {
+        self.timers |= other.timers;
+        self.faults |= other.faults;
+    }
+}
+
+/// A condition that an experiment sets, but that does not affect a cell.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ineffective {
+    /// The key of the condition.
+    pub name: String,
+    /// The value, as written in the experiment.
+    pub value: String,
+    /// The reason why the condition has no effect.
+    pub reason: Reason,
+}
+
+/// The reason why a condition has no effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reason {
+    /// The strategy chooses its peers without regard to the topology.
+    IgnoresTopology,
+    /// The strategy does not declare whether it follows the topology, so the effect is unknown.
+    UndeclaredTopology,
+    /// No timer fired, so there were no rounds to synchronize.
+    NoRounds,
+    /// The fraction of immune nodes rounds to none.
+    NoNodes,
+    /// A single broadcast has no interval.
+    SingleBroadcast,
+    /// The fault schedule has its own latency.
+    LatencyOverridden,
+    /// No fault affected a node, or was active while a message was sent or received.
+    FaultsMissed,
+}
+
+impl Ineffective {
+    /// Returns the words that follow the value of the condition in tables and charts.
+    #[must_use]
+    pub fn mark(&self) -> &'static str {
+        match self.reason {
+            Reason::UndeclaredTopology => "(effect unknown)",
+            _ => "(no effect)",
+        }
+    }
+}
+
+/// Explains the [mark](Ineffective::mark), as in `clocks (no effect): the strategy has no rounds`.
+impl fmt::Display for Ineffective {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let reason = match self.reason {
+            Reason::IgnoresTopology => "the strategy sends to other nodes than its neighbors",
+            Reason::UndeclaredTopology => "the strategy's `INFO` does not declare a `topology`",
+            Reason::NoRounds => "the strategy has no rounds",
+            Reason::NoNodes => "the percentage rounds to no node",
+            Reason::SingleBroadcast => "there is only one broadcast",
+            Reason::LatencyOverridden => "the fault schedule sets the latency",
+            Reason::FaultsMissed => "no fault was active while messages were sent or received",
+        };
+        write!(f, "{} {}: {reason}", self.name, self.mark())
+    }
+}
+
+impl Cell {
+    /// Returns the written conditions that had no effect on trials with this `activity`.
+    pub(crate) fn ineffective_conditions(&self, activity: Activity) -> Vec<Ineffective> {
+        let mut conditions = Vec::new();
+        for (name, value) in &self.written {
+            if let Some(reason) = self.why_ineffective(name, activity) {
+                conditions.push(Ineffective {
+                    name: name.clone(),
+                    value: value.clone(),
+                    reason,
+                });
+            }
+        }
+        conditions
+    }
+
+    fn why_ineffective(&self, key: &str, activity: Activity) -> Option<Reason> {
+        match key {
+            "topology" => self.why_topology_is_ineffective(),
+            "clocks" if self.clocks == ClockMode::Synchronized && !activity.timers => {
+                Some(Reason::NoRounds)
+            }
+            "immune" if self.rounds_to_no_node(self.immune) => Some(Reason::NoNodes),
+            "immune-hubs" if self.rounds_to_no_node(self.immune_hubs) => Some(Reason::NoNodes),
+            "every" if self.broadcasts == 1 => Some(Reason::SingleBroadcast),
+            "latency" if self.schedule_sets_latency() => Some(Reason::LatencyOverridden),
+            "faults" if self.faults.is_some() && !activity.faults => Some(Reason::FaultsMissed),
+            _ => None,
+        }
+    }
+
+    fn why_topology_is_ineffective(&self) -> Option<Reason> {
+        // A strategy that sends to whomever it likes does follow the complete graph.
+        if matches!(self.topology, CellTopology::Shape(Shape::Total)) {
+            return None;
+        }
+        match self.parsed_strategy().follows_topology() {
+            Some(true) => None,
+            Some(false) => Some(Reason::IgnoresTopology),
+            None => Some(Reason::UndeclaredTopology),
+        }
+    }
+
+    fn rounds_to_no_node(&self, fraction: f64) -> bool {
+        fraction > 0.0 && self.count_nodes(fraction) == 0
+    }
+
+    fn schedule_sets_latency(&self) -> bool {
+        // The network settings of a schedule do not depend on the seed.
+        let plan = self.draw_faults(Seed(0)).ok().flatten();
+        plan.is_some_and(|plan| plan.network.latency.is_some())
+    }
+}

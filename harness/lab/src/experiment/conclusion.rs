@@ -1,0 +1,233 @@
+//! The answer of an experiment in a sentence or two, derived from its results.
+
+use itertools::Itertools as _;
+use swelkie_protocol::text::{counted, grouped, list};
+use swelkie_protocol::units::exact_fraction;
+use swelkie_workloads::topology::Shape;
+
+use super::table::format_brief;
+use crate::Milestone;
+use crate::cell::{Cell, CellTopology};
+use crate::effect::{Ineffective, Reason};
+use crate::estimate::{Estimate, format_percent_up};
+use crate::interval::{Confidence, Interval};
+use crate::measure::Metric;
+use crate::result::CellResult;
+use crate::threshold::{Candidates, Search, Threshold};
+
+const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
+const COST: Metric = Metric::MessagesPerNode;
+
+/// The fraction of trials in which a strategy must reach all nodes to be recommended.
+const RELIABLE: f64 = 0.99;
+
+/// The maximum number of strategies that a sentence names.
+const MAX_NAMED: usize = 3;
+
+/// Returns the sentences that summarize `cells`, or none if there are no cells.
+#[must_use]
+pub fn of_cells(cells: &[CellResult]) -> Vec<String> {
+    let (Some(reliability), Some(cost)) = (range(cells, RELIABILITY), range(cells, COST)) else {
+        return Vec::new();
+    };
+    let overview = format!(
+        "All nodes were reached in {reliability} of the trials, with {cost} messages per node."
+    );
+    [overview].into_iter().chain(recommend(cells)).collect()
+}
+
+/// Formats the lowest and highest value of `metric`, such as `14% to 99.2%`.
+fn range(cells: &[CellResult], metric: Metric) -> Option<String> {
+    let (lowest, highest) = cells
+        .iter()
+        .filter_map(|cell| cell.estimate(metric, Confidence::P95))
+        .minmax_by(|left, right| left.value.total_cmp(&right.value))
+        .into_option()?;
+    let bounds = [lowest, highest].map(|bound| format_brief(metric, &bound));
+    Some(bounds.iter().dedup().join(" to "))
+}
+
+/// Names the cheapest reliable strategy, if several were measured under the same conditions.
+fn recommend(cells: &[CellResult]) -> Option<String> {
+    let strategies: Vec<Vec<&CellResult>> = cells
+        .iter()
+        .map(|cell| &cell.strategy)
+        .unique()
+        .map(|spec| cells.iter().filter(|cell| cell.strategy == *spec).collect())
+        .collect();
+    let is_fair = strategies.iter().map(|rows| environments(rows)).all_equal();
+    if strategies.len() < 2 || !is_fair {
+        return None;
+    }
+
+    let mut reliable = Vec::new();
+    for rows in &strategies {
+        let mut estimates = rows.iter().filter_map(|row| estimate(row, RELIABILITY));
+        if estimates.all(|reliability| reliability.value >= RELIABLE) {
+            reliable.push((rows[0].strategy.as_str(), total_cost(rows)?));
+        }
+    }
+
+    let target = exact_fraction(RELIABLE);
+    let scope = match strategies[0].len() {
+        1 => "",
+        _ => " under all conditions",
+    };
+    let Some(bound) = reliable.iter().map(|(_, cost)| cost.high).reduce(f64::min) else {
+        return Some(format!("No strategy achieved {target}{scope}."));
+    };
+
+    // Strategies whose intervals overlap are tied.
+    let cheapest: Vec<String> = reliable
+        .iter()
+        .filter(|(_, cost)| cost.low <= bound)
+        .map(|(spec, _)| format!("`{spec}`"))
+        .collect();
+    let names = list(&cheapest, MAX_NAMED);
+    Some(if cheapest.len() == 1 && reliable.len() == 1 {
+        format!("Only {names} achieved {target}{scope}.")
+    } else {
+        format!(
+            "Of the strategies that achieved {target}{scope}, {names} sent the fewest messages."
+        )
+    })
+}
+
+fn estimate(cell: &CellResult, metric: Metric) -> Option<Estimate> {
+    cell.estimate(metric, Confidence::P95)
+}
+
+/// Returns the conditions that each of the `cells` had to cope with, in a canonical order.
+fn environments<'a>(cells: &[&'a CellResult]) -> Vec<Vec<Option<&'a str>>> {
+    let names = super::html::ENVIRONMENT.into_iter().chain(["topology"]);
+    cells
+        .iter()
+        .map(|cell| names.clone().map(|name| cell.condition(name)).collect())
+        .sorted()
+        .collect()
+}
+
+/// Returns the bounds of the sum of the `cells`' messages per node.
+fn total_cost(cells: &[&CellResult]) -> Option<Interval> {
+    let mut total = Interval {
+        low: 0.0,
+        high: 0.0,
+    };
+    for cell in cells {
+        let cost = estimate(cell, COST)?.interval;
+        total.low += cost.low;
+        total.high += cost.high;
+    }
+    Some(total)
+}
+
+/// Returns a sentence for the first threshold, and one for the last that is comparable to it.
+/// `thresholds` are the results of the first `searches`.
+#[must_use]
+pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<String> {
+    let results: Vec<(&Search, &Threshold)> = searches.iter().zip(thresholds).collect();
+    let Some((first, others)) = results.split_first() else {
+        return Vec::new();
+    };
+    let last = others
+        .iter()
+        .rfind(|(search, _)| search.target == first.0.target)
+        .or(others.last());
+
+    [first]
+        .into_iter()
+        .chain(last)
+        .map(|(search, threshold)| sentence(search, threshold))
+        .collect()
+}
+
+/// States a threshold, as in `On a grid of 25 nodes, a node must forward to 96% of its neighbors
+/// for 99% of the values to reach all nodes.`
+fn sentence(search: &Search, threshold: &Threshold) -> String {
+    let cell = search.candidate_cell(0);
+    let setting = describe_setting(&cell, &threshold.ineffective);
+    let parameter = &search.parameter;
+    let subjects = if cell.broadcasts == 1 {
+        "values"
+    } else {
+        "trials"
+    };
+    let goal = format!(
+        "for {} of the {subjects} to reach all nodes",
+        exact_fraction(search.target)
+    );
+
+    let [lowest_possible, Some(sufficient)] = threshold.values() else {
+        let last = search.candidates.value(search.candidates.len() - 1);
+        let last = search.candidates.display(last);
+        return match threshold.values()[0] {
+            None => format!("{setting}, not even {parameter}={last} is enough {goal}."),
+            Some(_) => format!(
+                "{setting}, more trials are needed to tell whether {parameter}={last} is enough {goal}."
+            ),
+        };
+    };
+    let value = match search.candidates {
+        Candidates::Counts(_) => sufficient.to_string(),
+        Candidates::Fractions(_) => format_percent_up(sufficient),
+    };
+    // A smaller count that is too close to the target to decide may also be enough.
+    let value = match (search.candidates, lowest_possible) {
+        (Candidates::Counts(_), Some(low)) if low < sufficient => format!("{low} to {value}"),
+        _ => value,
+    };
+
+    let parsed = cell.parsed_strategy();
+    let is_on_sparse_graph = parsed.follows_topology() == Some(true)
+        && !matches!(cell.topology, CellTopology::Shape(Shape::Total));
+    let peers = if is_on_sparse_graph {
+        "its neighbors"
+    } else {
+        "the other nodes"
+    };
+    // The same parameter means something else to other strategies: the `share` of `gossip` is the
+    // probability of forwarding at all.
+    let name = parsed.entry.name;
+    match (name, parameter.as_str()) {
+        ("sample", "fanout" | "share") => {
+            format!("{setting}, a node must forward to {value} of {peers} {goal}.")
+        }
+        _ => format!("{setting}, `{name}` needs a {parameter} of {value} {goal}."),
+    }
+}
+
+/// Describes the conditions that had an effect, as in `On a grid of 25 nodes with 5% loss`.
+pub(super) fn describe_setting(cell: &Cell, ineffective: &[Ineffective]) -> String {
+    let nodes = counted(cell.nodes.into(), "node", "nodes");
+    let topology_reason = ineffective
+        .iter()
+        .map(|condition| condition.reason)
+        .find(|reason| matches!(reason, Reason::IgnoresTopology | Reason::UndeclaredTopology));
+    let cluster = match &cell.topology {
+        _ if topology_reason.is_some() => format!("In a cluster of {nodes}"),
+        CellTopology::Shape(Shape::Total) => format!("On a complete graph of {nodes}"),
+        CellTopology::Shape(shape @ (Shape::Grid | Shape::Line | Shape::Ring | Shape::Star)) => {
+            format!("On a {shape} of {nodes}")
+        }
+        CellTopology::Shape(Shape::Tree { branching }) => {
+            format!("On a {}-ary tree of {nodes}", grouped(*branching as u64))
+        }
+        topology => format!("On {nodes} in the topology {topology}"),
+    };
+
+    let mut others = Vec::new();
+    for (name, value) in &cell.written {
+        let had_effect = ineffective.iter().all(|condition| condition.name != *name);
+        match name.as_str() {
+            "nodes" | "topology" => {}
+            "loss" => others.push(format!("{} loss", exact_fraction(cell.loss))),
+            _ if had_effect => others.push(format!("{name} {value}")),
+            _ => {}
+        }
+    }
+    if others.is_empty() {
+        cluster
+    } else {
+        format!("{cluster} with {}", list(&others, others.len()))
+    }
+}

@@ -1,0 +1,150 @@
+//! Charts of threshold searches.
+
+use std::collections::BTreeMap;
+
+use itertools::Itertools as _;
+use swelkie_protocol::units::exact_fraction;
+
+use super::chart::{Chart, Point, Series};
+use super::scaled_point;
+use crate::estimate::Estimate;
+use crate::experiment::conclusion::describe_setting;
+use crate::interval::{Confidence, Proportion};
+use crate::threshold::{Candidates, Search, Threshold};
+
+/// Returns a chart by cluster size for each parameter that was searched at several sizes, and then
+/// a curve for each set of conditions. `thresholds` are the results of the first `searches`.
+pub(super) fn charts(searches: &[Search], thresholds: &[Threshold]) -> Vec<Chart> {
+    let mut charts = Vec::new();
+    for parameter in thresholds.iter().map(|found| &found.parameter).unique() {
+        let found: Vec<&Threshold> = thresholds
+            .iter()
+            .filter(|threshold| threshold.parameter == *parameter)
+            .collect();
+        if !found.iter().map(|threshold| threshold.nodes).all_equal() {
+            charts.push(size_chart(&found));
+        }
+    }
+
+    // Searches that differ only in their target measure the same curve.
+    let results = searches.iter().zip(thresholds);
+    for (search, _) in results.clone().unique_by(|(search, _)| search.cell.key()) {
+        let targets: Vec<&Threshold> = results
+            .clone()
+            .filter(|(other, _)| other.cell.key() == search.cell.key())
+            .map(|(_, threshold)| threshold)
+            .collect();
+        charts.push(curve(search, &targets));
+    }
+    charts
+}
+
+/// Returns the factor from a parameter's values to those on its axis, and the label of the axis.
+fn axis_of(threshold: &Threshold) -> (f64, String) {
+    match threshold.candidates {
+        Candidates::Counts(_) => (1.0, threshold.parameter.clone()),
+        Candidates::Fractions(_) => (100.0, format!("{} (%)", threshold.parameter)),
+    }
+}
+
+/// Charts the reliability against the parameter, and marks the threshold for each of the `targets`.
+fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
+    let (scale, x_label) = axis_of(targets[0]);
+
+    // A candidate has the same trials in every search, so the longest series contains the others.
+    let mut measured: Vec<(f64, Proportion)> = Vec::new();
+    for threshold in targets {
+        for (&candidate, &trials) in &threshold.observed.reached_all {
+            measured.push((threshold.candidates.value(candidate) * scale, trials));
+        }
+    }
+    measured.sort_by(|(x, trials), (other_x, other)| {
+        x.total_cmp(other_x).then(other.trials.cmp(&trials.trials))
+    });
+    measured.dedup_by_key(|(x, _)| *x);
+
+    let points: Vec<Point> = measured
+        .iter()
+        .map(|&(x, trials)| scaled_point(x, &Estimate::proportion(trials, Confidence::P95), 100.0))
+        .collect();
+    let x_max = points.last().map_or(1.0, |point| point.x);
+
+    let mut series = vec![Series::measured("", points)];
+    for threshold in targets {
+        let target = threshold.target * 100.0;
+        let name = format!(
+            "target {}: smallest {} {threshold}",
+            exact_fraction(threshold.target),
+            threshold.parameter
+        );
+        series.push(match threshold.values() {
+            // The mark leads from the target across to the curve, and down to the threshold.
+            [_, Some(value)] => {
+                let x = value * scale;
+                let corners = [(0.0, target), (x, target), (x, 0.0)];
+                Series::reference(&name, corners.map(|(x, y)| Point::new(x, y)).to_vec())
+            }
+            [_, None] => Series::baseline(&name, target),
+        });
+    }
+
+    let setting = describe_setting(&search.cell, &targets[0].ineffective);
+    let title = format!("{setting}: {}", search.cell.strategy);
+    Chart::new(title, &x_label, "reached all (%)", series)
+        .with_percent_axis()
+        .with_x_up_to(x_max)
+}
+
+/// Returns the name of the series of a threshold, such as `topology grid, target 99%`.
+fn series_name(threshold: &Threshold) -> String {
+    let mut parts = Vec::new();
+    for (name, value) in &threshold.labels {
+        let mut ineffective = threshold.ineffective.iter();
+        parts.push(
+            match ineffective.find(|condition| condition.name == *name) {
+                Some(condition) => format!("{name} {value} {}", condition.mark()),
+                None => format!("{name} {value}"),
+            },
+        );
+    }
+    parts.push(format!("target {}", exact_fraction(threshold.target)));
+    parts.join(", ")
+}
+
+/// Charts the measured and theoretical `thresholds` of one parameter against the number of nodes.
+fn size_chart(thresholds: &[&Threshold]) -> Chart {
+    let (scale, y_label) = axis_of(thresholds[0]);
+    let mut measured: BTreeMap<String, Vec<Point>> = BTreeMap::new();
+    let mut theory: BTreeMap<String, Vec<Point>> = BTreeMap::new();
+    for threshold in thresholds {
+        let name = series_name(threshold);
+        let x = f64::from(threshold.nodes);
+
+        // A search yields a range, which is drawn as an error bar around its midpoint.
+        if let [Some(low), Some(high)] = threshold.values().map(|bound| Some(bound? * scale)) {
+            let y = f64::midpoint(low, high);
+            measured
+                .entry(name.clone())
+                .or_default()
+                .push(Point { x, y, low, high });
+        }
+        if let Some(value) = threshold.theory {
+            theory
+                .entry(name)
+                .or_default()
+                .push(Point::new(x, value * scale));
+        }
+    }
+
+    let series = measured
+        .into_iter()
+        .map(|(name, points)| Series::measured(&name, points))
+        .chain(
+            theory
+                .into_values()
+                .map(|points| Series::reference("theory", points)),
+        )
+        .collect();
+    let title = format!("Smallest {}", thresholds[0].parameter);
+    Chart::new(title, "nodes", &y_label, series)
+}

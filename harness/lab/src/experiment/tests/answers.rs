@@ -1,0 +1,196 @@
+//! The conclusions of experiments, and the marks of conditions that had no effect.
+
+use std::sync::atomic::AtomicBool;
+
+use super::*;
+use crate::result::CellResult;
+use crate::runner::{self, Control};
+use crate::threshold::Threshold;
+
+static NEVER_STOP: AtomicBool = AtomicBool::new(false);
+
+const CONTROL: Control = Control {
+    jobs: 1,
+    stop: &NEVER_STOP,
+    progress: &|_| {},
+};
+
+fn run_cells(experiment: &Experiment) -> Vec<CellResult> {
+    let cells = experiment.cells.iter();
+    cells
+        .map(|cell| {
+            runner::run_cell(cell, Seed(1), 50, CONTROL)
+                .unwrap()
+                .unwrap()
+        })
+        .collect()
+}
+
+fn run(defaults: &str) -> Vec<CellResult> {
+    run_cells(&parse(&format!("[defaults]\n{defaults}")).unwrap())
+}
+
+/// Returns the label columns of the table, with one string per row.
+fn rows(results: &[CellResult]) -> Vec<String> {
+    let table = table::brief(results, &[]);
+    table.rows.iter().map(|row| row.join(" | ")).collect()
+}
+
+#[test]
+fn row_says_that_its_strategy_ignored_the_topology() {
+    let results = run("nodes = 9\ntopology = 'line'\nuntil = 'reached-all'\n\
+         strategy = ['sample', 'sample:among=others', 'hub', 'bloom', 'flood']");
+    assert_eq!(
+        rows(&results),
+        [
+            "sample | line",
+            "sample:among=others | line (no effect)",
+            "hub | line (no effect)",
+            "bloom | line (no effect)",
+            "flood | line",
+        ]
+    );
+    assert_eq!(results[0].strategy, "sample:among=neighbors");
+
+    let mut csv = Vec::new();
+    table::metrics_csv(&results[2..3], &mut csv).unwrap();
+    assert!(
+        String::from_utf8(csv)
+            .unwrap()
+            .contains(",topology,reached-all,")
+    );
+}
+
+#[test]
+fn other_conditions_without_effect_are_marked() {
+    for (conditions, expected) in [
+        ("immune = ['1%', '20%']", ["1% (no effect)", "20%"]),
+        ("immune-hubs = ['1%', '0%']", ["1% (no effect)", "0%"]),
+        (
+            "every = '1s'\nbroadcasts = [1, 2]",
+            ["1 | 1s (no effect)", "2 | 1s"],
+        ),
+        (
+            "clocks = ['synchronized', 'unsynchronized']",
+            ["synchronized (no effect)", "unsynchronized"],
+        ),
+    ] {
+        let results = run(&format!("nodes = 5\nstrategy = 'flood'\n{conditions}"));
+        assert_eq!(rows(&results), expected);
+    }
+
+    let with_rounds = run("nodes = 5\nstrategy = 'sample-rounds'\nclocks = 'synchronized'");
+    assert_eq!(with_rounds[0].ineffective, []);
+}
+
+#[test]
+fn schedule_that_misses_the_rumor_or_overrides_the_latency_is_marked() {
+    let directory = tempfile::tempdir().unwrap();
+    let parse_with = |schedule: &str, conditions: &str| {
+        std::fs::write(directory.path().join("faults.toml"), schedule).unwrap();
+        let text = format!("[defaults]\nstrategy = 'flood'\nfaults = 'faults.toml'\n{conditions}");
+        Experiment::parse(directory.path().join("test.toml"), &text, &Registry::new())
+    };
+
+    let partition = "[[fault]]\nkind = 'partition'\ntargets = 'one'\nat = '1s'\nfor = '1s'";
+    let late = parse_with(partition, "start = ['0s', '1.5s', '3s']").unwrap();
+    assert_eq!(
+        rows(&run_cells(&late)),
+        [
+            "0s | faults.toml (no effect)",
+            "1.5s | faults.toml",
+            "3s | faults.toml (no effect)"
+        ]
+    );
+
+    let slow = parse_with("[network]\nlatency = '5ms'", "latency = ['1ms', '9ms']").unwrap();
+    assert_eq!(
+        rows(&run_cells(&slow)),
+        ["1ms (no effect)", "9ms (no effect)"]
+    );
+
+    let clock = "[[fault]]\nkind = 'clock'\ntargets = 'one'\nat = '0s'\nahead = '1s'";
+    let error = parse_with(clock, "").unwrap_err();
+    assert!(error.message().contains("does not model"), "{error}");
+}
+
+#[test]
+fn variable_that_no_strategy_uses_is_an_error() {
+    let error = parse("defaults = { strategy = 'sample', vary = { fanout = [2, 3] } }");
+    assert_eq!(error.unwrap_err().message(), "no strategy uses `{fanout}`");
+}
+
+#[test]
+fn parameters_of_a_single_strategy_are_labels() {
+    let results =
+        run("nodes = 5\nloss = [0, '5%']\nstrategy = ['rumor:k=1,loss=coin', 'rumor:k=1']");
+    assert_eq!(table::brief(&results, &[]).headers, ["loss", "rumor.loss"]);
+    assert_eq!(rows(&results), ["0 | coin", "0 | ", "5% | coin", "5% | "]);
+}
+
+#[test]
+fn conclusion_recommends_only_among_equals() {
+    let strategies = "strategy = ['sample:fanout=1', 'sample:fanout=9', 'flood']";
+    let sentences = conclusion::of_cells(&run(&format!("nodes = 10\n{strategies}")));
+    assert_eq!(
+        sentences[1],
+        "Of the strategies that achieved 99%, `flood` sent the fewest messages."
+    );
+
+    // Flooding is cheaper here only because its cluster is smaller.
+    let unequal = "[[cells]]\nstrategy = 'flood'\nnodes = 3\n[[cells]]\nstrategy = 'g-set'";
+    let sentences = conclusion::of_cells(&run_cells(&parse(unequal).unwrap()));
+    assert_eq!(sentences.len(), 1, "{sentences:?}");
+}
+
+fn search(parameter: &str, conditions: &str) -> (Experiment, Vec<Threshold>) {
+    let text = format!(
+        "[[threshold]]\nparameter = '{parameter}'\ntarget = 0.9\ntrials = 1000\n\
+         conditions = {{ nodes = 4, {conditions} }}"
+    );
+    let experiment = parse(&text).unwrap();
+    let threshold = experiment.searches[0].run(Seed(1), CONTROL).unwrap();
+    (experiment, Vec::from_iter(threshold))
+}
+
+#[test]
+fn threshold_is_a_sentence_about_the_conditions_that_had_an_effect() {
+    let fanout = "strategy = 'sample:fanout={fanout}'";
+    let sentences = [
+        search("fanout", fanout),
+        search(
+            "fanout",
+            &format!("{fanout}, topology = 'line', loss = '1%'"),
+        ),
+        search(
+            "fanout",
+            &format!("{fanout}, topology = 'line', loss = '50%'"),
+        ),
+        search(
+            "fanout",
+            "strategy = 'sample:fanout={fanout},among=others', topology = 'line'",
+        ),
+        search(
+            "share",
+            "strategy = 'sample:share={share}', topology = 'star'",
+        ),
+        search(
+            "share",
+            "strategy = 'gossip:share={share}', topology = 'line'",
+        ),
+    ]
+    .map(|(experiment, found)| conclusion::of_thresholds(&experiment.searches, &found).join(" "));
+    assert_snapshot!(sentences.join("\n"));
+}
+
+#[test]
+fn page_of_a_threshold_opens_with_its_curve() {
+    let (experiment, found) = search("share", "strategy = 'sample:share={share}'");
+    let page = html::render(&experiment, &[], &found).into_string();
+    let (first_figure, _) = page.split_once("</figure>").unwrap();
+    for text in ["share (%)", "reached all (%)", "target 90%: smallest share"] {
+        assert!(first_figure.contains(text), "{text}");
+    }
+    assert!(first_figure.matches("<circle").count() > 12);
+    assert_eq!(page.matches("<figure>").count(), 1);
+}

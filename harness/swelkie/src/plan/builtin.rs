@@ -1,0 +1,145 @@
+//! The options that describe a built-in node's surroundings, and that the node may ignore.
+
+use swelkie_nodes::registry::{ParsedSpec, Registry, TopologyUse};
+use swelkie_spec::{Key, RunSpec, TopologyChoice};
+use swelkie_store::report::{Warning, WarningKind};
+use swelkie_workloads::topology::Shape;
+
+use super::unused_option;
+
+/// Returns `spec` with a node that follows the topology, if the user has named one and the node
+/// leaves that choice open. The stored specification thus states what ran.
+pub(super) fn resolve(spec: &RunSpec, registry: &Registry) -> RunSpec {
+    RunSpec {
+        builtin: resolve_node(spec, registry),
+        ..spec.clone()
+    }
+}
+
+fn resolve_node(spec: &RunSpec, registry: &Registry) -> Option<String> {
+    let node = spec.builtin.as_ref()?;
+    if spec.is_set(Key::Topology) && spec.topology().is_some() {
+        Some(registry.for_named_topology(node))
+    } else {
+        Some(node.clone())
+    }
+}
+
+fn parse_node(spec: &RunSpec, registry: &Registry) -> Option<ParsedSpec> {
+    registry.parse(&resolve_node(spec, registry)?).ok()
+}
+
+/// Returns `true` if the run has a topology, named or not, that leaves out some links.
+fn has_sparse_topology(spec: &RunSpec) -> bool {
+    // A node that sends to whomever it likes does follow the complete graph.
+    !matches!(
+        spec.topology(),
+        None | Some(TopologyChoice::Shape(Shape::Total))
+    )
+}
+
+/// Returns `true` if the run has a topology, named or not, that its built-in node ignores.
+pub(crate) fn ignores_topology(spec: &RunSpec, registry: &Registry) -> bool {
+    has_sparse_topology(spec)
+        && parse_node(spec, registry).is_some_and(|node| node.follows_topology() == Some(false))
+}
+
+/// Returns the options that the user has set, and that the built-in node ignores.
+pub(crate) fn ignored_options(spec: &RunSpec, registry: &Registry) -> Vec<Key> {
+    let mut keys = Vec::new();
+    if spec.is_set(Key::Topology) && ignores_topology(spec, registry) {
+        keys.push(Key::Topology);
+    }
+
+    let has_priorities = spec.priorities.as_ref().is_some_and(|all| !all.is_empty());
+    let node = parse_node(spec, registry);
+    if has_priorities && node.is_some_and(|node| node.entry.ignores_priorities) {
+        keys.push(Key::Priorities);
+    }
+    keys
+}
+
+/// Returns a warning for each of the [`ignored_options`].
+pub(super) fn warnings(spec: &RunSpec, registry: &Registry) -> Vec<Warning> {
+    let Some(ParsedSpec { entry, .. }) = parse_node(spec, registry) else {
+        return Vec::new();
+    };
+
+    let mut warnings = Vec::new();
+    for key in ignored_options(spec, registry) {
+        let behavior = match (key, entry.topology) {
+            (Key::Priorities, _) => "treats all priorities alike",
+            (_, TopologyUse::Never) => "chooses its own peers",
+            _ => "follows it only with among=neighbors",
+        };
+        let reason = format!("`{}` {behavior}", entry.name);
+        warnings.push(unused_option(WarningKind::Option, key, &reason));
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_protocol::Priority;
+
+    use super::*;
+    use crate::Plan;
+
+    fn on(topology: Shape, node: &str) -> RunSpec {
+        let builder = RunSpec::builder("broadcast").builtin(node).sim(true);
+        builder.topology(topology).build()
+    }
+
+    fn planned_node(spec: &RunSpec) -> String {
+        Plan::new(spec).unwrap().spec().target()
+    }
+
+    fn warning_texts(spec: &RunSpec) -> Vec<String> {
+        let plan = Plan::new(spec).unwrap();
+        plan.warnings().iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn probabilistic_strategy_follows_only_a_named_topology() {
+        let mut spec = on(Shape::Grid, "sample:share=63%");
+        assert_eq!(planned_node(&spec), "sample:share=63%,among=neighbors");
+        assert_eq!(warning_texts(&spec), [""; 0]);
+        assert!(!ignores_topology(&spec, &Registry::new()));
+
+        spec.topology = None;
+        assert_eq!(planned_node(&spec), "sample:share=63%");
+        assert_eq!(warning_texts(&spec), [""; 0]);
+        assert!(ignores_topology(&spec, &Registry::new()));
+    }
+
+    #[test]
+    fn ignored_topology_gets_a_warning() {
+        for (node, reason) in [
+            ("hub", "`hub` chooses its own peers"),
+            ("bloom", "`bloom` follows it only with among=neighbors"),
+            (
+                "sample:among=others",
+                "`sample` follows it only with among=neighbors",
+            ),
+        ] {
+            let spec = on(Shape::Line, node);
+            assert_eq!(planned_node(&spec), node);
+            let expected = format!("--topology has no effect, because {reason}");
+            assert_eq!(warning_texts(&spec), [expected]);
+            assert_eq!(warning_texts(&on(Shape::Total, node)), [""; 0]);
+        }
+    }
+
+    #[test]
+    fn ignored_priorities_get_a_warning() {
+        let with_priorities = |node| RunSpec {
+            priorities: Some(vec![Priority::Urgent, Priority::Bulk]),
+            ..on(Shape::Total, node)
+        };
+        assert_eq!(
+            warning_texts(&with_priorities("flood")),
+            ["--priorities has no effect, because `flood` treats all priorities alike"]
+        );
+        assert_eq!(warning_texts(&with_priorities("leader")), [""; 0]);
+    }
+}
