@@ -46,7 +46,7 @@ fn result_directories(directory: &std::path::Path) -> Vec<std::path::PathBuf> {
 fn searches_with_other_conditions_keep_their_reports() {
     let directory = tempfile::tempdir().unwrap();
     for topology in ["total", "grid"] {
-        let flags = "--builtin sample:among=neighbors --vary fanout --target 0.5 --n 9 --topology";
+        let flags = "--builtin sample --vary fanout --target 0.5 --n 9 --topology";
         let flags: Vec<&str> = flags.split(' ').chain([topology]).collect();
         assert_eq!(threshold(directory.path(), &flags).status.code(), Some(0));
     }
@@ -55,13 +55,28 @@ fn searches_with_other_conditions_keep_their_reports() {
         .iter()
         .map(|results| std::fs::read_to_string(results.join("report.html")).unwrap())
         .collect();
-    for topology in ["topology total", "topology grid"] {
+    for topology in ["On a complete graph", "On a grid"] {
         let count = reports
             .iter()
             .filter(|page| page.contains(topology))
             .count();
         assert_eq!(count, 1, "{topology}");
     }
+}
+
+#[test]
+fn sampling_follows_the_named_topology() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "--builtin sample --vary share --target 0.5 --n 5 --resolution 0.1 --topology line";
+    let output = threshold(directory.path(), &Vec::from_iter(flags.split(' ')));
+
+    // All four links must be used, and 0.8⁴ < 0.5 < 0.9⁴. On a complete graph, 0.5 is enough.
+    let out = text(&output.stdout);
+    let expected = "On a line of 5 nodes, a node must forward to 90% of its neighbors for 50%";
+    assert!(
+        out.starts_with(expected) && !out.contains("theory"),
+        "{out}"
+    );
 }
 
 #[test]
@@ -101,6 +116,10 @@ fn rejects_invalid_arguments_before_running() {
         threshold(
             directory.path(),
             &["--builtin", "sample:fanout=3", "--vary", "fanout"],
+        ),
+        threshold(
+            directory.path(),
+            &["--builtin", "sample:share=50%", "--vary", "fanout"],
         ),
         threshold(directory.path(), &["--builtin", "echo", "--vary", "fanout"]),
     ];

@@ -24,16 +24,17 @@ const RELIABLE: f64 = 0.99;
 /// The maximum number of strategies that a sentence names.
 const MAX_NAMED: usize = 3;
 
-/// Returns the sentences that summarize `cells`, or none if there are no cells.
+/// Returns a sentence that summarizes `cells`, or `None` if there are none.
 #[must_use]
-pub fn of_cells(cells: &[CellResult]) -> Vec<String> {
-    let (Some(reliability), Some(cost)) = (range(cells, RELIABILITY), range(cells, COST)) else {
-        return Vec::new();
-    };
-    let overview = format!(
-        "All nodes were reached in {reliability} of the trials, with {cost} messages per node."
-    );
-    [overview].into_iter().chain(recommend(cells)).collect()
+pub fn of_cells(cells: &[CellResult]) -> Option<String> {
+    if let Some(recommendation) = recommend(cells) {
+        return Some(recommendation);
+    }
+    Some(format!(
+        "All nodes were reached in {} of the trials, with {} messages per node.",
+        range(cells, RELIABILITY)?,
+        range(cells, COST)?
+    ))
 }
 
 /// Formats the lowest and highest value of `metric`, such as `14% to 99.2%`.
@@ -68,13 +69,12 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
         }
     }
 
-    let target = exact_fraction(RELIABLE);
-    let scope = match strategies[0].len() {
-        1 => "",
-        _ => " under all conditions",
-    };
+    let mut standard = format!("in at least {} of the trials", exact_fraction(RELIABLE));
+    if strategies[0].len() > 1 {
+        standard += " under each condition";
+    }
     let Some(bound) = reliable.iter().map(|(_, cost)| cost.high).reduce(f64::min) else {
-        return Some(format!("No strategy achieved {target}{scope}."));
+        return Some(format!("No strategy reached all nodes {standard}."));
     };
 
     // Strategies whose intervals overlap are tied.
@@ -85,10 +85,10 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
         .collect();
     let names = list(&cheapest, MAX_NAMED);
     Some(if cheapest.len() == 1 && reliable.len() == 1 {
-        format!("Only {names} achieved {target}{scope}.")
+        format!("Only {names} reached all nodes {standard}.")
     } else {
         format!(
-            "Of the strategies that achieved {target}{scope}, {names} sent the fewest messages."
+            "{names} sent the fewest messages of the strategies that reached all nodes {standard}."
         )
     })
 }
@@ -157,25 +157,25 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
         exact_fraction(search.target)
     );
 
-    let [lowest_possible, Some(sufficient)] = threshold.values() else {
-        let last = search.candidates.value(search.candidates.len() - 1);
-        let last = search.candidates.display(last);
-        return match threshold.values()[0] {
-            None => format!("{setting}, not even {parameter}={last} is enough {goal}."),
-            Some(_) => format!(
-                "{setting}, more trials are needed to tell whether {parameter}={last} is enough {goal}."
-            ),
-        };
+    let last = search.candidates.value(search.candidates.len() - 1);
+    let last = search.candidates.display(last);
+    let bounds = match threshold.values() {
+        [Some(low), Some(high)] => [low, high],
+        [None, _] => {
+            return format!("{setting}, not even a {parameter} of {last} is enough {goal}.");
+        }
+        [Some(_), None] => {
+            return format!(
+                "{setting}, it takes more trials to tell whether a {parameter} of {last} is enough {goal}."
+            );
+        }
     };
-    let value = match search.candidates {
-        Candidates::Counts(_) => sufficient.to_string(),
-        Candidates::Fractions(_) => format_percent_up(sufficient),
-    };
-    // A smaller count that is too close to the target to decide may also be enough.
-    let value = match (search.candidates, lowest_possible) {
-        (Candidates::Counts(_), Some(low)) if low < sufficient => format!("{low} to {value}"),
-        _ => value,
-    };
+    // The bounds differ if some candidates were too close to the target to decide.
+    let bounds = bounds.map(|bound| match search.candidates {
+        Candidates::Counts(_) => bound.to_string(),
+        Candidates::Fractions(_) => format_percent_up(bound),
+    });
+    let value = bounds.iter().dedup().join("–");
 
     let parsed = cell.parsed_strategy();
     let is_on_sparse_graph = parsed.follows_topology() == Some(true)

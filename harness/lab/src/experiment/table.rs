@@ -5,8 +5,10 @@ use std::io::{self, Write};
 use itertools::Itertools as _;
 use swelkie_protocol::text;
 use swelkie_protocol::units::exact_fraction;
+use swelkie_workloads::topology::Shape;
 
 use crate::Milestone;
+use crate::cell::STRATEGY;
 use crate::effect::{Ineffective, Reason};
 use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
@@ -219,10 +221,15 @@ fn describe_cells(cells: &[CellResult]) -> Option<String> {
     if lacks_column("nodes") {
         parts.push(text::counted(first.scale.nodes.into(), "node", "nodes"));
     }
-    for name in ["topology", "strategy"] {
-        if lacks_column(name) {
-            parts.push(format!("{name} {}", first.condition(name)?));
-        }
+    if lacks_column("topology") {
+        let topology = first.condition("topology")?;
+        parts.push(match topology.parse() {
+            Ok(Shape::Total) => "complete graph".to_owned(),
+            _ => format!("topology {topology}"),
+        });
+    }
+    if lacks_column(STRATEGY) {
+        parts.push(format!("strategy {}", first.condition(STRATEGY)?));
     }
     Some(format!("Each row: {}.", parts.join(", ")))
 }

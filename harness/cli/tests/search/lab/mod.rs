@@ -524,7 +524,7 @@ fn full_flag_can_have_its_own_trials() {
     let directory = tempfile::tempdir().expect("a directory");
     let experiment = "trials = 7\nfull-trials = 11\ndefaults = { strategy = 'flood' }";
     fs::write(directory.path().join("few.toml"), experiment).expect("a file");
-    assert!(lab_ok(directory.path(), &["few.toml", "--full"]).contains(" 11\n"));
+    assert!(lab_ok(directory.path(), &["few.toml", "--full"]).contains("Each row: 11 trials"));
 }
 
 #[test]
@@ -532,11 +532,23 @@ fn interval_of_a_fraction_stays_within_zero_and_one() {
     let directory = tempfile::tempdir().expect("a directory");
     let experiment = "trials = 20\ndefaults = { strategy = 'sample:share=0.63', nodes = 5 }";
     fs::write(directory.path().join("five.toml"), experiment).expect("a file");
-    let out = lab_ok(
-        directory.path(),
-        &["five.toml", "--metrics", "coverage,residue"],
-    );
-    assert!(out.contains(", 1.000]") && out.contains("[0, "), "{out}");
+    lab_ok(directory.path(), &["five.toml"]);
+    let page = fs::read_to_string(directory.path().join("store/lab/five/report.html")).unwrap();
+    assert!(page.contains(", 1.000]") && page.contains("[0, "), "{page}");
+}
+
+#[test]
+fn written_conclusion_is_printed_only_if_the_results_bear_it_out() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let outputs = ["0.98", "0.50"].map(|expected| {
+        let experiment = format!(
+            "conclusion = 'Three are enough.'\nmetrics = ['reached-all', 'hops']\ntrials = 300\n\
+             defaults = {{ strategy = 'sample:fanout=3', nodes = 5, expect.reached-all = '{expected}' }}"
+        );
+        fs::write(directory.path().join("five.toml"), experiment).expect("a file");
+        text(&lab(directory.path(), &["five.toml"]).stdout)
+    });
+    insta::assert_snapshot!(outputs.join("\n"));
 }
 
 #[test]

@@ -131,16 +131,19 @@ fn parameters_of_a_single_strategy_are_labels() {
 #[test]
 fn conclusion_recommends_only_among_equals() {
     let strategies = "strategy = ['sample:fanout=1', 'sample:fanout=9', 'flood']";
-    let sentences = conclusion::of_cells(&run(&format!("nodes = 10\n{strategies}")));
-    assert_eq!(
-        sentences[1],
-        "Of the strategies that achieved 99%, `flood` sent the fewest messages."
+    let sentence = conclusion::of_cells(&run(&format!("nodes = 10\n{strategies}"))).unwrap();
+    assert!(
+        sentence.starts_with("`flood` sent the fewest messages"),
+        "{sentence}"
     );
 
     // Flooding is cheaper here only because its cluster is smaller.
     let unequal = "[[cells]]\nstrategy = 'flood'\nnodes = 3\n[[cells]]\nstrategy = 'g-set'";
-    let sentences = conclusion::of_cells(&run_cells(&parse(unequal).unwrap()));
-    assert_eq!(sentences.len(), 1, "{sentences:?}");
+    let sentence = conclusion::of_cells(&run_cells(&parse(unequal).unwrap())).unwrap();
+    assert!(
+        sentence.starts_with("All nodes were reached in 100% of"),
+        "{sentence}"
+    );
 }
 
 fn search(parameter: &str, conditions: &str) -> (Experiment, Vec<Threshold>) {
