@@ -29,16 +29,10 @@ fn every_node_builds_and_has_unique_name() {
         );
         let hidden = entry.name.starts_with("broken-") || entry.name == "circulate";
         assert_eq!(entry.hidden, hidden);
-        let assignments: Vec<String> = entry
-            .parameters
-            .iter()
-            .map(|parameter| format!("{}={}", parameter.name, parameter.default))
-            .collect();
-        assert!(
-            Registry::new()
-                .build(&format!("{}:{}", entry.name, assignments.join(",")))
-                .is_ok()
-        );
+        for parameter in entry.parameters {
+            let spec = with_parameter(entry.name, parameter.name, parameter.default);
+            assert!(Registry::new().build(&spec).is_ok(), "{spec}");
+        }
     }
 }
 

@@ -11,6 +11,7 @@ use proptest::prelude::*;
 /// Sampling with fanouts 1 to 3, and flooding, each at two cluster sizes and two loss rates.
 const MIXED: &str = r#"
     title = "Mixed"
+    metrics = ["reached-all", "coverage", "messages-per-node"]
     trials = 16
     [defaults]
     nodes = [8, 16]
@@ -64,10 +65,9 @@ fn report_contains_charts_and_tables() {
     assert_eq!(
         charts,
         [
-            "reached-all",
-            "rounds-100",
-            "messages-per-node",
-            "coverage",
+            "fraction of trials that reached all nodes",
+            "fraction of nodes reached",
+            "messages per node and broadcast",
             "Reliability against cost, nodes 8, loss 0",
             "Reliability against cost, nodes 8, loss 0.1",
             "Reliability against cost, nodes 16, loss 0",
