@@ -9,10 +9,10 @@
 use std::fmt;
 use std::str::FromStr;
 
-use swelkie_protocol::text::short;
+use swelkie_protocol::text::{alternatives, short};
 use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_percent};
 
-use crate::catalog::{MetricCatalog, MetricKind, nearest};
+use crate::catalog::{MEDIAN, MetricCatalog, MetricKind, nearest};
 use crate::excuses::Class;
 use crate::kinds::AnomalyKind;
 use crate::metrics::{Metric, Metrics};
@@ -47,6 +47,14 @@ impl Comparison {
         (">", Comparison::Greater),
     ];
 
+    fn symbol(self) -> &'static str {
+        let (symbol, _) = Comparison::OPERATORS
+            .into_iter()
+            .find(|&(_, comparison)| comparison == self)
+            .expect("every comparison has an operator");
+        symbol
+    }
+
     fn holds(self, left: f64, right: f64) -> bool {
         match self {
             Comparison::Less => left < right,
@@ -61,7 +69,8 @@ impl Comparison {
 
 /// The right-hand side of an assertion.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Operand {
+pub enum Operand {
+    /// A number without a unit.
     Plain(f64),
     /// A percentage, stored as a fraction: 99% is 0.99.
     Percent(f64),
@@ -69,12 +78,61 @@ enum Operand {
     Time(f64),
 }
 
+/// The operator and the value of an assertion, such as `< 600ms`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Limit {
+    comparison: Comparison,
+    operand: Operand,
+}
+
+impl Limit {
+    /// Creates the limit `>= operand`.
+    #[must_use]
+    pub fn at_least(operand: Operand) -> Limit {
+        Limit {
+            comparison: Comparison::AtLeast,
+            operand,
+        }
+    }
+
+    /// Returns the operator, such as `<=`.
+    #[must_use]
+    pub fn operator(self) -> &'static str {
+        self.comparison.symbol()
+    }
+
+    /// Returns the value that a metric is compared with.
+    #[must_use]
+    pub fn operand(self) -> Operand {
+        self.operand
+    }
+
+    /// Returns `true` if the operator is `>` or `>=`.
+    #[must_use]
+    pub fn is_lower_bound(self) -> bool {
+        matches!(self.comparison, Comparison::Greater | Comparison::AtLeast)
+    }
+
+    /// Returns `true` if `metric`, whose unit must fit the operand, meets the limit.
+    #[must_use]
+    pub fn holds_for(self, metric: Metric) -> bool {
+        let measured = match metric {
+            Metric::Count(count) => count as f64,
+            Metric::Number(number) => number,
+            Metric::Duration(nanos) => nanos as f64,
+        };
+        let (Operand::Plain(bound) | Operand::Percent(bound) | Operand::Time(bound)) = self.operand;
+        self.comparison.holds(measured, bound)
+    }
+}
+
 /// A condition on one metric, parsed from `<metric> <operator> <value>`.
+///
+/// In the name of the metric, the suffix `.median` is another spelling of `.p50`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assertion {
     name: String,
-    comparison: Comparison,
-    operand: Operand,
+    limit: Limit,
     /// The original text.
     text: String,
 }
@@ -101,6 +159,11 @@ enum Reason {
     Operand(OperandError),
     #[error("unknown metric; did you mean `{0}`?")]
     MisspelledMetric(String),
+    #[error("expected {distribution}.STATISTIC, where the statistic is {statistics}")]
+    UnknownStatistic {
+        distribution: String,
+        statistics: String,
+    },
     #[error("unknown metric; `swelkie show --metrics` lists the metrics of a stored run")]
     UnknownMetric,
     #[error("{name} is a duration; add a unit, such as `{number}ms` or `{number}s`")]
@@ -143,10 +206,18 @@ fn parse_assertion(text: &str) -> Result<Assertion, Reason> {
         return Err(Reason::Syntax);
     }
 
+    let name = match name.strip_suffix(".median") {
+        Some(distribution) => format!("{distribution}.{MEDIAN}"),
+        None => name.to_owned(),
+    };
+    let operand = parse_operand(value.trim()).map_err(Reason::Operand)?;
+
     Ok(Assertion {
-        name: name.to_owned(),
-        comparison,
-        operand: parse_operand(value.trim()).map_err(Reason::Operand)?,
+        name,
+        limit: Limit {
+            comparison,
+            operand,
+        },
         text: text.trim().to_owned(),
     })
 }
@@ -192,10 +263,10 @@ impl Assertion {
         &self.name
     }
 
-    /// Returns `true` if the operator is `>` or `>=`.
+    /// Returns the condition that the metric must meet.
     #[must_use]
-    pub fn is_lower_bound(&self) -> bool {
-        matches!(self.comparison, Comparison::Greater | Comparison::AtLeast)
+    pub fn limit(&self) -> Limit {
+        self.limit
     }
 
     /// Checks that the metric exists and that the value's unit fits it. Call this before the run.
@@ -206,10 +277,7 @@ impl Assertion {
     pub fn verify(&self, catalog: &MetricCatalog) -> Result<(), AssertionError> {
         let result = match catalog.find(&self.name) {
             Some(kind) => self.check_unit(kind),
-            None => match catalog.nearest(&self.name) {
-                Some(suggestion) => Err(Reason::MisspelledMetric(suggestion.to_owned())),
-                None => Err(Reason::UnknownMetric),
-            },
+            None => Err(self.explain_unknown(catalog)),
         };
         result.map_err(|reason| AssertionError {
             assertion: self.text.clone(),
@@ -217,10 +285,33 @@ impl Assertion {
         })
     }
 
+    /// Returns the most helpful reason why `catalog` does not have the metric.
+    fn explain_unknown(&self, catalog: &MetricCatalog) -> Reason {
+        // The statistic may be missing, or one that is not measured.
+        let without_suffix = self.name.rsplit_once('.').map(|(stem, _)| stem);
+        for distribution in [self.name.as_str()].into_iter().chain(without_suffix) {
+            let statistics = catalog.statistics_of(distribution);
+            if !statistics.is_empty() {
+                let spellings = statistics
+                    .into_iter()
+                    .map(|name| if name == MEDIAN { "median" } else { name });
+                return Reason::UnknownStatistic {
+                    distribution: short(distribution),
+                    statistics: alternatives(spellings, "`"),
+                };
+            }
+        }
+
+        match catalog.nearest(&self.name) {
+            Some(suggestion) => Reason::MisspelledMetric(suggestion.to_owned()),
+            None => Reason::UnknownMetric,
+        }
+    }
+
     /// Checks that the operand can be compared with a metric of this kind.
     fn check_unit(&self, kind: MetricKind) -> Result<(), Reason> {
         let name = short(&self.name);
-        match (kind, self.operand) {
+        match (kind, self.limit.operand) {
             (MetricKind::Duration, Operand::Plain(number)) => {
                 let number = number.to_string();
                 Err(Reason::MissingUnit { name, number })
@@ -248,7 +339,7 @@ impl Assertion {
         if let Err(mismatch) = self.check_unit(metric.into()) {
             return Err(self.undecided(mismatch));
         }
-        if self.holds_for(metric) {
+        if self.limit.holds_for(metric) {
             return Ok(());
         }
 
@@ -268,20 +359,10 @@ impl Assertion {
         )
     }
 
-    fn holds_for(&self, metric: Metric) -> bool {
-        let measured = match metric {
-            Metric::Count(count) => count as f64,
-            Metric::Number(number) => number,
-            Metric::Duration(nanos) => nanos as f64,
-        };
-        let (Operand::Plain(bound) | Operand::Percent(bound) | Operand::Time(bound)) = self.operand;
-        self.comparison.holds(measured, bound)
-    }
-
     /// Formats a measured value so that it is easy to compare with the operand.
     fn format_measured(&self, metric: Metric) -> String {
         let value = metric.as_f64();
-        match (metric, self.operand) {
+        match (metric, self.limit.operand) {
             (Metric::Duration(_), _) => format!("{} ms", (value * 1e3).round() / 1e3),
             (_, Operand::Percent(_)) => exact_fraction(value).to_string(),
             // Six decimal places are enough to distinguish values that matter to a reader.
@@ -441,6 +522,38 @@ mod tests {
             reason(&format!("{count} < 3%")),
             Reason::UnexpectedPercent(count.into())
         );
+    }
+
+    #[test]
+    fn median_is_p50() {
+        let mut metrics = Metrics::default();
+        metrics.quantiles("ops.read.latency", vec![1, 20, 300]);
+        let assertion: Assertion = "ops.read.latency.median == 20ns".parse().unwrap();
+        assertion.verify(&catalog()).unwrap();
+        assert!(assertion.evaluate(&metrics).is_ok());
+    }
+
+    #[test]
+    fn no_other_statistic_is_suggested() {
+        let error = |name: &str| {
+            let assertion: Assertion = format!("{name} < 1s").parse().unwrap();
+            assertion.verify(&catalog()).unwrap_err().reason.to_string()
+        };
+        for suffix in ["", ".p90", ".avg", ".medain", ".mix"] {
+            assert_eq!(
+                error(&format!("ops.read.latency{suffix}")),
+                "expected ops.read.latency.STATISTIC, where the statistic is `min`, `median`, \
+                 `p95`, `p99`, `max` or `mean`"
+            );
+        }
+        assert!(error("ops.read.latncy.median").ends_with("`ops.read.latency.p50`?"));
+        for name in [
+            "ops.read.latncy.p90",
+            "ops.read.lat",
+            "broadcast.stabel-latency.max",
+        ] {
+            assert_eq!(error(name), Reason::UnknownMetric.to_string(), "{name}");
+        }
     }
 
     #[test]

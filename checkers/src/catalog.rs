@@ -7,6 +7,9 @@ use swelkie_protocol::text::closest;
 
 use crate::metrics::{Metric, Metrics};
 
+/// The suffix of the median of a distribution.
+pub const MEDIAN: &str = "p50";
+
 /// The type of a metric: the variant of [`Metric`] without its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricKind {
@@ -79,6 +82,15 @@ impl MetricCatalog {
         self.entries.iter().map(|(pattern, _)| pattern.as_str())
     }
 
+    /// Returns the statistics that are measured for `distribution`, such as `p50` and `max`.
+    pub(crate) fn statistics_of(&self, distribution: &str) -> Vec<&str> {
+        self.names()
+            .filter_map(|pattern| pattern.rsplit_once('.'))
+            .filter(|(stem, suffix)| is_statistic(suffix) && matches(stem, distribution))
+            .map(|(_, suffix)| suffix)
+            .collect()
+    }
+
     /// Returns the entry that a mistyped `name` most likely refers to.
     #[must_use]
     pub fn nearest(&self, name: &str) -> Option<&str> {
@@ -101,12 +113,30 @@ fn matches(pattern: &str, name: &str) -> bool {
     segments.next().is_none()
 }
 
+fn is_statistic(segment: &str) -> bool {
+    Metrics::QUANTILES.contains(&segment)
+}
+
+fn last_segment(name: &str) -> &str {
+    name.rsplit_once('.').map_or(name, |(_, last)| last)
+}
+
 /// Returns a candidate that is spelled like `name`, or else one that starts or ends with `name`.
+///
+/// The candidate has the same statistic as `name`, or like `name` has none. `min` is spelled much
+/// like `median`, but a limit on it means something else.
 pub(crate) fn nearest<'a>(
     name: &str,
     candidates: impl Iterator<Item = &'a str>,
 ) -> Option<&'a str> {
-    let candidates: Vec<&str> = candidates.collect();
+    let suffix = last_segment(name).to_lowercase();
+    let candidates: Vec<&str> = candidates
+        .filter(|candidate| {
+            let other = last_segment(candidate);
+            other == suffix || !(is_statistic(other) || is_statistic(&suffix))
+        })
+        .collect();
+
     if let Some(similar) = closest(name, candidates.iter().copied()) {
         return Some(similar);
     }

@@ -30,6 +30,14 @@ pub struct Properties {
     pub search: SearchHints,
 }
 
+impl Properties {
+    /// Returns `true` if the nodes converge by gossip, which may continue after they agree.
+    #[must_use]
+    pub fn converges(&self) -> bool {
+        self.propagates || self.may_diverge_after_recovery
+    }
+}
+
 impl Default for Properties {
     fn default() -> Properties {
         Properties {

@@ -163,7 +163,7 @@ pub(crate) fn run(arguments: &CompareArguments, harness: &Harness) -> Result<Exi
         Some(file) => ranking.csv(file),
         None => Ok(()),
     };
-    runner.print(|| ranking.json(), |out| ranking.write(out))?;
+    runner.publish_ranking(&ranking, suite.page_store())?;
     let status = runner.finish(&ranking.results)?;
     csv_result?;
     Ok(status)

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::json;
 use swelkie::shards::{self, HuntShard, Merge, MergeError, Merged, SuiteShard};
 use swelkie::suite::{self, Ranking, Results, SuiteKind};
 use swelkie::{ExitStatus, Harness};
@@ -12,7 +11,7 @@ use swelkie::{ExitStatus, Harness};
 use crate::arguments::{CiRule, RunnerArguments, default_store};
 use crate::error::usage_error;
 use crate::reporter::Reporter;
-use crate::runner::{self, Runner, Suite};
+use crate::runner::{Runner, Suite};
 use crate::{hunt, lab};
 
 /// The text at the end of `swelkie merge --help`.
@@ -105,7 +104,8 @@ fn report_suite(
         SuiteKind::Comparison(metric, kind) => {
             let mut ranking = Ranking::new(results, metric, kind);
             ranking.results.set_shard_problems(&merge.problems);
-            return report_ranking(&ranking, store, runner);
+            runner.publish_ranking(&ranking, Some(store))?;
+            return runner.finish(&ranking.results);
         }
     };
 
@@ -113,21 +113,6 @@ fn report_suite(
     runner.report_skipped = *kind != SuiteKind::Sweep;
     runner.publish(&results, Some(store), write)?;
     runner.finish(&results)
-}
-
-fn report_ranking(ranking: &Ranking, store: &Path, runner: Runner) -> Result<ExitStatus> {
-    let page = runner::save_page(&ranking.results, store);
-    let mut json = ranking.json();
-    json["run"]["report"] = json!(page);
-
-    runner.print(
-        || json,
-        |out| {
-            ranking.write(out);
-            runner::write_page_path(out, page.as_deref());
-        },
-    )?;
-    runner.finish(&ranking.results)
 }
 
 fn report_hunt(

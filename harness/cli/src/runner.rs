@@ -4,6 +4,7 @@
 //! [`Runner`].
 
 use std::fmt::Write as _;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ use itertools::Itertools as _;
 use serde_json::{Value, json};
 use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
-    self, Results, RunResult, Seeds, SuiteKind, SuiteLimits, SuiteState, TestCase, Watcher,
+    self, Ranking, Results, RunResult, Seeds, SuiteKind, SuiteLimits, SuiteState, TestCase, Watcher,
 };
 use swelkie::{ExitStatus, Harness, Keep, Plan, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
@@ -300,7 +301,8 @@ impl<'a> Runner<'a> {
         page_store: Option<&Path>,
         write: fn(&mut SummaryWriter, &Results),
     ) -> Result<()> {
-        let page = page_store.and_then(|store| save_page(results, store));
+        let page =
+            page_store.and_then(|store| save_page(store, |store| suite::save_page(results, store)));
 
         let has_passed = results.exit_status == ExitStatus::Success;
         if has_passed && self.arguments.quiet && !self.arguments.json {
@@ -315,7 +317,28 @@ impl<'a> Runner<'a> {
             },
             |out| {
                 write(out, results);
-                write_page_path(out, page.as_deref());
+                // The label differs from that of the reports of single runs.
+                write_page_path(out, "suite report", page.as_deref());
+            },
+        )
+    }
+
+    /// Saves the page of `ranking` in `page_store`, if there is one, and prints the ranking.
+    pub(crate) fn publish_ranking(
+        &self,
+        ranking: &Ranking,
+        page_store: Option<&Path>,
+    ) -> Result<()> {
+        let page = page_store.and_then(|store| save_page(store, |store| ranking.save_page(store)));
+        self.print(
+            || {
+                let mut json = ranking.json();
+                json["run"]["report"] = json!(page);
+                json
+            },
+            |out| {
+                ranking.write(out);
+                write_page_path(out, "report", page.as_deref());
             },
         )
     }
@@ -352,9 +375,10 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// Saves the page of a suite. Returns its path. A failure is a warning, and keeps the verdict.
-pub(crate) fn save_page(results: &Results, store: &Path) -> Option<PathBuf> {
-    match suite::save_page(results, store) {
+/// Saves a page in `store` with `save`. Returns its path. A failure is a warning, and keeps the
+/// verdict.
+fn save_page(store: &Path, save: impl FnOnce(&Path) -> io::Result<PathBuf>) -> Option<PathBuf> {
+    match save(store) {
         Ok(page) => Some(page),
         Err(error) => {
             terminal::warn(&format!(
@@ -366,11 +390,10 @@ pub(crate) fn save_page(results: &Results, store: &Path) -> Option<PathBuf> {
     }
 }
 
-/// Writes the path of a suite's page. Its label differs from that of the reports of single runs.
-pub(crate) fn write_page_path(out: &mut SummaryWriter, page: Option<&Path>) {
+fn write_page_path(out: &mut SummaryWriter, label: &str, page: Option<&Path>) {
     if let Some(page) = page {
         out.blank_line();
-        out.fact_unwrapped("suite report", &safe(&page.to_string_lossy()));
+        out.fact_unwrapped(label, &safe(&page.to_string_lossy()));
     }
 }
 

@@ -1,4 +1,4 @@
-//! The HTML page of a suite or a sweep: the results table, then the evidence for each failed test.
+//! The HTML pages of suites, sweeps and comparisons: the results table, then the failed tests.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub struct SuiteSummary<'a> {
     pub name: &'a str,
     /// The exit status of the command.
     pub exit_status: ExitStatus,
-    /// One sentence with the numbers of tests and runs that passed.
+    /// The result in a sentence, such as the numbers of tests and runs that passed.
     pub headline: String,
     /// The elapsed wall time.
     pub wall: Duration,
@@ -33,10 +33,12 @@ pub struct SuiteSummary<'a> {
     pub specs: Vec<&'a RunSpec>,
     /// The reasons why results that were merged from shards are incomplete.
     pub shard_problems: Vec<String>,
-    /// The results table: a row of titles, followed by one row per test.
+    /// The results table: a row of titles, followed by the rows of the tests.
     pub rows: Vec<Vec<String>>,
     /// The number of columns at the left of the table that contain text instead of numbers.
     pub text_columns: usize,
+    /// The explanations below the table.
+    pub notes: Vec<&'static str>,
     /// The tests with a failed run.
     pub failed: Vec<FailedTest<'a>>,
     /// One line for each test with skipped runs.
@@ -77,15 +79,38 @@ impl SuiteSummary<'_> {
     pub fn page(&self, store: &Path) -> Page {
         let body = html! {
             (list_section("shards", "Incomplete shards", &self.shard_problems))
-            @if !self.specs.is_empty() { (page::section("tests", "Tests", self.table())) }
+            @if !self.rows.is_empty() { (page::section("tests", "Tests", self.table())) }
             @for (index, test) in self.failed.iter().enumerate() {
                 (test.section(index + 1, store))
             }
             (list_section("skipped", "Skipped", &self.skipped))
             (page::warnings(&self.warnings))
         };
+        self.frame(PageKind::Suite, body)
+    }
+
+    /// Returns the page of a comparison, which begins with `charts` and has one line for each node
+    /// that failed. Like [`page`](Self::page), it must be saved two levels below `store`.
+    #[must_use]
+    pub fn comparison_page(&self, charts: &[Markup], store: &Path) -> Page {
+        let figures = html! { div.figures { @for chart in charts { (chart) } } };
+        let failures = html! {
+            ul { @for test in &self.failed { li { (test.line(store)) } } }
+        };
+        let body = html! {
+            (list_section("shards", "Incomplete shards", &self.shard_problems))
+            @if !charts.is_empty() { (page::section("charts", "Trade-offs", figures)) }
+            @if !self.specs.is_empty() { (page::section("contenders", "Contenders", self.table())) }
+            @if !self.failed.is_empty() { (page::section("failed", "Failed", failures)) }
+            (list_section("skipped", "Skipped", &self.skipped))
+            (page::warnings(&self.warnings))
+        };
+        self.frame(PageKind::Comparison, body)
+    }
+
+    fn frame(&self, kind: PageKind, body: Markup) -> Page {
         Page {
-            kind: PageKind::Suite,
+            kind,
             badge: Some(Badge::for_exit_status(self.exit_status)),
             subject: self.name.to_owned(),
             headline: self.headline.clone(),
@@ -121,7 +146,9 @@ impl SuiteSummary<'_> {
             div.scroll { table {
                 thead { tr {
                     @for (column, title) in titles.iter().enumerate() {
-                        th.number[column >= self.text_columns] { (safe_line(title)) }
+                        th.number[column >= self.text_columns] {
+                            (safe_line(title.replace('\n', " ").trim()))
+                        }
                     }
                 } }
                 tbody { @for row in rows { tr {
@@ -130,11 +157,19 @@ impl SuiteSummary<'_> {
                     }
                 } } }
             } }
+            @for note in &self.notes { p.muted { (note) } }
         }
     }
 }
 
 impl FailedTest<'_> {
+    /// Renders the name of the test as a link to its first failed run, and the failures.
+    fn line(&self, store: &Path) -> Markup {
+        let report = self.runs.first().and_then(|run| run.report);
+        let url = report.and_then(|report| page::run_url(store, report));
+        html! { a href=[url] { (safe_line(self.name)) } ": " (safe_line(&self.description)) }
+    }
+
     /// Renders the section of the failed test with this `number`, which starts at 1.
     fn section(&self, number: usize, store: &Path) -> Markup {
         let unlisted = self.run_count - self.runs.len() as u64;

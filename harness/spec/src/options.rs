@@ -344,7 +344,7 @@ options! {
     /// (repeatable)
     Availability("availability") => availability: Vec<Availability> = List(AVAILABILITY, Shorthand::None);
 
-    /// Require a condition on a metric: 'net.until-recovery.msgs-per-op < 20'
+    /// Require a condition on a metric: 'net.servers.msgs-per-op < 20'
     Assert("assert") => assert: Vec<String> = List(TEXT, Shorthand::None);
 
     /// Also check the run with this program, which gets the run directory and exits with 0

@@ -7,6 +7,11 @@ use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
 use swelkie_checkers::{Metrics, availability, node_assertions};
 use swelkie_workloads::Workload;
 
+/// The name of the metric for the messages between nodes, per client operation.
+pub const MESSAGES_PER_OPERATION: &str = "net.servers.msgs-per-op";
+/// The name of the metric for the bytes between nodes, per client operation.
+pub const BYTES_PER_OPERATION: &str = "net.servers.bytes-per-op";
+
 /// Returns the catalog of the metrics that a run of `workload` can report.
 #[must_use]
 pub fn metric_catalog(workload: &dyn Workload) -> MetricCatalog {
@@ -55,9 +60,8 @@ fn add_network_metrics(catalog: &mut MetricCatalog) {
     for side in ["clients", "servers"] {
         catalog.add_all(MetricKind::Count, &format!("net.{side}"), &totals);
     }
-    for prefix in ["net.servers", "net.until-recovery"] {
-        catalog.add_all(MetricKind::Number, prefix, &["msgs-per-op", "bytes-per-op"]);
-    }
+    catalog.add(MetricKind::Number, MESSAGES_PER_OPERATION);
+    catalog.add(MetricKind::Number, BYTES_PER_OPERATION);
     let counts = [
         "all.msgs",
         "duplicates",

@@ -26,5 +26,5 @@ pub mod timeline;
 mod tree;
 mod warning;
 
-pub use catalog::metric_catalog;
+pub use catalog::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION, metric_catalog};
 pub use exit_status::ExitStatus;

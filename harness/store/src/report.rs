@@ -91,6 +91,10 @@ pub struct Report {
     pub warnings: Vec<Warning>,
     /// The metrics, by name.
     pub metrics: Metrics,
+    /// `true` if the run ended before its recovery period did, while nodes were still gossiping.
+    /// The `net.servers` metrics are then lower bounds of those that Maelstrom would report.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub still_sending: bool,
     /// The planned faults and their effects.
     pub faults: Vec<FaultRecord>,
     /// The times at which the phases of the run started and ended.
@@ -345,6 +349,7 @@ impl Report {
             violations: Vec::new(),
             warnings: Vec::new(),
             metrics: Metrics::default(),
+            still_sending: false,
             faults: Vec::new(),
             milestones: Milestones::default(),
             links: Vec::new(),

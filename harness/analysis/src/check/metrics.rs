@@ -1,11 +1,18 @@
 //! The metrics that the runs of every workload have.
 
+use std::time::Duration;
+
 use rustc_hash::FxHashSet;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Metric, Metrics, Phase};
-use swelkie_engine::FinishedRun;
+use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
 use super::{majorities, progress};
+
+/// The silence after which nodes count as having stopped sending. It is longer than most gossip
+/// intervals, and leaves time for the last acknowledgments within the default `--agreement` of 2 s.
+const SILENCE: Duration = Duration::from_millis(1500);
 
 /// Sets the metrics of the network, of the phases of the run, and of the nodes.
 pub(super) fn set(run: &FinishedRun, metrics: &mut Metrics) {
@@ -57,12 +64,30 @@ fn set_message_counts(run: &FinishedRun, metrics: &mut Metrics) {
     }
 }
 
-/// Relates the traffic between nodes to the number of operations.
-///
-/// Maelstrom's `net.servers.msgs-per-op` includes its entire recovery period, during which nodes
-/// may keep gossiping. A run that ends sooner therefore omits that metric. Every run has
-/// `net.until-recovery.msgs-per-op`.
+/// Returns `true` if the run got to the end of its recovery phase.
+fn has_finished_recovery(run: &FinishedRun) -> bool {
+    run.milestones.probed.is_some() || run.end_reason == EndReason::Complete
+}
+
+/// Returns `true` if the nodes converged before the recovery period was over, and the run ended
+/// while they were still gossiping. Maelstrom would have counted messages for the entire period.
+pub(super) fn is_still_sending(run: &FinishedRun) -> bool {
+    let ended_early = has_finished_recovery(run) && !run.recovery_expired;
+    let end = run.milestones.end_of_recovery();
+    let last_send = run.traffic.last_server_send;
+
+    ended_early
+        && run.workload.properties().converges()
+        && last_send.is_some_and(|time| end.since(time) < SILENCE)
+}
+
+/// Relates the traffic between nodes to the number of operations, as Maelstrom does.
 fn set_messages_per_operation(run: &FinishedRun, metrics: &mut Metrics) {
+    // The ratio of a run that was aborted is neither Maelstrom's nor a bound on it.
+    if !has_finished_recovery(run) {
+        return;
+    }
+
     let operations = run
         .history
         .operations
@@ -72,21 +97,11 @@ fn set_messages_per_operation(run: &FinishedRun, metrics: &mut Metrics) {
         // A run without operations must not divide by zero.
         .max(1) as f64;
 
-    let until_recovery = match run.milestones.recovered {
-        Some(_) => run.traffic.at_recovery,
-        None => run.traffic.servers,
-    };
-    let mut periods = vec![("until-recovery", until_recovery)];
-    if run.recovery_expired {
-        periods.push(("servers", run.traffic.servers));
-    }
-
-    for (name, volume) in periods {
-        let messages = Metric::Number(volume.messages as f64 / operations);
-        let bytes = Metric::Number(volume.bytes as f64 / operations);
-        metrics.set(format!("net.{name}.msgs-per-op"), messages);
-        metrics.set(format!("net.{name}.bytes-per-op"), bytes);
-    }
+    let volume = run.traffic.servers;
+    let messages = Metric::Number(volume.messages as f64 / operations);
+    let bytes = Metric::Number(volume.bytes as f64 / operations);
+    metrics.set(MESSAGES_PER_OPERATION, messages);
+    metrics.set(BYTES_PER_OPERATION, bytes);
 }
 
 fn set_times(run: &FinishedRun, metrics: &mut Metrics) {

@@ -114,6 +114,8 @@ pub struct CheckResult {
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, if they were computed.
     pub propagation: Option<ValueSource>,
+    /// `true` if the metrics of the traffic between nodes are only lower bounds.
+    pub still_sending: bool,
 }
 
 /// The analysis of a run's message journal and node logs.
@@ -198,6 +200,7 @@ pub fn check_run(
         warnings,
         causes,
         propagation: propagation.map(Propagation::source),
+        still_sending: metrics::is_still_sending(run),
         verdict,
     }
 }

@@ -9,6 +9,9 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::terminal::is_stderr_interactive;
 
+/// The number of positions of a bar.
+const BAR_STEPS: u64 = 1000;
+
 /// A status line, above which permanent lines can be printed.
 pub(crate) struct ProgressLine {
     bar: ProgressBar,
@@ -35,6 +38,19 @@ impl ProgressLine {
             quiet,
             minutes: AtomicU64::new(0),
         }
+    }
+
+    /// Puts a bar before the status on a terminal.
+    pub(crate) fn add_bar(&self) {
+        let style = ProgressStyle::with_template("[{bar:16}] {wide_msg}");
+        let style = style.expect("the template is valid").progress_chars("=> ");
+        self.bar.set_style(style);
+        self.bar.set_length(BAR_STEPS);
+    }
+
+    /// Fills the bar up to `fraction`, from 0 to 1.
+    pub(crate) fn set_fraction(&self, fraction: f64) {
+        self.bar.set_position((fraction * BAR_STEPS as f64) as u64);
     }
 
     /// Updates the status. `status` is called only if the result will be shown.

@@ -1,5 +1,6 @@
 //! Progress output on stderr for runs and suites.
 
+mod forecast;
 mod line;
 mod suite;
 

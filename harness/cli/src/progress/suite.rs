@@ -1,13 +1,16 @@
-//! The progress of a suite or a sweep. A terminal shows a status line with the failed runs above
-//! it. A log of a suite gets one line per finished run.
+//! The progress of a suite or a sweep. A terminal shows a bar, an estimate and the running tests,
+//! with the failed runs above them. A log of a suite gets one line per finished run.
 
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use swelkie::RunSpec;
 use swelkie::suite::{RunResult, SuiteState, TestCase, Watcher, format_run_line};
+use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
-use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_protocol::units::exact_duration;
 
+use super::forecast::Forecast;
 use super::{MAX_NAME_LENGTH, ProgressLine, opening_line, status_line};
 
 /// The length at which the status line is truncated.
@@ -26,9 +29,25 @@ pub(crate) struct SuiteProgress {
     listed: ListedRuns,
     /// The total number of runs, or `None` if it is limited only by time.
     total: Option<u64>,
+    tests: Vec<TestCase>,
+    forecast: Forecast,
 }
 
 impl SuiteProgress {
+    fn new(line: ProgressLine, listed: ListedRuns, tests: &[TestCase]) -> SuiteProgress {
+        let forecast = Forecast::new(tests);
+        if forecast.has_end() {
+            line.add_bar();
+        }
+        SuiteProgress {
+            line,
+            listed,
+            total: tests.iter().map(TestCase::len).sum(),
+            tests: tests.to_vec(),
+            forecast,
+        }
+    }
+
     /// Creates the display of a suite, and prints its opening line.
     pub(crate) fn suite(name: &str, tests: &[TestCase], quiet: bool) -> SuiteProgress {
         let total: Option<u64> = tests.iter().map(TestCase::len).sum();
@@ -41,11 +60,7 @@ impl SuiteProgress {
         } else {
             ListedRuns::All
         };
-        SuiteProgress {
-            line,
-            listed,
-            total,
-        }
+        SuiteProgress::new(line, listed, tests)
     }
 
     /// Creates the display of a sweep, and prints its opening line.
@@ -58,12 +73,7 @@ impl SuiteProgress {
         };
         let line = ProgressLine::new(quiet);
         line.info(&format!("{}, {runs}", opening_line(spec)));
-
-        SuiteProgress {
-            line,
-            listed: ListedRuns::Failed,
-            total: test.len(),
-        }
+        SuiteProgress::new(line, ListedRuns::Failed, std::slice::from_ref(test))
     }
 
     /// Removes the status line.
@@ -71,6 +81,7 @@ impl SuiteProgress {
         self.line.clear();
     }
 
+    /// Formats a status such as `2 of 6 runs · about 40 s left · 3c partitions, 3d efficient`.
     fn format_status(&self, state: &SuiteState) -> String {
         let runs = match self.total {
             Some(total) => format!("{} of {total} runs", state.done),
@@ -80,13 +91,20 @@ impl SuiteProgress {
         if state.failed > 0 {
             parts.push(format!("{} failed", state.failed));
         }
+        parts.extend(self.forecast.time_left().map(format_time_left));
 
-        if let Some(live) = state.live {
-            let spec = &live.test.spec;
-            let status = status_line(live.progress, spec.nodes().len(), spec.time_limit());
-            parts.push(format!("{}, seed {}: {status}", live.test.name, live.seed));
-        } else {
-            parts.push(short_duration(self.line.elapsed()));
+        // The name of the only test is in the opening line.
+        if self.tests.len() > 1 && !state.active.is_empty() {
+            let names = state.active.iter().map(|run| &self.tests[run.test].name);
+            parts.push(names.unique().join(", "));
+        }
+        // A simulation changes too quickly to follow.
+        if let [run] = state.active
+            && let Some(progress) = &run.progress
+            && let spec = &self.tests[run.test].spec
+            && !spec.sim()
+        {
+            parts.push(status_line(progress, spec.nodes().len(), spec.time_limit()));
         }
         excerpt(parts.join(" · "), MAX_STATUS_LENGTH)
     }
@@ -94,6 +112,7 @@ impl SuiteProgress {
 
 impl Watcher for SuiteProgress {
     fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
+        self.forecast.finish(run.test, run.summary().is_some());
         if run.failed() || self.listed == ListedRuns::All {
             self.line.info(&format_run_line(test, run));
         }
@@ -104,7 +123,24 @@ impl Watcher for SuiteProgress {
     }
 
     fn on_progress(&mut self, state: &SuiteState) {
+        let active = state.active.iter().map(|run| {
+            let elapsed = run.progress.as_ref().map(|progress| progress.elapsed);
+            (
+                run.test,
+                Duration::from_nanos(elapsed.map_or(0, Time::nanos)),
+            )
+        });
+        self.forecast.update(self.line.elapsed(), active);
+        self.line.set_fraction(self.forecast.fraction());
         self.line.set_status(|| self.format_status(state));
+    }
+}
+
+/// Formats an estimate coarsely, such as `about 40 s left`, because it is one.
+fn format_time_left(time: Duration) -> String {
+    match time.as_secs() {
+        seconds @ ..90 => format!("about {} s left", (seconds + 1).next_multiple_of(5)),
+        seconds => format!("about {} min left", seconds.saturating_add(30) / 60),
     }
 }
 

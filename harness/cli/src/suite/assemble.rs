@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Result, anyhow};
 use itertools::Itertools as _;
 use swelkie::suite::{self, BUILTIN_SUITES, Seeds, SuiteFile, SuiteTest, TestCase};
-use swelkie::{Faults, Harness, Key, UsageError};
+use swelkie::{Faults, Harness, Key, RunSpec, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
 use swelkie_protocol::text::{closest, excerpt, hint, list};
 
@@ -80,10 +80,22 @@ impl LoadedSuite {
         // All tests share one base seed. If none is given, the first test that needs it draws it.
         let mut base_seed = flags.spec.seed.map(|seed| seed.0).or(self.file.seed);
         let mut cases: Vec<TestCase> = Vec::new();
+        // The options that the suite gives each of `cases`.
+        let mut written: Vec<&RunSpec> = Vec::new();
         for (index, test_in_file) in self.file.tests.iter().enumerate() {
             if !selected.contains(&test_in_file.name.as_str()) {
                 continue;
             }
+
+            // Several challenges have a test in common, which need not run twice.
+            if matches!(self.origin, Origin::Builtin { .. })
+                && let Some(same) = written.iter().position(|spec| **spec == test_in_file.spec)
+            {
+                cases[same].name = suite::joint_name(&cases[same].name, &test_in_file.name);
+                continue;
+            }
+            written.push(&test_in_file.spec);
+
             let test = self.apply_flags(test_in_file, flags);
             let seeds = seeds(&test, &mut base_seed, runner)?;
             let (case, _) = plan_test(&test.name, test.spec.clone(), seeds, harness)

@@ -317,14 +317,7 @@ pub(crate) fn redact(text: &str) -> String {
         let pattern = regex_lite::Regex::new(&pattern).expect("invalid pattern");
         text = pattern.replace_all(&text, placeholder).into_owned();
     }
-
-    // In suite tables, the last column holds wall times and is right-aligned.
-    let table = regex_lite::Regex::new(r"(?m)^test .* time\n(?:.+\n)*").expect("invalid pattern");
-    let cell = regex_lite::Regex::new(&format!(r"(?m)  +(?:time|{DURATION})$"));
-    let cell = cell.expect("invalid pattern");
-    let redact_column =
-        |table: &regex_lite::Captures<'_>| cell.replace_all(&table[0], "  [time]").into_owned();
-    table.replace_all(&text, redact_column).into_owned()
+    text
 }
 
 /// Makes the process receive `SIGALRM` after five minutes, so that a hang cannot block a test

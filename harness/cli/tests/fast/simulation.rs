@@ -217,37 +217,43 @@ fn every_seeded_bug_is_caught() {
     }
 }
 
-#[test]
-fn msgs_per_op_metrics_cover_different_windows() {
-    // `set-hash` keeps comparing sets with its peers, even after convergence.
-    let metrics = |change: fn(&mut RunSpec)| {
-        let run = broadcast("set-hash", 1, &[]).with(|options| {
-            options.time_limit = Some(Duration::from_secs(2));
-            options.agreement = None;
-            change(options);
-        });
-        let report = run.report();
-        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-        let metric = |name: &str| report.metrics.get(name).map(|metric| metric.as_f64());
-        ["net.until-recovery.msgs-per-op", "net.servers.msgs-per-op"].map(metric)
-    };
-    let [until_recovery, full_wait] = metrics(|_| {});
-    let fixed = metrics(|options| options.recovery_fixed = Some(true));
-    assert_eq!(
-        fixed,
-        [full_wait, full_wait],
-        "a fixed recovery waits in full and reads once, as Maelstrom does"
-    );
-    assert!(
-        until_recovery > Some(0.0)
-            && full_wait > until_recovery.map(|until_recovery| 2.0 * until_recovery)
-    );
-    // If the run ends early, the assertion uses the metric up to the end of recovery.
-    let ended_early = metrics(|options| {
-        options.agreement = Some(Duration::ZERO);
-        options.assert = Some(vec!["net.servers.msgs-per-op > 0".to_owned()]);
+/// Runs `node` until the nodes have agreed for `agreement`. Returns the messages per operation,
+/// and the report.
+fn message_cost(node: &str, agreement: Option<u64>, assertion: Option<String>) -> (f64, Report) {
+    let run = broadcast(node, 1, &[]).with(|options| {
+        options.time_limit = Some(Duration::from_secs(2));
+        options.latency = Some(Duration::from_millis(100));
+        options.agreement = agreement.map(Duration::from_secs);
+        options.assert = assertion.map(|text| vec![text]);
     });
-    assert_eq!(ended_early, [until_recovery, None]);
+    let report = run.report();
+    let cost = report.metrics.get("net.servers.msgs-per-op").unwrap();
+    (cost.as_f64(), report)
+}
+
+#[test]
+fn msgs_per_op_is_a_lower_bound_if_nodes_are_still_sending() {
+    // `set-hash` keeps comparing sets with its peers, even after convergence.
+    let (full, report) = message_cost("set-hash", None, None);
+    assert!(!report.still_sending);
+    let (partial, report) = message_cost("set-hash", Some(2), None);
+    assert!(report.still_sending && partial < full / 1.5, "{partial}");
+
+    // `flood` falls silent, so ending early misses nothing.
+    let (full, _) = message_cost("flood", None, None);
+    let (partial, report) = message_cost("flood", Some(2), None);
+    assert!(!report.still_sending && partial == full, "{partial}");
+}
+
+#[test]
+fn limit_on_messages_counts_the_entire_recovery() {
+    let (full, _) = message_cost("set-hash", None, None);
+    let (partial, _) = message_cost("set-hash", Some(0), None);
+    let limit = format!("net.servers.msgs-per-op < {}", f64::midpoint(partial, full));
+
+    let (judged, report) = message_cost("set-hash", Some(0), Some(limit));
+    assert_eq!((judged, report.validity), (full, Validity::Invalid));
+    assert!(!report.still_sending);
 }
 
 #[test]

@@ -116,6 +116,42 @@ fn tests_match_official_challenge_commands() {
 }
 
 #[test]
+fn tests_that_challenges_share_run_once() {
+    let names = |challenge: &str, node: &str| -> Vec<String> {
+        let plans = run_swelkie(&format!(
+            "suite|glomers/{challenge}|--builtin|{node}|--dry-run"
+        ));
+        let names = plans
+            .lines()
+            .filter_map(|line| line.split_once(": expected valid"));
+        names.map(|(name, _)| name.to_owned()).collect()
+    };
+    assert_eq!(
+        names("3", "flood")[3..],
+        [
+            "3d efficient",
+            "3d+3e under partitions",
+            "3e more efficient"
+        ]
+    );
+    assert_eq!(
+        names("3e", "flood"),
+        ["3e more efficient", "3e under partitions"]
+    );
+    assert_eq!(names("5", "kafka"), ["5a log", "5b+5c log on two nodes"]);
+    assert_eq!(names("5c", "kafka"), ["5c efficient log"]);
+}
+
+#[test]
+fn scorecard_of_one_passed_test_has_its_limits() {
+    let line = "suite|glomers/3e more|--builtin|hub|--sim|--seed|1|--time-limit|2|--no-store";
+    let output = run_swelkie(line);
+    let (_, scorecard) = output.split_once("\n\n").expect(&output);
+    let (scorecard, _) = scorecard.split_once("\n\n").expect(&output);
+    insta::assert_snapshot!(scorecard);
+}
+
+#[test]
 fn efficient_broadcast_must_survive_partitions() {
     let directory = tempfile::tempdir().unwrap();
     for challenge in ["glomers/3d under", "glomers/3e under"] {

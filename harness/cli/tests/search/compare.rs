@@ -62,51 +62,90 @@ fn lossy_strategy_ranks_last_and_is_reproducible() {
         "{out}{}",
         text(&output.stderr)
     );
-    let rows: Vec<Vec<&str>> = out
+    insta::assert_snapshot!(redact(&out));
+
+    let show = out
         .lines()
-        .map(|line| line.split_whitespace().collect())
-        .collect();
-    assert_eq!(
-        rows[2][..6],
-        ["test", "mode", "seeds", "passed", "failed", "msgs/op"]
-    );
-    assert_eq!(rows[3][..4], ["flood", "sim", "7…9", "3"]);
-    assert_eq!(rows[4][..4], ["broken-never-gossip", "sim", "7…9", "3"]);
-    // Lost values have no latency, so the latency columns are empty.
-    assert_eq!(rows[4][5..7], ["–", "–"], "{out}");
-    let reproduce = out.lines().find_map(|line| line.strip_prefix("reproduce"));
-    let labels = shlex::split(reproduce.expect(&out)).unwrap();
-    let rerun = program()
-        .args(&labels[1..])
+        .find_map(|line| line.strip_prefix("first failure"));
+    let words = shlex::split(show.expect(&out)).unwrap();
+    let shown = program()
+        .args(&words[1..])
         .current_dir(directory.path())
         .output();
-    let rerun = text(&rerun.unwrap().stdout);
-    let headline = out
-        .lines()
-        .find_map(|line| line.strip_prefix("first failure"))
-        .expect(&out);
-    let headline = headline.split(": ").nth(1).expect(headline);
-    assert!(
-        rerun.starts_with(&format!("INVALID: {headline}\n")),
-        "{headline}\n{rerun}"
-    );
+    let shown = text(&shown.unwrap().stdout);
+    assert!(shown.starts_with("INVALID: lost"), "{shown}");
+}
+
+#[test]
+fn conclusion_names_the_best_of_the_nodes_that_passed() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut conclusions = String::new();
+    for nodes in [
+        "--builtin flood",
+        "--builtin broken-never-gossip",
+        "--builtin flood --builtin hub",
+        "--builtin flood --builtin hub --builtin broken-never-gossip --sort bytes",
+        "--builtin flood --builtin flood-retry --node-count 1",
+        "--builtin sample:fanout=1 --builtin broken-never-gossip",
+        "--builtin unique-ids -w unique-ids",
+    ] {
+        let line = format!("{nodes} --time-limit 1 --rate 20 --seed 7 --no-store");
+        let out = text(&compare(directory.path(), &line).stdout);
+        let (conclusion, _) = out.split_once("\n\n").expect(&out);
+        conclusions += &format!("$ compare {nodes}\n{conclusion}\n\n");
+    }
+    insta::assert_snapshot!(conclusions);
+}
+
+#[test]
+fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = format!("--builtin sample:fanout=1 --builtin flood {SHORT}");
+    let out = text(&compare(directory.path(), &line).stdout);
+    let path = out.lines().find_map(|line| line.strip_prefix("report"));
+    let page = std::fs::read_to_string(directory.path().join(path.expect(&out).trim())).unwrap();
+
+    let (_, mut rest) = page.split_once("<h1>").unwrap();
+    for part in [
+        out.lines().next().unwrap(),
+        "% of values that reached all nodes",
+        ">sample:fanout=1</li>",
+        ">flood</li>",
+        "median latency in ms",
+        "<table>",
+        "report.html\">sample:fanout=1</a>",
+    ] {
+        (_, rest) = rest.split_once(part).expect(part);
+    }
+}
+
+#[test]
+fn columns_give_way_to_long_names_but_not_the_one_that_is_sorted_by() {
+    let directory = tempfile::tempdir().unwrap();
+    let long = "sample:share=0.250000000000,among=others,back=no";
+    for (sort, has_bytes) in [("msgs", false), ("bytes", true)] {
+        let line = format!("--builtin {long} --builtin flood --sort {sort} {SHORT}");
+        let out = text(&compare(directory.path(), &line).stdout);
+        let table = out.split("\n\n").nth(1).expect(&out);
+        assert!(
+            table.lines().all(|line| line.chars().count() <= 100),
+            "{out}"
+        );
+        assert_eq!(table.contains("bytes"), has_bytes, "{out}");
+    }
 }
 
 #[test]
 fn quiet_output_includes_the_seed() {
     let directory = tempfile::tempdir().unwrap();
-    let line = "--builtin flood --builtin flood-retry --time-limit 2 -q";
+    let line = "--builtin flood --builtin flood-retry --time-limit 2 --no-store -q";
     let output = compare(directory.path(), line);
     let out = text(&output.stdout);
     assert_eq!(text(&output.stderr), "");
-    // Skip the first line, which contains the wall time.
-    let table = |out: &str| out.split_once("\n\n").expect(out).1.to_owned();
-    let row = out.lines().find(|line| line.starts_with("flood "));
-    let seed = row
-        .and_then(|row| row.split_whitespace().nth(2))
-        .expect(&out);
+    let seed = out.lines().find_map(|line| line.strip_prefix("seed"));
+    let seed = seed.expect(&out).trim();
     let rerun = compare(directory.path(), &format!("{line} --seed {seed}"));
-    assert_eq!(table(&text(&rerun.stdout)), table(&out));
+    assert_eq!(text(&rerun.stdout), out);
 }
 
 #[test]
@@ -144,13 +183,11 @@ fn all_strategies_are_sorted_by_fault_tolerance() {
     let out = text(&output.stdout);
     let rows: Vec<&str> = out
         .lines()
-        .skip(2)
+        .skip_while(|line| !line.starts_with("contender "))
         .take_while(|line| !line.starts_with('('))
         .collect();
-    assert!(
-        rows[0].starts_with("test ") && rows[0].contains("good for"),
-        "{out}"
-    );
+    assert!(rows[0].contains("good for"), "{out}");
+    assert!(rows.iter().all(|row| row.chars().count() <= 100), "{out}");
     let tolerance_rank = |row: &&str| {
         let labels = [
             "loss and kills",
@@ -206,11 +243,18 @@ fn usage_errors_are_reported_before_running() {
 fn contenders_have_their_own_names_and_arguments() {
     let directory = tempfile::tempdir().unwrap();
     let line = r#"--contender 'own=sh -c "exit $0" 3' --contender 'sh -c "x=$0; exit $x"' --node-count 1 -- 4"#;
-    let out = text(&compare(directory.path(), line).stdout);
+    let output = compare(directory.path(), &format!("--json {line}"));
+    let json: Value = serde_json::from_slice(&output.stdout).unwrap();
     for (name, status) in [("own", 3), (r#"sh -c "x=$0; exit $x""#, 4)] {
-        let (_, rest) = out.split_once(&format!("FAILED  {name}:")).expect(&out);
-        let (_, rest) = rest.split_once("exited with status ").expect(&out);
-        assert!(rest.starts_with(&status.to_string()), "{out}");
+        let mut tests = json["tests"].as_array().unwrap().iter();
+        let test = tests.find(|test| test["name"] == name).expect(name);
+        let run = test["runs"][0]["run"]["directory"].as_str().unwrap();
+        let results = std::fs::read_to_string(directory.path().join(run).join("results.json"));
+        assert!(
+            results
+                .unwrap()
+                .contains(&format!("exited with status {status}"))
+        );
     }
 }
 

@@ -357,7 +357,6 @@ impl RecoveryPhase {
         }
 
         let is_storm = self.ongoing_storm(storm_detector, operations).is_some();
-        let was_recovered = self.recovered.is_some();
         self.next_reads = if has_final_reads(operations.workload()) {
             let has_converged = !is_storm && operations.workload().recovered(operations.history());
             self.after_final_reads(now, has_converged)
@@ -390,11 +389,6 @@ impl RecoveryPhase {
                     self.next_reads = Some(now);
                 }
             }
-        }
-
-        // The report counts the messages that the nodes needed to recover.
-        if self.recovered.is_some() && !was_recovered {
-            cx.traffic.at_recovery = cx.traffic.servers;
         }
     }
 

@@ -231,7 +231,7 @@ impl Engine {
             .record_send(now, packet.id, names, packet.payload.claimed_src(), body);
         self.cx
             .traffic
-            .record_send(packet.src, packet.dest, body.len());
+            .record_send(now, packet.src, packet.dest, body.len());
 
         let src_role = directory.role(packet.src);
         let dest_role = directory.role(packet.dest);

@@ -165,7 +165,7 @@ impl Engine {
         let size = packet.size as usize;
         cx.journal
             .record_segment(now, packet.id, names, &packet.payload.body, size);
-        cx.traffic.record_send(packet.src, packet.dest, size);
+        cx.traffic.record_send(now, packet.src, packet.dest, size);
     }
 
     /// Shows a segment that is being sent to the parts that watch the traffic.

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 use swelkie_network::{Endpoint, Layout, Role};
+use swelkie_protocol::Time;
 use swelkie_protocol::units::short_size;
 
 use super::Directory;
@@ -74,8 +75,8 @@ pub struct Traffic {
     pub clients: Volume,
     /// Messages sent between nodes and services.
     pub servers: Volume,
-    /// The value of `servers` when the nodes recovered, if they did.
-    pub at_recovery: Volume,
+    /// The time of the latest message between nodes and services.
+    pub last_server_send: Option<Time>,
     /// Number of deliveries to or from a client, including duplicates.
     pub clients_delivered: u64,
     /// Number of deliveries between nodes and services, including duplicates.
@@ -109,7 +110,7 @@ impl Traffic {
             layout,
             clients: Volume::default(),
             servers: Volume::default(),
-            at_recovery: Volume::default(),
+            last_server_send: None,
             clients_delivered: 0,
             servers_delivered: 0,
             duplicates: 0,
@@ -124,12 +125,13 @@ impl Traffic {
     }
 
     /// Counts a sent message.
-    pub fn record_send(&mut self, src: Endpoint, dest: Endpoint, bytes: usize) {
+    pub fn record_send(&mut self, now: Time, src: Endpoint, dest: Endpoint, bytes: usize) {
         if self.is_client(src) || self.is_client(dest) {
             self.clients.add(bytes);
             return;
         }
         self.servers.add(bytes);
+        self.last_server_send = Some(now);
         if self.dense.is_empty() {
             self.sparse.entry((src.0, dest.0)).or_default().add(bytes);
         } else {
@@ -238,9 +240,9 @@ mod tests {
             services: 1,
         };
         let mut traffic = Traffic::new(layout);
-        traffic.record_send(Endpoint(0), Endpoint(1), 10);
-        traffic.record_send(Endpoint(0), Endpoint(2), 20);
-        traffic.record_send(Endpoint(0), Endpoint(3), 40);
+        traffic.record_send(Time::ZERO, Endpoint(0), Endpoint(1), 10);
+        traffic.record_send(Time::ZERO, Endpoint(0), Endpoint(2), 20);
+        traffic.record_send(Time::ZERO, Endpoint(0), Endpoint(3), 40);
         assert_eq!(
             traffic.servers,
             Volume {

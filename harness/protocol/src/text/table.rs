@@ -61,7 +61,8 @@ pub fn fitted(rows: &[Vec<String>], label_count: usize, max_width: usize) -> Str
 }
 
 /// Returns the width of a line that consists of columns with these `widths`.
-fn total_width(widths: &[usize]) -> usize {
+#[must_use]
+pub fn total_width(widths: &[usize]) -> usize {
     widths.iter().sum::<usize>() + GAP * widths.len().saturating_sub(1)
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use swelkie_protocol::text::printable;
 use swelkie_protocol::units::short_duration;
+use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::{Case, Results, Status, truncate_bytes, truncate_chars};
 use crate::summary::{safe, summary};
@@ -169,7 +170,9 @@ fn row(case: &Case) -> String {
         (Some(ok), Some(count)) => format!("{ok:.0} of {count:.0} ok"),
         _ => String::new(),
     };
-    let messages = match metric(case, "net.until-recovery.msgs-per-op") {
+    let is_lower_bound = case.report().is_some_and(|report| report.still_sending);
+    let messages = match metric(case, MESSAGES_PER_OPERATION) {
+        Some(per_operation) if is_lower_bound => format!("at least {per_operation:.1}"),
         Some(per_operation) => format!("{per_operation:.1}"),
         None => String::new(),
     };

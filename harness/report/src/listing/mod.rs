@@ -9,6 +9,7 @@ use swelkie_checkers::Metric;
 use swelkie_protocol::text::{self, excerpt, grouped, three_digits};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
+use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::archive::{RunState, StoredRun};
 use swelkie_store::report::Report;
 
@@ -46,6 +47,8 @@ pub struct RunRow {
     pub operations: Option<u64>,
     /// Number of messages between nodes per operation.
     pub msgs_per_op: Option<f64>,
+    /// `true` if `msgs_per_op` is only a lower bound.
+    pub still_sending: bool,
 }
 
 /// The parameters of a run that appear in a [`RunRow`].
@@ -82,6 +85,7 @@ impl RunRow {
             ok: None,
             operations: None,
             msgs_per_op: None,
+            still_sending: false,
         };
         match &entry.archive {
             Ok(archive) => row.add_report(&archive.report, now),
@@ -109,9 +113,8 @@ impl RunRow {
         let metrics = &report.metrics;
         self.ok = metrics.get("ops.ok").map(|count| count.as_f64() as u64);
         self.operations = metrics.get("ops.count").map(|count| count.as_f64() as u64);
-        self.msgs_per_op = metrics
-            .get("net.until-recovery.msgs-per-op")
-            .map(Metric::as_f64);
+        self.msgs_per_op = metrics.get(MESSAGES_PER_OPERATION).map(Metric::as_f64);
+        self.still_sending = report.still_sending;
     }
 }
 
@@ -228,7 +231,11 @@ impl Column {
             Column::Faults => plan.map(format_faults),
             Column::Seed => plan.map(|plan| plan.seed.to_string()),
             Column::Operations => format_operations(run),
-            Column::MessagesPerOperation => run.msgs_per_op.map(three_digits),
+            Column::MessagesPerOperation => {
+                let bound = if run.still_sending { "≥" } else { "" };
+                run.msgs_per_op
+                    .map(|ratio| format!("{bound}{}", three_digits(ratio)))
+            }
             Column::Duration => format_duration(run),
         };
         text.unwrap_or_default()

@@ -55,6 +55,8 @@ pub enum PageKind {
     History,
     /// A suite, or a sweep over seeds.
     Suite,
+    /// A comparison of nodes.
+    Comparison,
     /// A hunt.
     Hunt,
     /// An experiment of the lab.
@@ -69,6 +71,7 @@ impl PageKind {
             PageKind::Run => "run",
             PageKind::History => "history",
             PageKind::Suite => "suite",
+            PageKind::Comparison => "compare",
             PageKind::Hunt => "hunt",
             PageKind::Experiment => "lab",
             PageKind::Store => "serve",

@@ -88,13 +88,6 @@ fn is_from_assert_option(cause: &Cause) -> bool {
     cause.cases.contains_key(&AnomalyKind::Assertion)
 }
 
-/// Writes the most important cause of a failed run, if it has any.
-pub fn write_first_cause(out: &mut SummaryWriter, report: &Report) {
-    if let Some(cause) = report.causes.first() {
-        write_cause(out, report, cause, Detail::Brief);
-    }
-}
-
 /// Writes the anomalies that no cause lists. Only `swelkie show --all` finds any.
 pub(super) fn write_further_anomalies(out: &mut SummaryWriter, report: &Report) {
     let listed: BTreeSet<usize> = report

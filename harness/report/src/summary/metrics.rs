@@ -9,6 +9,7 @@ use swelkie_checkers::{Metric, Metrics, Validity};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, grouped};
+use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::report::Report;
 
 use super::format_metric;
@@ -59,7 +60,7 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
     let mut facts = Vec::new();
     add_assertions(&mut facts, report);
     add_errors(&mut facts, metrics);
-    add_network(&mut facts, metrics);
+    add_network(&mut facts, report);
     add_stable_latency(&mut facts, metrics, report.spec.workload());
     add_propagation(&mut facts, metrics, report.spec.workload());
     add_recovery(&mut facts, report);
@@ -76,7 +77,7 @@ pub(super) fn brief_facts(report: &Report) -> Vec<Fact> {
     add_assertions(&mut facts, report);
 
     if report.validity == Validity::Valid {
-        facts.extend(messages_per_operation(metrics).map(|text| ("network", text)));
+        facts.extend(messages_per_operation(report).map(|text| ("network", text)));
 
         let mut convergence = Vec::new();
         add_stable_latency(&mut convergence, metrics, report.spec.workload());
@@ -219,7 +220,8 @@ fn add_errors(facts: &mut Vec<Fact>, metrics: &Metrics) {
 }
 
 /// Adds the numbers of sent, dropped and duplicated messages, unless none were sent.
-fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
+fn add_network(facts: &mut Vec<Fact>, report: &Report) {
+    let metrics = &report.metrics;
     let servers = metrics.count_of("net.servers.msgs");
     let clients = metrics.count_of("net.clients.msgs");
     if servers + clients == 0 {
@@ -231,7 +233,7 @@ fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
         counted(servers, "message", "messages"),
         grouped(clients)
     );
-    if let Some(ratio) = messages_per_operation(metrics) {
+    if let Some(ratio) = messages_per_operation(report) {
         let _ = write!(text, "; {ratio}");
     }
     facts.push(("network", text));
@@ -248,21 +250,18 @@ fn add_network(facts: &mut Vec<Fact>, metrics: &Metrics) {
 }
 
 /// Describes the messages between nodes per operation, unless there were none of either.
-fn messages_per_operation(metrics: &Metrics) -> Option<String> {
+fn messages_per_operation(report: &Report) -> Option<String> {
+    let metrics = &report.metrics;
     let messages = metrics.count_of("net.servers.msgs");
     let operations = metrics.count_of("ops.count");
     if messages == 0 || operations == 0 {
         return None;
     }
 
-    let ratio = metrics.get("net.until-recovery.msgs-per-op")?;
-    let mut text = format!(
-        "{} messages between nodes per operation",
-        format_metric(ratio)
-    );
-    let included = (ratio.as_f64() * operations as f64).round() as u64;
-    if included < messages {
-        text.push_str(", not counting those after recovery");
+    let ratio = format_metric(metrics.get(MESSAGES_PER_OPERATION)?);
+    let text = format!("{ratio} messages between nodes per operation");
+    if report.still_sending {
+        return Some(format!("at least {text} (--recovery-fixed counts all)"));
     }
     Some(text)
 }

@@ -21,8 +21,8 @@ use swelkie_store::report::{Determinism, Report};
 
 use crate::show::timeline;
 
+pub use findings::warnings;
 pub(crate) use findings::{format_fault_end, write_anomaly};
-pub use findings::{warnings, write_first_cause};
 pub use style::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, UNDECIDED, safe};
 
 /// The length of a summary, and of its lists of anomalies, violations and faults.

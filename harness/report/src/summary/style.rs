@@ -117,9 +117,9 @@ impl SummaryWriter {
         self.paint(&format!("{label:<LABEL_WIDTH$}"), FAINT) + text
     }
 
-    /// Appends a table whose first row is the header. The first `left` columns are left-aligned,
-    /// and the others are right-aligned. Columns that exceed the width continue in another table
-    /// below, which repeats the first column.
+    /// Appends a table whose first row is the header, in which a title may have several lines. The
+    /// first `left` columns are left-aligned, and the others are right-aligned. Columns that exceed
+    /// the width continue in another table below, which repeats the first column.
     pub fn table(&mut self, left: usize, rows: &[Vec<String>]) {
         let groups = column_groups(&table::widths(rows), self.width);
         for (index, columns) in groups.iter().enumerate() {
@@ -143,9 +143,12 @@ impl SummaryWriter {
             .collect();
 
         let lines = table::lines(&selected, &|index| columns[index] < left);
-        if let Some((header, body)) = lines.split_first() {
-            self.line(&self.paint(header, FAINT));
-            for line in body {
+        let titles = selected.first().into_iter().flatten();
+        let header_height = titles.map(|title| title.split('\n').count()).max();
+        for (index, line) in lines.iter().enumerate() {
+            if Some(index) < header_height {
+                self.line(&self.paint(line, FAINT));
+            } else {
                 self.line(line);
             }
         }

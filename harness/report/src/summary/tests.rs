@@ -32,7 +32,7 @@ pub(crate) fn valid() -> Report {
     metrics.count("ops.ok", 104);
     metrics.count("net.servers.msgs", 1412);
     metrics.count("net.clients.msgs", 228);
-    metrics.set("net.until-recovery.msgs-per-op", Metric::Number(13.577));
+    metrics.set("net.servers.msgs-per-op", Metric::Number(13.577));
     metrics.count("net.dropped", 0);
     metrics.quantiles("broadcast.stable-latency", vec![0, 81 * MS, 402 * MS]);
     metrics.quantiles("broadcast.propagation.time-to-all", vec![90 * MS, 250 * MS]);
@@ -51,6 +51,7 @@ pub(crate) fn valid() -> Report {
         headline: "all 52 acknowledged values reached all 5 nodes".into(),
         exit_status: ExitStatus::Success,
         workload_verdict: None,
+        still_sending: false,
         spec: RunSpec {
             nodes: Some((0..5).map(|node| format!("n{node}")).collect()),
             ..RunSpec::builder("broadcast")
@@ -221,12 +222,12 @@ fn brief_summary_has_the_verdict_the_reason_and_the_next_command() {
     let brief = |report: &Report| wrapped_summary(report, false, usize::MAX, Detail::Brief);
     let mut report = valid();
     report.faults = invalid().faults;
-    report.metrics.count("net.servers.msgs", 5000);
+    report.still_sending = true;
     let expected = "\
 Valid: all 52 acknowledged values reached all 5 nodes
 
 operations    104 ok
-network       13.6 messages between nodes per operation, not counting those after recovery
+network       at least 13.6 messages between nodes per operation (--recovery-fixed counts all)
 stable after  81.0 ms p50, 402 ms p99, 402 ms max
 faults        1 kill, 1 partition (1 without effect)
 seed          7  (5 nodes, took 20.7 s)

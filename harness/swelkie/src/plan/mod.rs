@@ -36,7 +36,6 @@ use crate::error::UsageError;
 use crate::harness::Harness;
 use crate::harness::container_command;
 
-pub(crate) use assertions::effective_assertions;
 pub(crate) use faults::{ResolvedFaults, read_schedule};
 pub use labels::ValueLabels;
 pub(crate) use programs::{Nodes, passed_variables};
@@ -232,7 +231,7 @@ impl Resolved {
             init_timeout: timeouts.init,
             rpc_timeout: timeouts.rpc,
             recovery: timeouts.recovery,
-            agreement: agreement(spec, &*workload),
+            agreement: agreement(spec, &*workload, &self.requirements),
             workload,
             network: network_config(&self.faults.plan.network),
             schedule: self.faults.plan.schedule.clone(),
@@ -311,7 +310,6 @@ fn warnings(spec: &RunSpec, faults: &ResolvedFaults, timeouts: &Timeouts) -> Vec
         .chain(faults.overridden_options(spec))
         .chain(faults.unused_wipe(spec))
         .chain(timeouts.warning.clone())
-        .chain(assertions::warnings(spec))
         .collect()
 }
 
@@ -320,16 +318,21 @@ fn unused_option(kind: WarningKind, key: Key, reason: &str) -> Warning {
 }
 
 /// Returns how long the nodes must keep agreeing before the run ends.
-fn agreement(spec: &RunSpec, workload: &dyn Workload) -> Duration {
+fn agreement(spec: &RunSpec, workload: &dyn Workload, requirements: &Requirements) -> Duration {
+    let properties = workload.properties();
+    // Maelstrom counts messages for the entire recovery phase. A node that gossips on a timer must
+    // not meet a limit because the run ended sooner.
+    if properties.converges() && assertions::limit_traffic(&requirements.assertions) {
+        return Duration::MAX;
+    }
     if let Some(agreement) = spec.agreement {
         return agreement;
     }
-    let properties = workload.properties();
-    let may_diverge = properties.may_diverge_after_recovery;
-    if spec.sim() && (may_diverge || properties.propagates) {
+
+    if spec.sim() && properties.converges() {
         // Virtual time is cheap, so observe the entire recovery phase, as Maelstrom does.
         Duration::MAX
-    } else if may_diverge {
+    } else if properties.may_diverge_after_recovery {
         Duration::from_secs(2)
     } else {
         // The nodes cannot diverge again, so a single round of reads suffices.

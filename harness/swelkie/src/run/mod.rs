@@ -94,6 +94,7 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
     report.anomalies = checked.verdict.anomalies;
     report.excused = checked.verdict.excused;
     report.metrics = checked.verdict.metrics;
+    report.still_sending = checked.still_sending;
     report.causes = checked.causes;
     report.propagation = checked.propagation;
     report.violations = checked.violations;

@@ -17,3 +17,14 @@ pub fn find_builtin(name: &str) -> Option<(&'static str, &str)> {
         .find(|(known, _)| *known == suite)?;
     Some((source, prefix))
 }
+
+/// Returns the name of a test that stands for two tests of a built-in suite with the same options.
+///
+/// The names start with the number of a challenge, so `3d under partitions` and `3e under
+/// partitions` become `3d+3e under partitions`.
+#[must_use]
+pub fn joint_name(first: &str, second: &str) -> String {
+    let (number, description) = first.split_once(' ').unwrap_or((first, ""));
+    let (other_number, _) = second.split_once(' ').unwrap_or((second, ""));
+    format!("{number}+{other_number} {description}")
+}

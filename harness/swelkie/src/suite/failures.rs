@@ -41,19 +41,6 @@ fn write_first_failure(out: &mut SummaryWriter, test: &TestResults, run: &RunRes
     summary::write_summary(out, report);
 }
 
-/// Like [`write_failures`], but shows only the first cause of the first failure. Many nodes of a
-/// comparison may fail, and its table must stay in sight.
-pub(super) fn write_failures_briefly(out: &mut SummaryWriter, test: &TestResults) {
-    if let Some(run) = test.first_failure() {
-        write_heading(out, test, run);
-        if let Some(report) = run.report() {
-            summary::write_first_cause(out, report);
-        }
-        write_command_and_files(out, run);
-    }
-    write_skipped(out, test);
-}
-
 /// Describes the failed runs of a test, such as `2 of 5 runs: lost ×2 (seeds 1, 4)`.
 pub(super) fn describe_failures(test: &TestResults) -> String {
     let counts = test.counts();
@@ -100,7 +87,7 @@ fn write_command_and_files(out: &mut SummaryWriter, run: &RunResult) {
     }
 }
 
-fn write_skipped(out: &mut SummaryWriter, test: &TestResults) {
+pub(super) fn write_skipped(out: &mut SummaryWriter, test: &TestResults) {
     let Some(description) = describe_skipped(test) else {
         return;
     };

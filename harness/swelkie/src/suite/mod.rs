@@ -30,6 +30,7 @@ mod queue;
 mod results;
 mod run_result;
 mod scheduler;
+mod scorecard;
 mod seeds;
 mod shard;
 mod status;
@@ -49,7 +50,7 @@ use swelkie_spec::RunSpec;
 use crate::harness::Harness;
 
 pub use aggregate::{AnomalyGroup, group_anomalies, warnings};
-pub use builtin::{BUILTIN_SUITES, find_builtin};
+pub use builtin::{BUILTIN_SUITES, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
 pub use compare::{Ranking, RankingKind, RankingMetric};
 pub(crate) use executor::Executor;
@@ -63,12 +64,12 @@ pub use run_result::{
     FaultActivity, OperationCounts, RunOutcome, RunResult, RunStatus, RunSummary,
 };
 pub(crate) use scheduler::run_suite_with;
-pub use scheduler::{LiveRun, SuiteLimits, SuiteState, Watcher, run_suite};
+pub use scheduler::{ActiveRun, SuiteLimits, SuiteState, Watcher, run_suite};
 pub use seeds::{Seeds, format_seeds};
 pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};
 pub use stress::Stress;
-pub use table::{Column, format_run_line, write_suite, write_sweep, write_table};
+pub use table::{format_run_line, write_suite, write_sweep};
 pub(crate) use worker::lock;
 pub use worst::{Worst, worst};
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use swelkie_report::suite::{FailedRun, FailedTest, SuiteSummary};
 
 use super::failures::{describe_failures, describe_skipped};
+use super::scorecard::scorecard;
 use super::table::{Table, format_failure_rate, headline};
 use super::{Results, RunResult, TestResults};
 use crate::paths::create_numbered_directory;
@@ -19,12 +20,19 @@ const MAX_LISTED_RUNS: usize = 50;
 /// # Errors
 /// Returns an error if the directory or the page cannot be written.
 pub fn save_page(results: &Results, store: &Path) -> io::Result<PathBuf> {
-    let directory = create_numbered_directory(&store.join("suite"), results.name)?;
-    summarize(results).page(store).save(&directory)
+    let directory = create_directory(results, store)?;
+    let summary = summarize(results, scorecard(results));
+    summary.page(store).save(&directory)
 }
 
-fn summarize<'a>(results: &Results<'a>) -> SuiteSummary<'a> {
-    let table = Table::of_suite(results);
+/// Creates the directory for the page of `results`.
+pub(super) fn create_directory(results: &Results, store: &Path) -> io::Result<PathBuf> {
+    create_numbered_directory(&store.join("suite"), results.name)
+}
+
+/// Returns the contents of the page of `results`.
+pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> SuiteSummary<'a> {
+    let table = table.unwrap_or_default();
     let specs = results.tests.iter().map(|test| &test.test.spec);
     SuiteSummary {
         name: results.name,
@@ -39,6 +47,7 @@ fn summarize<'a>(results: &Results<'a>) -> SuiteSummary<'a> {
             .collect(),
         rows: table.rows,
         text_columns: table.text_columns,
+        notes: table.notes,
         failed: results.tests.iter().filter_map(failed_test).collect(),
         skipped: results.tests.iter().filter_map(skipped_line).collect(),
         warnings: results.warnings(),

@@ -132,6 +132,8 @@ pub struct RunSummary {
     pub maelstrom_rejections: Vec<String>,
     /// The metrics shown in the results table, by name.
     pub metrics: BTreeMap<String, Metric>,
+    /// `true` if the messages per operation are only a lower bound. See [`Report::still_sending`].
+    pub still_sending: bool,
     /// The number of client operations.
     pub operations: OperationCounts,
     /// The extent to which the run injected its faults.
@@ -238,6 +240,7 @@ impl RunSummary {
             warnings: Warnings::from_report(&report),
             maelstrom_rejections,
             metrics: tracked_values(&report, test),
+            still_sending: report.still_sending,
             operations,
             faults: FaultActivity::of(&report.faults),
             wall_s: report.run.wall_s,

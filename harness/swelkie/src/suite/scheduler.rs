@@ -23,7 +23,7 @@ use swelkie_engine::Progress;
 
 use super::cancellation::Cancellation;
 use super::executor::{DefaultExecutor, Executor};
-use super::queue::{Job, RunQueue};
+use super::queue::RunQueue;
 use super::worker::{FinishedRun, Worker, WorkerEvent};
 use super::{RunOutcome, RunResult, TestCase};
 
@@ -51,19 +51,19 @@ pub struct SuiteState<'a> {
     pub done: u64,
     /// The number of failed runs.
     pub failed: u64,
-    /// The current live run, if there is one.
-    pub live: Option<LiveRun<'a>>,
+    /// The runs in progress, in the order in which they started.
+    pub active: &'a [ActiveRun],
 }
 
-/// A live run that is in progress.
-#[derive(Clone, Copy, Debug)]
-pub struct LiveRun<'a> {
-    /// The test that the run belongs to.
-    pub test: &'a TestCase,
-    /// The seed of the run.
-    pub seed: u64,
-    /// The latest progress of the run.
-    pub progress: &'a Progress,
+/// A run that is in progress.
+#[derive(Clone, Debug)]
+pub struct ActiveRun {
+    /// The index of the test in the suite.
+    pub test: usize,
+    /// The latest progress of the run, or `None` if it has only just started.
+    pub progress: Option<Progress>,
+    /// The position of the run in the wave's start order.
+    order: u64,
 }
 
 /// An observer of a suite.
@@ -262,31 +262,34 @@ impl Scheduler<'_> {
     /// Forwards events to the watcher until all workers have exited. Returns the finished runs.
     fn receive_runs(&mut self, events: &Receiver<WorkerEvent>) -> Vec<FinishedRun> {
         let mut finished = Vec::new();
-        // The latest progress of a live run, which is repeated until a run finishes.
-        let mut live: Option<(Job, Progress)> = None;
+        let mut active: Vec<ActiveRun> = Vec::new();
         loop {
             match events.recv_timeout(PROGRESS_INTERVAL) {
+                Ok(WorkerEvent::Started(job)) => active.push(ActiveRun {
+                    test: job.test,
+                    progress: None,
+                    order: job.order,
+                }),
                 Ok(WorkerEvent::Finished(run)) => {
-                    live = None;
+                    active.retain(|other| other.order != run.order);
                     self.report_finished(&run.result);
                     finished.push(*run);
                 }
-                Ok(WorkerEvent::Progress(job, progress)) => live = Some((job, progress)),
+                Ok(WorkerEvent::Progress(job, progress)) => {
+                    if let Some(run) = active.iter_mut().find(|run| run.order == job.order) {
+                        run.progress = Some(progress);
+                    }
+                }
                 Ok(WorkerEvent::Line(line)) => self.watcher.on_line(&line),
                 // The watcher receives progress even while no event arrives.
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return finished,
             }
 
-            let live_run = live.as_ref().map(|(job, progress)| LiveRun {
-                test: &self.tests[job.test],
-                seed: job.seed,
-                progress,
-            });
             self.watcher.on_progress(&SuiteState {
                 done: self.done,
                 failed: self.failed,
-                live: live_run,
+                active: &active,
             });
         }
     }

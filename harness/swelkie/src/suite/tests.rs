@@ -385,6 +385,55 @@ fn results_table() {
 }
 
 #[test]
+fn scorecard_shows_each_limit_with_the_worst_value() {
+    let mut tests = [
+        test_case("limits", "flood", &[1, 2, 3]),
+        test_case("unmeasured", "flood", &[1]),
+        test_case("ends early", "set-hash", &[1]),
+    ];
+    let limits_of_test = [
+        "net.servers.msgs-per-op < 1.5",
+        "broadcast.stable-latency.median <= 1075ms",
+        "ops.ok > 1",
+        "ops.ok < 1000",
+        "availability >= 99.9%",
+    ];
+    tests[0].spec.assert = Some(limits_of_test.map(str::to_owned).to_vec());
+    tests[0].spec.latency = Some(Duration::from_millis(100));
+    tests[1].spec.assert = Some(vec!["time.first-success < 1.5ms".to_owned()]);
+    tests[1].spec.time_limit = Some(Duration::ZERO);
+    tests[2].spec.agreement = Some(Duration::ZERO);
+    tests[2].spec.availability = Some(vec!["total".parse().unwrap()]);
+
+    let runs = run_suite(&tests, &limits(2), &mut ());
+    let mut out = SummaryWriter::new(false);
+    let table = scorecard::scorecard(&results(&tests, &runs)).unwrap();
+    table.write(&mut out);
+    insta::assert_snapshot!(out.into_text());
+}
+
+#[test]
+fn watcher_sees_which_runs_are_active() {
+    struct Active(Vec<Vec<usize>>);
+    impl Watcher for Active {
+        fn on_progress(&mut self, state: &SuiteState) {
+            self.0
+                .push(state.active.iter().map(|run| run.test).collect());
+        }
+    }
+
+    let tests = [test_case("a", "flood", &[1]), test_case("b", "flood", &[1])];
+    let mut active = Active(Vec::new());
+    run_suite(&tests, &limits(1), &mut active);
+    active.0.dedup();
+    assert!(
+        active.0.ends_with(&[vec![0], vec![], vec![1], vec![]]),
+        "{:?}",
+        active.0
+    );
+}
+
+#[test]
 fn shards_are_disjoint_complete_and_balanced() {
     let runs = |shard: Option<Shard>| {
         let mut tests = [
@@ -449,10 +498,7 @@ fn worst_tracks_asserted_or_default_metrics() {
             .into_iter()
             .map(|metric| metric.name)
             .collect::<Vec<_>>(),
-        [
-            "net.until-recovery.msgs-per-op",
-            "broadcast.stable-latency.max"
-        ]
+        ["net.servers.msgs-per-op", "broadcast.stable-latency.max"]
     );
 }
 

@@ -38,9 +38,11 @@ pub(crate) struct FinishedRun {
 
 /// An event sent from a worker to the scheduler.
 pub(crate) enum WorkerEvent {
+    /// A run started.
+    Started(Job),
     /// A run finished.
     Finished(Box<FinishedRun>),
-    /// A live run made progress.
+    /// A run made progress.
     Progress(Job, Progress),
     /// A run produced a log line.
     Line(String),
@@ -105,9 +107,9 @@ impl Worker<'_, '_> {
             cancellation: self.cancellation,
             executor: self.executor,
             job,
-            live: !test.spec.sim(),
             sender,
         };
+        watcher.send(WorkerEvent::Started(*job));
 
         let result = catch_unwind(AssertUnwindSafe(|| {
             self.executor
@@ -163,12 +165,11 @@ fn error_outcome(error: &RunError) -> RunOutcome {
     }
 }
 
-/// A watcher that cancels a run when its budget is exhausted, and forwards live progress.
+/// A watcher that cancels a run when its budget is exhausted, and forwards its progress.
 struct RunWatcher<'a> {
     cancellation: &'a Cancellation<'a>,
     executor: &'a dyn Executor,
     job: &'a Job,
-    live: bool,
     sender: &'a Sender<WorkerEvent>,
 }
 
@@ -181,9 +182,7 @@ impl RunWatcher<'_> {
 
 impl run::Watcher for RunWatcher<'_> {
     fn progress(&mut self, progress: &Progress) {
-        if self.live {
-            self.send(WorkerEvent::Progress(*self.job, progress.clone()));
-        }
+        self.send(WorkerEvent::Progress(*self.job, progress.clone()));
     }
 
     fn line(&mut self, now: Time, line: &str) {

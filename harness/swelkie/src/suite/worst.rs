@@ -4,16 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use itertools::Itertools as _;
 use swelkie_checkers::Metric;
-use swelkie_checkers::assertion::Assertion;
+use swelkie_checkers::assertion::{Assertion, Limit, Operand};
+use swelkie_store::MESSAGES_PER_OPERATION;
 
 use super::RunResult;
 use crate::RunSpec;
-use crate::plan::effective_assertions;
-
-/// The metric for the cost of an operation, which tests without assertions track.
-pub(super) const MESSAGES_PER_OPERATION: &str = "net.until-recovery.msgs-per-op";
 
 /// The worst value of a metric, and the run in which it occurred.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -24,101 +20,87 @@ pub struct Worst {
     pub seed: u64,
 }
 
-/// The direction in which a metric gets worse.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Worse {
-    /// Higher is worse, as for latency.
-    Higher,
-    /// Lower is worse, as for availability.
-    Lower,
-}
-
 /// A metric whose worst value is reported.
 pub(crate) struct TrackedMetric {
     pub name: String,
-    worse: Worse,
+    /// The condition that the test sets. Without one, higher values are worse.
+    pub limit: Option<Limit>,
 }
 
 impl TrackedMetric {
-    fn new(name: impl Into<String>, worse: Worse) -> TrackedMetric {
+    fn new(name: impl Into<String>, limit: Option<Limit>) -> TrackedMetric {
         TrackedMetric {
             name: name.into(),
-            worse,
+            limit,
         }
     }
 
-    fn from_assertion(assertion: &Assertion) -> TrackedMetric {
-        let worse = if assertion.is_lower_bound() {
-            Worse::Lower
-        } else {
-            Worse::Higher
-        };
-        TrackedMetric::new(assertion.name(), worse)
+    /// Returns the worst value in `runs`, or `None` if none of them has the metric.
+    pub(super) fn worst<'c>(&self, runs: impl IntoIterator<Item = &'c RunResult>) -> Option<Worst> {
+        let mut found: Option<Worst> = None;
+        for run in runs {
+            if let Some(summary) = run.summary()
+                && let Some(&value) = summary.metrics.get(&self.name)
+                && found.is_none_or(|known| self.badness(value) > self.badness(known.value))
+            {
+                let seed = run.seed;
+                found = Some(Worst { value, seed });
+            }
+        }
+        found
     }
 
-    fn is_worse(&self, value: Metric, other: Metric) -> bool {
-        match self.worse {
-            Worse::Higher => value.as_f64() > other.as_f64(),
-            Worse::Lower => value.as_f64() < other.as_f64(),
+    /// Returns a key by which worse values are greater.
+    fn badness(&self, value: Metric) -> (bool, f64) {
+        // Under `==` and `!=`, the value that breaks the limit need not be an extreme one.
+        let breaks_limit = self.limit.is_some_and(|limit| !limit.holds_for(value));
+        if self.limit.is_some_and(Limit::is_lower_bound) {
+            (breaks_limit, -value.as_f64())
+        } else {
+            (breaks_limit, value.as_f64())
         }
     }
 }
 
-/// Returns the metrics that are tracked for runs of `spec`.
+/// Returns the metrics that are tracked for runs of `spec`. A metric appears once for each limit.
 pub(crate) fn tracked_metrics(spec: &RunSpec) -> Vec<TrackedMetric> {
     let mut tracked = Vec::new();
-    let mut required = spec.availability().iter();
-    if required.any(|each| each.fraction().is_some()) {
-        tracked.push(TrackedMetric::new("availability", Worse::Lower));
+    let required = spec.availability().iter();
+    if let Some(fraction) = required.filter_map(|each| each.fraction()).reduce(f64::max) {
+        let limit = Limit::at_least(Operand::Percent(fraction));
+        tracked.push(TrackedMetric::new("availability", Some(limit)));
     }
 
-    for text in effective_assertions(spec) {
+    for text in spec.assertions() {
         // A run with a malformed assertion does not start, so it has no metrics to track.
         if let Ok(assertion) = text.parse::<Assertion>() {
-            tracked.push(TrackedMetric::from_assertion(&assertion));
+            let limit = assertion.limit();
+            tracked.push(TrackedMetric::new(assertion.name(), Some(limit)));
         }
     }
 
     // Without assertions to choose the metrics, track a default set.
     if spec.assertions().is_empty() {
-        tracked.push(TrackedMetric::new(MESSAGES_PER_OPERATION, Worse::Higher));
+        tracked.push(TrackedMetric::new(MESSAGES_PER_OPERATION, None));
         if spec.workload_properties().propagates {
             let latency = format!("{}.stable-latency.max", spec.workload());
-            tracked.push(TrackedMetric::new(latency, Worse::Higher));
+            tracked.push(TrackedMetric::new(latency, None));
         }
     }
-
-    // If a metric has several assertions, the first one decides which direction is worse.
     tracked
-        .into_iter()
-        .unique_by(|metric| metric.name.clone())
-        .collect()
 }
 
 /// Returns the worst value of each tracked metric in `runs`.
 ///
 /// A run that lacks a metric, for example because no value became stable, is ignored for that
 /// metric.
-pub fn worst<'c>(
-    spec: &RunSpec,
-    runs: impl IntoIterator<Item = &'c RunResult>,
-) -> BTreeMap<String, Worst> {
-    let tracked = tracked_metrics(spec);
-    let mut found: BTreeMap<String, Worst> = BTreeMap::new();
-    for run in runs {
-        let Some(summary) = run.summary() else {
-            continue;
-        };
-        for metric in &tracked {
-            let Some(&value) = summary.metrics.get(&metric.name) else {
-                continue;
-            };
-
-            let known = found.get(&metric.name);
-            if known.is_none_or(|known| metric.is_worse(value, known.value)) {
-                let seed = run.seed;
-                found.insert(metric.name.clone(), Worst { value, seed });
-            }
+#[must_use]
+pub fn worst(spec: &RunSpec, runs: &[RunResult]) -> BTreeMap<String, Worst> {
+    let mut found = BTreeMap::new();
+    for metric in tracked_metrics(spec) {
+        if let Some(worst) = metric.worst(runs) {
+            // If a metric has several limits, the first one decides which direction is worse.
+            found.entry(metric.name).or_insert(worst);
         }
     }
     found

@@ -278,7 +278,7 @@ fn breaks_down_message_count() {
     )
     .with_add(0, "17", 10);
     assert_eq!(
-        breakdown(&run, "net.until-recovery.msgs-per-op").unwrap(),
+        breakdown(&run, "net.servers.msgs-per-op").unwrap(),
         "40% of messages between nodes delivered a new value, 40% only redundant values, and \
          20% no values"
     );

@@ -11,7 +11,7 @@ mod dimensions;
 mod histogram;
 #[cfg(test)]
 mod tests;
-mod tradeoff;
+pub mod tradeoff;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,10 @@
-//! Charts of the probability of reaching all nodes against its cost in messages.
+//! Charts of a benefit, such as the probability of reaching all nodes, against its cost in messages.
 
 use std::collections::BTreeMap;
 
-use super::chart::{Chart, Point, Series};
+use maud::Markup;
+
+use super::chart::{Chart, PALETTE, Point, Series};
 use super::dimensions::differing_conditions;
 use crate::Milestone;
 use crate::cell::STRATEGY;
@@ -126,4 +128,79 @@ fn point(cell: &CellResult) -> Option<Point> {
 /// Returns `true` if `better` is cheaper or more reliable than `worse`, and no worse in the other.
 fn dominates(better: &Point, worse: &Point) -> bool {
     (better.x <= worse.x && better.y > worse.y) || (better.x < worse.x && better.y >= worse.y)
+}
+
+/// The direction in which the values of a [`figure`] improve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Better {
+    /// Higher is better, as for reliability.
+    Higher,
+    /// Lower is better, as for latency.
+    Lower,
+}
+
+/// A named point of a [`figure`].
+#[derive(Clone, Debug)]
+pub struct Contender {
+    /// The name in the legend. It must have no control characters.
+    pub name: String,
+    /// The position on the x axis. Lower is better.
+    pub cost: f64,
+    /// The position on the y axis.
+    pub value: f64,
+    /// The lower end of the error bar.
+    pub low: f64,
+    /// The upper end of the error bar.
+    pub high: f64,
+}
+
+/// Renders the trade-off chart of results from outside the lab, with the labels of the x and y axes
+/// in `axes`. Returns `None` if there are no `contenders`.
+#[must_use]
+pub fn figure(
+    title: &str,
+    axes: [&str; 2],
+    better: Better,
+    contenders: &[Contender],
+) -> Option<Markup> {
+    if contenders.is_empty() {
+        return None;
+    }
+    let mut contenders: Vec<&Contender> = contenders.iter().collect();
+    contenders.sort_by(|left, right| left.cost.total_cmp(&right.cost));
+
+    let merit = |contender: &Contender| match better {
+        Better::Higher => Point::new(contender.cost, contender.value),
+        Better::Lower => Point::new(contender.cost, -contender.value),
+    };
+    // With more contenders than colors, the legend could not tell them apart.
+    let names_all = contenders.len() <= PALETTE.len();
+
+    let mut series = Vec::new();
+    let mut front = Vec::new();
+    let mut others = Vec::new();
+    for contender in &contenders {
+        let point = Point {
+            x: contender.cost,
+            y: contender.value,
+            low: contender.low,
+            high: contender.high,
+        };
+        let is_beaten = contenders
+            .iter()
+            .any(|other| dominates(&merit(other), &merit(contender)));
+        if !is_beaten {
+            front.push(point);
+        }
+        if names_all || !is_beaten {
+            series.push(Series::scattered(&contender.name, vec![point]));
+        } else {
+            others.push(point);
+        }
+    }
+    series.push(Series::scattered("others", others));
+    series.push(Series::reference("not beaten on both axes", front));
+
+    let [x_label, y_label] = axes;
+    Some(Chart::new(title.to_owned(), x_label, y_label, series).render())
 }

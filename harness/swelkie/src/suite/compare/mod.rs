@@ -3,6 +3,8 @@
 //! Each metric is reported as the median, minimum and maximum over a node's runs. A survey of all
 //! strategies also shows what each strategy is good for and which faults it tolerates.
 
+mod display;
+
 use std::cmp::Ordering;
 use std::io;
 
@@ -13,12 +15,9 @@ use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_lab::estimate::Estimate;
 use swelkie_lab::interval::{Confidence, Interval, Moments, Proportion};
 use swelkie_nodes::registry::NodeEntry;
-use swelkie_protocol::text::three_digits;
-use swelkie_report::summary::{self, SummaryWriter};
-use swelkie_store::ExitStatus;
+use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
-use super::failures::write_failures_briefly;
-use super::{Column, Counts, Results, TestCase, TestResults, write_table};
+use super::{Counts, Results, TestCase, TestResults};
 
 /// A metric by which nodes are compared. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,23 +65,13 @@ impl RankingMetric {
             .find(|metric| metric.key() == key)
     }
 
-    fn column_title(self) -> &'static str {
-        match self {
-            RankingMetric::Messages => "msgs/op",
-            RankingMetric::MedianLatency => "median ms",
-            RankingMetric::MaxLatency => "max ms",
-            RankingMetric::Bytes => "bytes/op",
-            RankingMetric::Lost => "lost",
-        }
-    }
-
     /// Returns the name of the metric in the report of a run of `workload`.
     fn name_in_report(self, workload: &str) -> String {
         match self {
-            RankingMetric::Messages => "net.servers.msgs-per-op".to_owned(),
+            RankingMetric::Messages => MESSAGES_PER_OPERATION.to_owned(),
             RankingMetric::MedianLatency => format!("{workload}.stable-latency.p50"),
             RankingMetric::MaxLatency => format!("{workload}.stable-latency.max"),
-            RankingMetric::Bytes => "net.servers.bytes-per-op".to_owned(),
+            RankingMetric::Bytes => BYTES_PER_OPERATION.to_owned(),
             RankingMetric::Lost => format!("{workload}.anomalies.lost"),
         }
     }
@@ -110,6 +99,7 @@ pub enum RankingKind {
 pub struct Ranking<'a> {
     /// The results in ranking order.
     pub results: Results<'a>,
+    metric: RankingMetric,
     kind: RankingKind,
 }
 
@@ -126,7 +116,11 @@ impl<'a> Ranking<'a> {
                 .sort_by_key(|node| Tolerance::from_test(node.test));
         }
 
-        let mut ranking = Ranking { results, kind };
+        let mut ranking = Ranking {
+            results,
+            metric,
+            kind,
+        };
         ranking.results.exit_status = ranking.exit_status();
         ranking
     }
@@ -151,71 +145,6 @@ impl<'a> Ranking<'a> {
             RankingKind::Comparison => true,
             RankingKind::Survey => Tolerance::from_test(node.test) != Tolerance::Probabilistic,
         })
-    }
-
-    /// Writes the results table, the failures and the warnings.
-    pub fn write(&self, out: &mut SummaryWriter) {
-        write_table(
-            out,
-            &self.results,
-            self.label_columns(),
-            self.metric_columns(),
-        );
-        if !self.results.tests.is_empty() {
-            out.line("(msgs, bytes: between nodes, recovery included; ms: until the last read that missed a value, in runs that lost none)");
-        }
-        if self.shows_reach() {
-            out.line("(reached all: the fraction of acknowledged values, with its 95% confidence interval)");
-        }
-
-        for node in self.guaranteed() {
-            write_failures_briefly(out, node);
-        }
-        summary::warnings(out, &self.results.warnings());
-    }
-
-    fn label_columns(&self) -> Vec<Column> {
-        let results = &self.results;
-        match self.kind {
-            RankingKind::Comparison => {
-                vec![Column::new("mode", results, |node| {
-                    mode(node.test).to_owned()
-                })]
-            }
-            RankingKind::Survey => vec![
-                Column::new("good for", results, |node| use_case(node).to_owned()),
-                Column::new("tolerates", results, |node| {
-                    tolerance_label(node).to_owned()
-                }),
-            ],
-        }
-    }
-
-    fn metric_columns(&self) -> Vec<Column> {
-        let mut columns: Vec<Column> = RankingMetric::ALL
-            .into_iter()
-            .map(|metric| {
-                Column::new(metric.column_title(), &self.results, |node| {
-                    format_spread(measure(node, metric))
-                })
-            })
-            .collect();
-        if self.shows_reach() {
-            columns.push(Column::new("reached all", &self.results, |node| {
-                reached_all(node).map_or("–".to_owned(), |estimate| estimate.to_string())
-            }));
-        }
-        columns
-    }
-
-    /// Returns `true` if the table has the fraction of values that reached all nodes.
-    fn shows_reach(&self) -> bool {
-        let mut estimates = self.results.tests.iter().filter_map(reached_all);
-        // A survey of the built-in nodes alone is wide enough already.
-        let has_program = |node: &TestResults| !node.test.spec.bin().is_empty();
-        let has_room =
-            self.kind == RankingKind::Comparison || self.results.tests.iter().any(has_program);
-        has_room && estimates.any(|estimate| estimate.value < 1.0)
     }
 
     /// Returns the JSON of a suite, with the first seed and the ranking added.
@@ -301,33 +230,12 @@ fn registry_entry(test: &TestCase) -> Option<&NodeEntry> {
     test.harness.registry.find(test.spec.builtin.as_deref()?)
 }
 
-fn use_case(node: &TestResults) -> &'static str {
-    let use_case = registry_entry(node.test).and_then(|entry| entry.use_case);
-    use_case.unwrap_or_default()
-}
-
-fn tolerance_label(node: &TestResults) -> &'static str {
-    match Tolerance::from_test(node.test) {
-        Tolerance::Probabilistic => "may miss nodes",
-        _ if validity(node) == Validity::Invalid => "INVALID",
-        Tolerance::Unknown => "?",
-        Tolerance::LossAndKills => "loss and kills",
-        Tolerance::Kills => "kills",
-        Tolerance::Loss => "loss",
-        Tolerance::FaultFree => "no faults",
-    }
-}
-
 /// Returns the worst verdict among a node's runs.
 fn validity(node: &TestResults) -> Validity {
     node.summaries()
         .map(|summary| summary.validity)
         .min()
         .unwrap_or(Validity::Unknown)
-}
-
-fn mode(test: &TestCase) -> &'static str {
-    test.spec.mode()
 }
 
 /// The distribution of a metric over the runs of a node.
@@ -453,28 +361,12 @@ fn compare_medians(a: &TestResults, b: &TestResults, metric: RankingMetric) -> O
     median_a.total_cmp(&median_b)
 }
 
-fn format_spread(spread: Option<Spread>) -> String {
-    let Some(spread) = spread else {
-        return "–".to_owned();
-    };
-    let median = three_digits(spread.median);
-    if spread.min < spread.max {
-        format!(
-            "{median} ({}–{})",
-            three_digits(spread.min),
-            three_digits(spread.max)
-        )
-    } else {
-        median
-    }
-}
-
 /// Returns the names and values of the fields that describe a node in JSON and CSV.
 fn fields(node: &TestResults) -> Vec<(String, Value)> {
     let counts = node.counts();
     let mut fields = vec![
         ("node".to_owned(), json!(node.test.name)),
-        ("mode".to_owned(), json!(mode(node.test))),
+        ("mode".to_owned(), json!(node.test.spec.mode())),
         ("validity".to_owned(), json!(validity(node))),
         ("runs".to_owned(), json!(counts.completed())),
         ("failed".to_owned(), json!(counts.failed)),

@@ -1,0 +1,196 @@
+//! The scorecard of a suite or a sweep: the result of each test, and its metrics beside their
+//! limits.
+//!
+//! ```text
+//! test          result  metric                  measured     limit
+//! 3d efficient  FAILED  messages per operation      31.2      < 30  not met
+//!                       median latency            294 ms  < 425 ms
+//! ```
+
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use swelkie_checkers::assertion::{Limit, Operand};
+use swelkie_checkers::catalog::MEDIAN;
+use swelkie_checkers::{Metric, Validity};
+use swelkie_protocol::text::{excerpt, grouped, three_digits};
+use swelkie_protocol::units::{exact_duration, exact_fraction, percent, short_duration};
+use swelkie_report::summary::format_metric;
+use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
+
+use super::table::{Table, short_name};
+use super::worst::{TrackedMetric, tracked_metrics};
+use super::{Counts, Results, RunResult, TestResults};
+
+/// The length at which the name of a metric is truncated.
+const MAX_METRIC_NAME: usize = 48;
+
+const NANOS_PER_MILLI: f64 = 1e6;
+
+/// The line of one metric of a test.
+#[derive(Default)]
+struct Score {
+    label: String,
+    measured: String,
+    limit: String,
+    /// The reason why the metric does not pass, or nothing.
+    remark: &'static str,
+    is_lower_bound: bool,
+}
+
+/// Returns the scorecard, with a row for each metric of each test. Returns `None` if it would add
+/// nothing to the verdict, because there is at most one run, without metrics.
+pub(super) fn scorecard(results: &Results) -> Option<Table> {
+    let shows_expected = results
+        .tests
+        .iter()
+        .any(|test| test.test.expect.validity != Validity::Valid);
+
+    let mut rows = Vec::new();
+    let mut has_scores = false;
+    let mut has_several_values = false;
+    let mut has_lower_bound = false;
+    for test in &results.tests {
+        let mut scores = scores(test);
+        has_scores |= !scores.is_empty();
+        has_several_values |= !scores.is_empty() && test.counts().completed() > 1;
+        has_lower_bound |= scores.iter().any(|score| score.is_lower_bound);
+        if scores.is_empty() {
+            scores.push(Score::default());
+        }
+
+        let expected = if shows_expected {
+            test.test.expect.to_string()
+        } else {
+            String::new()
+        };
+        // Only the first row of a test has these cells.
+        let mut heading = [short_name(test.test), expected, result(test.counts())];
+        for score in scores {
+            let mut row = Vec::from(std::mem::take(&mut heading));
+            row.extend([score.label, score.measured, score.limit]);
+            row.push(score.remark.to_owned());
+            rows.push(row);
+        }
+    }
+    if !has_scores && results.runs().count() <= 1 {
+        return None;
+    }
+
+    let titles = ["test", "expected", "result", "metric"];
+    let mut table = Table::new(&titles, &["measured", "limit", ""], &rows);
+    if has_several_values {
+        table
+            .notes
+            .push("measured: the worst value among each test's runs");
+    }
+    if has_lower_bound {
+        table.notes.push(
+            "at least: the run ended while nodes were still sending; --recovery-fixed counts all",
+        );
+    }
+    Some(table)
+}
+
+/// Returns `passed` for a single run, and a text such as `2 passed, 10 FAILED` for several.
+fn result(counts: Counts) -> String {
+    let outcomes = [
+        (counts.passed, "passed"),
+        (counts.failed, "FAILED"),
+        (counts.skipped, "skipped"),
+    ];
+    outcomes
+        .into_iter()
+        .filter(|&(count, _)| count > 0)
+        .map(|(count, outcome)| match counts.total() {
+            1 => outcome.to_owned(),
+            _ => format!("{} {outcome}", grouped(count)),
+        })
+        .join(", ")
+}
+
+fn scores(test: &TestResults) -> Vec<Score> {
+    if test.summaries().next().is_none() {
+        return Vec::new();
+    }
+    tracked_metrics(&test.test.spec)
+        .iter()
+        .filter_map(|metric| score(test, metric))
+        .collect()
+}
+
+/// Returns the line of `metric`, or `None` if it has neither a limit nor a value worth showing.
+fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
+    // A node that loses values looks cheap and fast, so only a limit brings up its numbers.
+    let is_relevant = |run: &&RunResult| {
+        run.summary()
+            .is_some_and(|summary| metric.limit.is_some() || summary.validity == Validity::Valid)
+    };
+    let runs: Vec<&RunResult> = test.runs.iter().filter(is_relevant).collect();
+    let summaries = || runs.iter().filter_map(|run| run.summary());
+    let worst = metric.worst(runs.iter().copied()).map(|worst| worst.value);
+
+    let remark = match (metric.limit, worst) {
+        (None, None) => return None,
+        // A single node, for example, sends no messages and has no latency.
+        (None, Some(value)) if value.as_f64() == 0.0 => return None,
+        (None, Some(_)) => "",
+        (Some(limit), Some(value)) if !limit.holds_for(value) => "not met",
+        (Some(_), _) if summaries().all(|run| run.metrics.contains_key(&metric.name)) => "",
+        (Some(_), _) => "not measured",
+    };
+
+    let is_lower_bound =
+        metric.name == MESSAGES_PER_OPERATION && summaries().any(|run| run.still_sending);
+    let measured = match worst {
+        Some(value) if is_lower_bound => format!("at least {}", format_metric(value)),
+        Some(value) => format_value(value, metric.limit),
+        None => "–".to_owned(),
+    };
+    Some(Score {
+        label: label(&metric.name, test.test.spec.workload()),
+        measured,
+        limit: metric.limit.map(format_limit).unwrap_or_default(),
+        remark,
+        is_lower_bound,
+    })
+}
+
+/// Returns plain words for the metrics of the Gossip Glomers challenges, and else the name.
+fn label(name: &str, workload: &str) -> String {
+    match (
+        name,
+        name.strip_prefix(&format!("{workload}.stable-latency.")),
+    ) {
+        (MESSAGES_PER_OPERATION, _) => "messages per operation".to_owned(),
+        (BYTES_PER_OPERATION, _) => "bytes per operation".to_owned(),
+        (_, Some(MEDIAN)) => "median latency".to_owned(),
+        // The latency of one priority has a further segment.
+        (_, Some(statistic)) if !statistic.contains('.') => format!("{statistic} latency"),
+        _ => excerpt(name, MAX_METRIC_NAME),
+    }
+}
+
+/// Formats a measured value in the unit of its limit. Durations are in milliseconds, because
+/// `980 ms` is hard to compare with `1.075 s`.
+fn format_value(value: Metric, limit: Option<Limit>) -> String {
+    match (value, limit.map(Limit::operand)) {
+        (_, Some(Operand::Percent(_))) => percent(value.as_f64()),
+        (Metric::Duration(nanos @ 1..1_000_000), _) => short_duration(Duration::from_nanos(nanos)),
+        (Metric::Duration(_), _) => format!("{} ms", three_digits(value.as_f64())),
+        _ => format_metric(value),
+    }
+}
+
+/// Formats a limit without rounding it, such as `< 1,075 ms`.
+fn format_limit(limit: Limit) -> String {
+    let value = match limit.operand() {
+        Operand::Plain(number) => number.to_string(),
+        Operand::Percent(fraction) => exact_fraction(fraction),
+        Operand::Time(nanos) if nanos % NANOS_PER_MILLI == 0.0 => {
+            format!("{} ms", grouped((nanos / NANOS_PER_MILLI) as u64))
+        }
+        Operand::Time(nanos) => exact_duration(Duration::from_nanos(nanos as u64)),
+    };
+    format!("{} {value}", limit.operator())
+}
