@@ -83,18 +83,17 @@ impl SuiteProgress {
 
     /// Formats a status such as `2 of 6 runs · about 40 s left · 3c partitions, 3d efficient`.
     fn format_status(&self, state: &SuiteState) -> String {
-        let runs = match self.total {
-            Some(total) => format!("{} of {total} runs", state.done),
-            None => format!("{} runs", state.done),
+        let mut parts = match self.total {
+            Some(1) => Vec::new(),
+            Some(total) => vec![format!("{} of {total} runs", state.done)],
+            None => vec![format!("{} runs", state.done)],
         };
-        let mut parts = vec![runs];
         if state.failed > 0 {
             parts.push(format!("{} failed", state.failed));
         }
         parts.extend(self.forecast.time_left().map(format_time_left));
 
-        // The name of the only test is in the opening line.
-        if self.tests.len() > 1 && !state.active.is_empty() {
+        if !state.active.is_empty() {
             let names = state.active.iter().map(|run| &self.tests[run.test].name);
             parts.push(names.unique().join(", "));
         }

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use swelkie::FaultKind;
-use swelkie::RunSpec;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_network::{Latency, LatencyShape};

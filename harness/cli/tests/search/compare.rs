@@ -87,6 +87,7 @@ fn conclusion_names_the_best_of_the_nodes_that_passed() {
         "--builtin flood --builtin hub --builtin broken-never-gossip --sort bytes",
         "--builtin flood --builtin flood-retry --node-count 1",
         "--builtin sample:fanout=1 --builtin broken-never-gossip",
+        "--builtin sample:fanout=4 --builtin broken-never-gossip",
         "--builtin unique-ids -w unique-ids",
     ] {
         let line = format!("{nodes} --time-limit 1 --rate 20 --seed 7 --no-store");

@@ -7,14 +7,12 @@
 //!                       median latency            294 ms  < 425 ms
 //! ```
 
-use std::time::Duration;
-
 use itertools::Itertools as _;
 use swelkie_checkers::assertion::{Limit, Operand};
 use swelkie_checkers::catalog::MEDIAN;
 use swelkie_checkers::{Metric, Validity};
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
-use swelkie_protocol::units::{exact_duration, exact_fraction, percent, short_duration};
+use swelkie_protocol::units::{exact_fraction, percent};
 use swelkie_report::summary::format_metric;
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
@@ -82,7 +80,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
     if has_several_values {
         table
             .notes
-            .push("measured: the worst value among each test's runs");
+            .push("measured: the worst value among a test's runs or, without a limit, among its valid runs");
     }
     if has_lower_bound {
         table.notes.push(
@@ -176,7 +174,8 @@ fn label(name: &str, workload: &str) -> String {
 fn format_value(value: Metric, limit: Option<Limit>) -> String {
     match (value, limit.map(Limit::operand)) {
         (_, Some(Operand::Percent(_))) => percent(value.as_f64()),
-        (Metric::Duration(nanos @ 1..1_000_000), _) => short_duration(Duration::from_nanos(nanos)),
+        // Two decimals of a millisecond would be too coarse.
+        (Metric::Duration(1..1_000_000), _) => format_metric(value),
         (Metric::Duration(_), _) => format!("{} ms", three_digits(value.as_f64())),
         _ => format_metric(value),
     }
@@ -190,7 +189,7 @@ fn format_limit(limit: Limit) -> String {
         Operand::Time(nanos) if nanos % NANOS_PER_MILLI == 0.0 => {
             format!("{} ms", grouped((nanos / NANOS_PER_MILLI) as u64))
         }
-        Operand::Time(nanos) => exact_duration(Duration::from_nanos(nanos as u64)),
+        Operand::Time(nanos) => format!("{} ms", nanos / NANOS_PER_MILLI),
     };
     format!("{} {value}", limit.operator())
 }

@@ -400,7 +400,7 @@ fn scorecard_shows_each_limit_with_the_worst_value() {
     ];
     tests[0].spec.assert = Some(limits_of_test.map(str::to_owned).to_vec());
     tests[0].spec.latency = Some(Duration::from_millis(100));
-    tests[1].spec.assert = Some(vec!["time.first-success < 1.5ms".to_owned()]);
+    tests[1].spec.assert = Some(vec!["broadcast.stable-latency.max < 1.5ms".to_owned()]);
     tests[1].spec.time_limit = Some(Duration::ZERO);
     tests[2].spec.agreement = Some(Duration::ZERO);
     tests[2].spec.availability = Some(vec!["total".parse().unwrap()]);

@@ -352,6 +352,9 @@ fn closest(nodes: &[&TestResults]) -> Option<String> {
     if reach.value == 1.0 {
         return None;
     }
+    if reach.value == 0.0 {
+        return Some("No value reached all nodes.".to_owned());
+    }
 
     let reach = format_reach(&reach, Medium::Terminal);
     Some(match nodes {
