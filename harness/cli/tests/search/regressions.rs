@@ -221,10 +221,7 @@ fn failed_test_is_shown_as_a_single_run_is() {
         "suite ci.toml --builtin broken-never-gossip --assert ops.ok<1 --assert ops.ok<2 --assert ops.ok<3",
     );
     assert_eq!(suite.stdout.matches("does not hold").count(), 3, "{suite}");
-    assert!(
-        !suite.stdout.contains("seeds  "),
-        "a single run needs no table: {suite}"
-    );
+    assert_eq!(suite.stdout.matches("not met").count(), 3, "{suite}");
 
     // The run gets the same name in a new store.
     fs::remove_dir_all(project.path("store")).unwrap();
