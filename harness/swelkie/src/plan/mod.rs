@@ -17,6 +17,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use swelkie_analysis::check::{Requirements, Strictness};
+use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::coverage::Source;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::NodeCommand;
@@ -37,7 +38,6 @@ use crate::error::UsageError;
 use crate::harness::Harness;
 use crate::harness::container_command;
 
-pub(crate) use assertions::effective_assertions;
 pub(crate) use builtin::{ignored_options, ignores_topology};
 pub(crate) use faults::{ResolvedFaults, read_schedule};
 pub use labels::ValueLabels;
@@ -122,6 +122,7 @@ impl Plan {
         let timeouts = Timeouts::new(spec, &*workload, &faults.plan.network, topology.as_ref())?;
         let live_latency = (!spec.sim()).then(|| latency(&faults.plan.network).mean);
 
+        let warnings = warnings(spec, harness, &faults, &timeouts, &assertions);
         let resolved = Resolved {
             spec: spec.clone(),
             harness: harness.clone(),
@@ -142,7 +143,7 @@ impl Plan {
                 has_real_sockets: spec.builtin.is_none() && (!spec.sim() || spec.host_network()),
                 operation_source,
             },
-            warnings: warnings(spec, harness, &faults, &timeouts),
+            warnings,
             faults,
             logged_node: None,
             debugged: None,
@@ -236,7 +237,7 @@ impl Resolved {
             init_timeout: timeouts.init,
             rpc_timeout: timeouts.rpc,
             recovery: timeouts.recovery,
-            agreement: agreement(spec, &*workload),
+            agreement: agreement(spec, &*workload, &self.requirements),
             workload,
             network: network_config(&self.faults.plan.network),
             schedule: self.faults.plan.schedule.clone(),
@@ -295,6 +296,7 @@ fn warnings(
     harness: &Harness,
     faults: &ResolvedFaults,
     timeouts: &Timeouts,
+    assertions: &[Assertion],
 ) -> Vec<Warning> {
     let about_faults = faults
         .plan
@@ -310,8 +312,17 @@ fn warnings(
             );
             Warning::new(WarningKind::Option, text).about(name.display())
         });
-    let about_unused = spec
-        .unused_options()
+
+    let mut unused = spec.unused_options();
+    let uses_agreement =
+        spec.is_set(Key::Agreement) && unused.iter().all(|&(key, _)| key != Key::Agreement);
+    if uses_agreement && counts_whole_recovery(spec, assertions) {
+        unused.push((
+            Key::Agreement,
+            "a limit on messages covers the whole recovery",
+        ));
+    }
+    let about_unused = unused
         .into_iter()
         .map(|(key, reason)| unused_option(WarningKind::Option, key, reason));
     about_faults
@@ -321,7 +332,6 @@ fn warnings(
         .chain(faults.overridden_options(spec))
         .chain(faults.unused_wipe(spec))
         .chain(timeouts.warning.clone())
-        .chain(assertions::warnings(spec))
         .collect()
 }
 
@@ -329,17 +339,28 @@ fn unused_option(kind: WarningKind, key: Key, reason: &str) -> Warning {
     Warning::new(kind, format!("{key} has no effect, because {reason}")).about(key.name())
 }
 
+/// Returns `true` if the run must not end when the nodes agree, because it has a limit on traffic.
+///
+/// Maelstrom counts messages for the entire recovery phase. A node that gossips on a timer must not
+/// meet a limit because the run ended sooner.
+fn counts_whole_recovery(spec: &RunSpec, assertions: &[Assertion]) -> bool {
+    spec.workload_properties().converges() && assertions::limit_traffic(assertions)
+}
+
 /// Returns how long the nodes must keep agreeing before the run ends.
-fn agreement(spec: &RunSpec, workload: &dyn Workload) -> Duration {
+fn agreement(spec: &RunSpec, workload: &dyn Workload, requirements: &Requirements) -> Duration {
+    let properties = workload.properties();
+    if counts_whole_recovery(spec, &requirements.assertions) {
+        return Duration::MAX;
+    }
     if let Some(agreement) = spec.agreement {
         return agreement;
     }
-    let properties = workload.properties();
-    let may_diverge = properties.may_diverge_after_recovery;
-    if spec.sim() && (may_diverge || properties.propagates) {
+
+    if spec.sim() && properties.converges() {
         // Virtual time is cheap, so observe the entire recovery phase, as Maelstrom does.
         Duration::MAX
-    } else if may_diverge {
+    } else if properties.may_diverge_after_recovery {
         Duration::from_secs(2)
     } else {
         // The nodes cannot diverge again, so a single round of reads suffices.

@@ -12,7 +12,7 @@ mod histogram;
 #[cfg(test)]
 mod tests;
 mod threshold;
-mod tradeoff;
+pub mod tradeoff;
 
 use maud::{Markup, PreEscaped, html};
 
