@@ -65,6 +65,8 @@ enum Language {
 /// The files of a new project, and how to try it.
 struct Project {
     files: Vec<ProjectFile>,
+    /// The file with a node that solves the first challenge, if the project has one.
+    node_file: Option<&'static str>,
     /// Shell commands to run in the project's directory.
     next_commands: Vec<&'static str>,
 }
@@ -94,12 +96,12 @@ impl ProjectFile {
     }
 }
 
-/// Returns the command that runs a node's suite, in simulation where programs can be simulated.
-fn suite_command() -> &'static str {
+/// Returns the command that runs the first challenge, in simulation where that is possible.
+fn challenge_command() -> &'static str {
     if traced::is_available() {
-        "swelkie suite suite.toml --sim"
+        "swelkie suite glomers/1 --sim"
     } else {
-        "swelkie suite suite.toml"
+        "swelkie suite glomers/1"
     }
 }
 
@@ -110,7 +112,8 @@ fn python_project() -> Project {
             ProjectFile::new("runtime.py", PYTHON_RUNTIME),
             ProjectFile::new("suite.toml", include_str!("../templates/python/suite.toml")),
         ],
-        next_commands: vec![suite_command()],
+        node_file: Some("node.py"),
+        next_commands: vec![challenge_command()],
     }
 }
 
@@ -128,6 +131,7 @@ fn server_project() -> Project {
             ),
             ProjectFile::new("suite.toml", include_str!("../templates/server/suite.toml")),
         ],
+        node_file: None,
         // Servers run only in simulation, so the suite itself sets `sim`.
         next_commands: vec!["swelkie suite suite.toml"],
     }
@@ -141,7 +145,8 @@ fn go_project() -> Project {
             ProjectFile::new("go.mod", include_str!("../templates/go/go.mod")),
             ProjectFile::new("suite.toml", include_str!("../templates/go/suite.toml")),
         ],
-        next_commands: vec!["go build", suite_command()],
+        node_file: Some("main.go"),
+        next_commands: vec!["go build", challenge_command()],
     }
 }
 
@@ -159,8 +164,9 @@ fn rust_project() -> Project {
             ),
             ProjectFile::new("suite.toml", include_str!("../templates/rust/suite.toml")),
         ],
+        node_file: Some("src/main.rs"),
         // The suite names the binary's path, so override any target directory that the user has set.
-        next_commands: vec!["cargo build --target-dir target", suite_command()],
+        next_commands: vec!["cargo build --target-dir target", challenge_command()],
     }
 }
 
@@ -180,6 +186,7 @@ fn strategy_project(source: Option<&str>) -> Result<Project> {
                 include_str!("../templates/strategy/compare.toml"),
             ),
         ],
+        node_file: None,
         next_commands: vec!["cargo run -- lab compare.toml"],
     })
 }
@@ -266,5 +273,14 @@ fn instructions(directory: &Path, project: &Project) -> String {
     let files = project.files.iter().map(|file| file.path).join(", ");
     let commands = project.next_commands.join(" && ");
     let directory = quote(directory);
-    format!("Created {files} in {directory}. Next, run:\n\n  cd {directory} && {commands}\n")
+    let challenges = match project.node_file {
+        Some(file) => format!(
+            "\n{file} solves the first Gossip Glomers challenge. For glomers/3a to glomers/3e, add \
+             the\nhandlers that `swelkie list workloads broadcast` describes."
+        ),
+        None => String::new(),
+    };
+    format!(
+        "Created {files} in {directory}.{challenges} Next, run:\n\n  cd {directory} && {commands}\n"
+    )
 }

@@ -90,6 +90,7 @@ class TemplateTests:
         (parent / "Cargo.toml").write_text('[workspace]\nresolver = "3"\n')
         instructions = run(f"swelkie new 'my node' --language {cls.language}", parent)
         cls.first_output = run(instructions.splitlines()[-1], parent)
+        cls.suite_output = run("swelkie suite suite.toml --sim", cls.project)
         run(cls.build, cls.project)
 
         cls.probe = cls.build_variant("probe")
@@ -120,8 +121,11 @@ class TemplateTests:
         node.send("lin-kv", service_reply | {"in_reply_to": request.pop("msg_id")})
         return request, node.receive("c1")
 
-    def test_printed_command_passes_the_suite(self):
-        self.assertRegex(self.first_output, "^Passed: .* 2 of 2 runs")
+    def test_printed_command_passes_the_first_challenge(self):
+        self.assertRegex(self.first_output, "^Passed: glomers/1")
+
+    def test_passes_its_own_suite(self):
+        self.assertRegex(self.suite_output, "^Passed: .* 2 of 2 runs")
 
     def test_message_before_init_is_handled_after_it(self):
         node = self.launch()

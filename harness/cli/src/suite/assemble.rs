@@ -10,6 +10,7 @@ use swelkie::{Faults, Harness, Key, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
 use swelkie_protocol::text::{closest, excerpt, hint, list};
 
+use super::project;
 use crate::arguments::RunnerArguments;
 use crate::error::{bail_usage, usage_error};
 use crate::flags::TestFlags;
@@ -77,6 +78,15 @@ impl LoadedSuite {
             self.note_pinned_seeds(&selected);
         }
 
+        let project_node = match self.origin {
+            Origin::Builtin { .. } => Some(project::node(&flags.spec)?),
+            Origin::File => None,
+        };
+        let overrides = TestFlags {
+            spec: flags.spec.or(&project_node.clone().unwrap_or_default()),
+            ..flags.clone()
+        };
+
         // All tests share one base seed. If none is given, the first test that needs it draws it.
         let mut base_seed = flags.spec.seed.map(|seed| seed.0).or(self.file.seed);
         let mut cases: Vec<TestCase> = Vec::new();
@@ -84,10 +94,14 @@ impl LoadedSuite {
             if !selected.contains(&test_in_file.name.as_str()) {
                 continue;
             }
-            let test = self.apply_flags(test_in_file, flags);
+            let test = self.apply_flags(test_in_file, &overrides);
             let seeds = seeds(&test, &mut base_seed, runner)?;
-            let (case, _) = plan_test(&test.name, test.spec.clone(), seeds, harness)
-                .map_err(|error| self.locate(&error, index, flags))?;
+            let (case, _) =
+                plan_test(&test.name, test.spec.clone(), seeds, harness).map_err(|error| {
+                    let node = project_node.as_ref();
+                    node.and_then(|node| project::explain(&error, node, &flags.spec))
+                        .unwrap_or_else(|| self.locate(&error, index, flags))
+                })?;
 
             // A dependency that is not selected is not waited for.
             let needs = cases

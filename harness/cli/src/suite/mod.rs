@@ -5,6 +5,7 @@
 //! or 143 interrupted (partial results are printed).
 
 mod assemble;
+mod project;
 
 use std::path::PathBuf;
 
@@ -52,7 +53,7 @@ The seeds that a test sets always run. --seed sets only the base seed, which the
 
 `swelkie generate schema suite` prints a JSON Schema for editors.
 
-Built-in suites take the node from the command line:
+Built-in suites take the node from the command line, or else from the defaults in ./suite.toml:
 
   swelkie suite glomers/3d --bin ./my-node     # Gossip Glomers 3d; glomers/3 runs 3a to 3e
 

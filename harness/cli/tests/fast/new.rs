@@ -3,19 +3,59 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
+use crate::common::project::Project;
 use crate::common::{swelkie, text};
 
 #[test]
 fn python_project_passes_its_suite() {
     let parent = tempfile::tempdir().unwrap();
     let created = text(&swelkie(parent.path(), &["new", "a/my node"]).stdout);
-    let next = "cd 'a/my node' && swelkie suite suite.toml";
+    let next = "cd 'a/my node' && swelkie suite glomers/1";
     assert!(created.contains(next), "{created}");
 
     let mut arguments = vec!["suite", "suite.toml", "--only", "no faults"];
     arguments.extend(["--time-limit", "0.5", "--rate", "50", "--seed", "1"]);
     let output = swelkie(&parent.path().join("a/my node"), &arguments);
     assert!(output.status.success(), "{}", text(&output.stdout));
+}
+
+#[test]
+fn challenges_take_only_the_node_from_the_project() {
+    let project = Project::new();
+    let plan = |flags: &str| project.run(&format!("suite glomers/3a --dry-run {flags}"));
+    let missing = plan("");
+    assert_eq!(missing.status, 254, "{missing}");
+    assert!(missing.stderr.contains("swelkie new"), "{missing}");
+
+    project.run("new . --language go");
+    let unbuilt = plan("");
+    assert_eq!(unbuilt.status, 254, "{unbuilt}");
+    assert!(unbuilt.stderr.contains("build it first"), "{unbuilt}");
+
+    // The project's own tests run another workload on three nodes for 3 s.
+    project.write_node("node", "flood");
+    let found = plan("--seed 1");
+    assert_eq!(found.status, 0, "{found}");
+    assert_eq!(found.stdout, plan("--seed 1 --bin ./node").stdout);
+
+    // A node on the command line does not depend on the file.
+    project.write("suite.toml", "broken");
+    assert_eq!(plan("--builtin flood").status, 0);
+    assert!(plan("").stderr.contains("suite.toml:1"));
+}
+
+#[test]
+fn challenges_pass_the_arguments_and_variables_of_the_project() {
+    let project = Project::new();
+    let swelkie = env!("CARGO_BIN_EXE_swelkie");
+    project.write_script("node", &format!("exec {swelkie} $1 $SPEC"));
+    project.write(
+        "suite.toml",
+        "defaults = { bin = './node', args = ['node'], env = { SPEC = 'echo' } }\n\
+         test = [{ name = 'unused' }]",
+    );
+    let run = project.run("suite glomers/1 --time-limit 0.5 --rate 50 --seed 1 --no-store");
+    assert_eq!(run.status, 0, "{run}");
 }
 
 #[test]

@@ -134,11 +134,14 @@ impl SuiteFile {
         Some(SuiteFile::parse(&Source::new(name, text)).expect("built-in suites are valid"))
     }
 
-    /// Makes the paths of the tests valid in the current directory. The file is in `directory`.
+    /// Makes the paths of the tests and the defaults valid in the current directory. The file is in
+    /// `directory`.
     pub fn resolve_paths(&mut self, directory: &Path) {
+        let tests = self.tests.iter_mut().map(|test| &mut test.spec);
+        let specs = tests.chain([&mut self.defaults]);
         let Some(marker) = &self.root_marker else {
-            for test in &mut self.tests {
-                test.spec.rebase_paths(directory);
+            for spec in specs {
+                spec.rebase_paths(directory);
             }
             return;
         };
@@ -146,8 +149,8 @@ impl SuiteFile {
         if let Some(root) = find_root(directory, marker)
             && std::env::current_dir().ok().as_ref() != Some(&root)
         {
-            for test in &mut self.tests {
-                resolve_paths(&mut test.spec, &root);
+            for spec in specs {
+                resolve_paths(spec, &root);
             }
         }
     }
