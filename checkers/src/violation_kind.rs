@@ -54,6 +54,8 @@ pub enum ViolationKind {
     ExtraField,
     /// A message whose `id`, or a successful reply whose `msg_id`, is not an integer.
     InvalidId,
+    /// A second `init_ok` from one incarnation of a node.
+    DuplicateInitOk,
     /// A reply to a client that does not have the expected shape.
     MalformedReply,
     /// A well-formed reply that cannot be true, such as an offset that was never committed.
@@ -67,7 +69,7 @@ pub enum ViolationKind {
 impl ViolationKind {
     /// The violations that Swelkie tolerates as long as they cause no anomaly, but for which
     /// Maelstrom fails the operation or stops reading from the node.
-    pub const REJECTED_BY_MAELSTROM: [ViolationKind; 7] = [
+    pub const REJECTED_BY_MAELSTROM: [ViolationKind; 8] = [
         ViolationKind::NotJson,
         ViolationKind::NotAMessage,
         ViolationKind::BlankLine,
@@ -75,6 +77,7 @@ impl ViolationKind {
         ViolationKind::UnknownSource,
         ViolationKind::ExtraField,
         ViolationKind::InvalidId,
+        ViolationKind::DuplicateInitOk,
     ];
 
     /// Returns `true` if the violation alone makes the run invalid. Outside strict mode, other
@@ -135,6 +138,7 @@ impl ViolationKind {
             ViolationKind::UnknownSource => "unknown-src",
             ViolationKind::ExtraField => "extra-field",
             ViolationKind::InvalidId => "invalid-id",
+            ViolationKind::DuplicateInitOk => "duplicate-init-ok",
             ViolationKind::MalformedReply => "malformed-reply",
             ViolationKind::InconsistentReply => "inconsistent-reply",
             ViolationKind::UnexpectedReply => "unexpected-reply",

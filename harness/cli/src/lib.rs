@@ -11,6 +11,7 @@ mod arguments;
 mod check;
 mod compare;
 mod doctor;
+mod environment;
 mod error;
 mod flags;
 mod generate;
@@ -178,6 +179,7 @@ impl Cli {
     /// Parses `arguments`, which start with the name of the program.
     fn parse_with(arguments: &[OsString], registry: &Registry) -> Result<Cli, clap::Error> {
         let mut definition = Cli::definition(registry);
+        flags::reject_dashes(&definition, arguments)?;
         let matches = definition.try_get_matches_from_mut(arguments)?;
         Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))
     }
@@ -201,7 +203,9 @@ fn run_command_line(arguments: &[OsString], registry: Registry) -> ExitCode {
     };
 
     terminal::set_color(cli.color);
-    for warning in flags::overridden(Cli::definition(&registry), arguments) {
+    let definition = Cli::definition(&registry);
+    terminal::warn_all(&flags::misdirected(&definition, arguments));
+    for warning in flags::overridden(definition, arguments) {
         terminal::warn(&warning);
     }
     // A built-in node installs its own subscriber, to record a profile.

@@ -25,7 +25,7 @@ use crate::plan::format_plan;
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
 use crate::signals::Signals;
-use crate::{print, shrink, terminal};
+use crate::{environment, print, shrink, terminal};
 
 /// The tests that a command runs.
 pub(crate) struct Suite {
@@ -63,6 +63,11 @@ impl Suite {
             tests,
             budget: None,
         }
+    }
+
+    /// Iterates over the specifications of the tests.
+    pub(crate) fn specs(&self) -> impl Iterator<Item = &RunSpec> {
+        self.tests.iter().map(|test| &test.spec)
     }
 
     /// Returns the store of the first test whose runs are stored.
@@ -199,6 +204,7 @@ impl<'a> Runner<'a> {
         kind: SuiteKind,
         progress: SuiteProgress,
     ) -> Result<Vec<RunResult>> {
+        environment::warn_about_dropped(self.suite.specs(), self.harness);
         let work = ShardResults::Suite(SuiteShard {
             kind,
             tests: self.suite.tests.clone(),

@@ -9,7 +9,7 @@ use swelkie_protocol::text::list;
 use swelkie_store::archive::{self, Archive};
 
 use super::error::{bail_usage, usage_error};
-use super::terminal;
+use super::{environment, terminal};
 
 /// The maximum number of runs listed for an ambiguous prefix.
 const MAX_LISTED: usize = 5;
@@ -176,5 +176,6 @@ pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Result<Ha
             list(&replaced, replaced.len()).escape_debug()
         ));
     }
+    environment::warn_about_dropped([&swelkie::stored_spec(run)], &restored);
     Ok(restored)
 }

@@ -4,6 +4,7 @@
 //! terminate it immediately.
 
 use std::io::{self, Write as _};
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use anyhow::Result;
@@ -21,7 +22,7 @@ Examples:
   swelkie serve --open
   swelkie serve --store /shared/store --port 8000
 
-The server listens on localhost unless --listen is given, and never writes to the store.
+The server listens on localhost unless --host or --listen is given, and never writes to the store.
 The URL contains an access token. Requests without it are rejected, even from this machine.";
 
 /// The arguments of `swelkie serve`.
@@ -30,7 +31,10 @@ pub(crate) struct ServeArguments {
     /// Serve the runs in this directory, which need not exist yet
     #[arg(long, value_name = "DIR", default_value = super::arguments::default_store())]
     store: PathBuf,
-    /// Listen on this port of localhost; 0 picks a free port
+    /// Listen on this address or host name instead of localhost, such as 0.0.0.0
+    #[arg(short = 'b', long, conflicts_with = "listen")]
+    host: Option<String>,
+    /// Listen on this port; 0 picks a free port
     #[arg(short, long, default_value_t = 8080, conflicts_with = "listen")]
     port: u16,
     /// Listen on this address and port instead, such as 0.0.0.0:8000. A non-loopback address
@@ -43,11 +47,26 @@ pub(crate) struct ServeArguments {
 }
 
 impl ServeArguments {
-    /// Returns the address that `--listen` or `--port` selects.
-    pub(super) fn address(&self) -> Listen {
-        match &self.listen {
-            Some(address) => address.clone(),
-            None => Listen::loopback(self.port),
+    /// Returns the address that `--listen`, or `--host` and `--port`, select.
+    ///
+    /// # Errors
+    /// Returns an error if `--host` is neither an IP address nor a host name.
+    pub(super) fn address(&self) -> Result<Listen> {
+        let Some(host) = &self.host else {
+            return Ok(self.listen.clone().unwrap_or(Listen::loopback(self.port)));
+        };
+
+        // An IPv6 address needs brackets before a port.
+        let address = match host.parse::<IpAddr>() {
+            Ok(ip) => SocketAddr::new(ip, self.port).to_string(),
+            Err(_) => format!("{host}:{}", self.port),
+        };
+        match address.parse() {
+            Ok(address) => Ok(address),
+            Err(_) => bail_usage!(
+                "--host {}: expected an IP address or a host name, without a port",
+                terminal::display_name(host)
+            ),
         }
     }
 }
@@ -62,7 +81,7 @@ pub(crate) fn run(arguments: &ServeArguments) -> Result<ExitStatus> {
         );
     }
 
-    let server = Server::bind(store.clone(), &arguments.address()).map_err(usage_error)?;
+    let server = Server::bind(store.clone(), &arguments.address()?).map_err(usage_error)?;
     let url = server.url();
     announce(arguments, server.listening(), &url)?;
 
@@ -85,10 +104,14 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
     );
 
     if !listening.is_loopback() {
+        let flag = match arguments.host {
+            Some(_) => "--host",
+            None => "--listen",
+        };
         anstream::eprintln!(
             "warning: anyone who can reach {} and has the token can read the entire store: \
              messages, node logs and the commands of runs. Traffic is not encrypted, including the \
-             token. Omit --listen to accept only local connections.",
+             token. Omit {flag} to accept only local connections.",
             listening.address
         );
     }

@@ -14,7 +14,7 @@ use crate::plan::format_plan;
 use crate::progress::RunProgress;
 use crate::reporter::Reporter;
 use crate::signals::Signals;
-use crate::{maelstrom, print, shrink, sweep, terminal};
+use crate::{environment, maelstrom, print, shrink, sweep, terminal};
 
 /// The text at the end of `swelkie test --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -122,6 +122,7 @@ fn run_once(arguments: &TestArguments, spec: &RunSpec, harness: &Harness) -> Res
 
 fn execute(spec: &RunSpec, harness: &Harness, quiet: bool) -> Result<Report> {
     let plan = Plan::with_harness(spec, harness)?;
+    environment::warn_about_dropped([spec], harness);
     let mut progress = RunProgress::new(plan.spec(), quiet, Signals::install()?);
     let result = plan.run(&mut progress);
     progress.clear();

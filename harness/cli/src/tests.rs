@@ -652,13 +652,17 @@ fn schema_agrees_with_the_parser() {
 #[test]
 fn serve_defaults_to_maelstrom_port() {
     let parse = |line| match Cli::try_parse_from(words(line)).ok()?.command {
-        Command::Serve(serve) => Some(serve.address().to_string()),
+        Command::Serve(serve) => Some(serve.address().ok()?.to_string()),
         other => panic!("not a server: {other:?}"),
     };
     assert_eq!(parse("swelkie serve").unwrap(), "127.0.0.1:8080");
     assert_eq!(parse("swelkie serve -p 9000").unwrap(), "127.0.0.1:9000");
     assert_eq!(parse("swelkie serve --listen box:80").unwrap(), "box:80");
     assert_eq!(parse("swelkie serve --listen box:80 --port 81"), None);
+    assert_eq!(parse("swelkie serve --host box").unwrap(), "box:8080");
+    assert_eq!(parse("swelkie serve -b ::1 -p 80").unwrap(), "[::1]:80");
+    assert_eq!(parse("swelkie serve --host box:80"), None);
+    assert_eq!(parse("swelkie serve --host box --listen 80"), None);
 }
 
 #[test]

@@ -97,12 +97,17 @@ impl Environment {
     }
 }
 
-fn patterns() -> impl Iterator<Item = &'static str> {
-    INHERITED.iter().flat_map(|names| names.split_whitespace())
+fn patterns(lists: &[&'static str]) -> impl Iterator<Item = &'static str> {
+    lists.iter().flat_map(|names| names.split_whitespace())
 }
 
-fn is_inherited(name: &str) -> bool {
-    patterns().any(|pattern| match pattern.split_once('*') {
+pub(crate) fn is_inherited(name: &str) -> bool {
+    is_listed(name, &INHERITED)
+}
+
+/// Returns `true` if `name` matches a pattern in `lists`, which have the form of [`INHERITED`].
+pub(crate) fn is_listed(name: &str, lists: &[&'static str]) -> bool {
+    patterns(lists).any(|pattern| match pattern.split_once('*') {
         Some((prefix, suffix)) => name
             .strip_prefix(prefix)
             .is_some_and(|rest| rest.ends_with(suffix)),
@@ -179,7 +184,7 @@ mod tests {
     fn guide_lists_every_inherited_variable() {
         let guide = concat!(env!("CARGO_MANIFEST_DIR"), "/../guide/simulation.md");
         let text = std::fs::read_to_string(guide).unwrap();
-        for pattern in patterns() {
+        for pattern in patterns(&INHERITED) {
             assert!(text.contains(&format!("`{pattern}`")), "{pattern}");
         }
     }

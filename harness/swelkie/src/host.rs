@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crc32fast::Hasher;
-use swelkie_drivers::programs::NodeSettings;
+use swelkie_drivers::programs::{NodeCommand, NodeSettings};
 use swelkie_drivers::traced;
 use swelkie_spec::Keep;
 use swelkie_store::report::HostInputs;
@@ -66,20 +66,24 @@ fn input_paths(resolved: &Resolved, nodes: &[NodeSettings]) -> BTreeSet<PathBuf>
     for command in commands {
         paths.extend(command.initial_data.clone());
 
-        // Planning has made the words absolute that name a file.
-        let words = command.wrap.iter().chain(&command.args).map(Path::new);
-        for word in words.chain([command.program.as_path()]) {
-            if !word.is_absolute() || !word.is_file() {
-                continue;
-            }
-            paths.insert(word.to_owned());
+        for file in named_files(command) {
+            paths.insert(file.to_owned());
             // A simulation writes no bytecode, but reads that of live runs, which CI does not have.
-            if word.extension().is_some_and(|extension| extension == "py") {
-                paths.insert(word.with_file_name("__pycache__"));
+            if file.extension().is_some_and(|extension| extension == "py") {
+                paths.insert(file.with_file_name("__pycache__"));
             }
         }
     }
     paths
+}
+
+/// Iterates over the program of `command`, and the files that its wrapper and arguments name.
+pub(crate) fn named_files(command: &NodeCommand) -> impl Iterator<Item = &Path> {
+    // Planning has made the words absolute that name a file.
+    let words = command.wrap.iter().chain(&command.args).map(Path::new);
+    words
+        .chain([command.program.as_path()])
+        .filter(|word| word.is_absolute() && word.is_file())
 }
 
 /// Returns a digest of the contents of a file, or of the names and contents below a directory.

@@ -80,6 +80,7 @@
 
 #![forbid(unsafe_code)]
 
+mod dropped;
 mod environment;
 mod error;
 mod harness;
@@ -99,6 +100,7 @@ pub mod suite;
 #[cfg(test)]
 mod tests;
 
+pub use dropped::dropped_variables;
 pub use environment::Environment;
 pub use error::{RunError, UsageError};
 pub use harness::{Harness, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};

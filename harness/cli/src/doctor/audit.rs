@@ -10,7 +10,7 @@ use swelkie_store::regular_file;
 use swelkie_store::report::WarningKind;
 
 use crate::arguments::TestArguments;
-use crate::{print, terminal};
+use crate::{environment, print, terminal};
 
 /// The text at the end of `swelkie doctor audit --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -52,6 +52,7 @@ struct Recording {
 /// Simulates the same run twice, and compares the nodes' system calls and messages.
 pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitStatus> {
     let spec = audit_spec(arguments);
+    environment::warn_about_dropped([&spec], harness);
     let scratch = tempfile::tempdir()?;
     let [first_store, second_store] = RUN_NAMES.map(|name| scratch.path().join(name));
     let first = record(&spec, first_store, harness)?;

@@ -1,6 +1,7 @@
 //! The flags that describe a test. They are generated from the options of a [`RunSpec`].
 
 mod help;
+mod misread;
 mod repetition;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ use swelkie_spec::parse::{self, ValueError};
 use swelkie_spec::{Form, Shorthand};
 
 pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help, list_only};
+pub(crate) use misread::{misdirected, reject_dashes};
 pub(crate) use repetition::overridden;
 
 pub(crate) const STRESS_COUNT: &str = "stress-count";

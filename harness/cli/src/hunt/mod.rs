@@ -25,7 +25,7 @@ use crate::error::usage_error;
 use crate::flags::{TestFlags, hide_defaults, list_only};
 use crate::runner::{Runner, Suite};
 use crate::search::SearchProgress;
-use crate::{print, terminal};
+use crate::{environment, print, terminal};
 
 /// The text at the end of `swelkie hunt --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -124,6 +124,7 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
     ensure_writable(spec.store())?;
 
     let runner = Runner::new(&suite, &arguments.runner, harness)?;
+    environment::warn_about_dropped([&spec], harness);
     if !arguments.runner.quiet {
         terminal::note_if_unoptimized();
         note_shim(&spec);

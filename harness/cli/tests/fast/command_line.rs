@@ -28,6 +28,27 @@ fn simulated(directory: &Path, flags: &[&str]) -> Output {
 }
 
 #[test]
+fn mistyped_options_do_not_reach_the_node_silently() {
+    let directory = tempfile::tempdir().unwrap();
+    let run = |words: &str| {
+        let line = format!("test -w echo --bin cat --dry-run {words}");
+        swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>())
+    };
+
+    let dash = run("–-nemesis partition");
+    assert_eq!(dash.status.code(), Some(254));
+    assert_eq!(
+        text(&dash.stderr),
+        "error: `–-nemesis` has a typographic dash in place of a hyphen\n\
+         help: retype it as `--nemesis`\n"
+    );
+
+    let bare = run("node-count 3");
+    assert!(bare.status.success());
+    assert!(text(&bare.stderr).starts_with("warning: `node-count` goes to the node"));
+}
+
+#[test]
 fn valid_run_exits_with_0() {
     let directory = tempfile::tempdir().unwrap();
     let output = simulated(directory.path(), &["--seed", "7"]);

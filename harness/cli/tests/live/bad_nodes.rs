@@ -315,6 +315,19 @@ fn duplicate_and_misdirected_replies_are_reported() {
 }
 
 #[test]
+fn second_init_ok_is_tolerated_unlike_in_maelstrom() {
+    let report = echo("init-twice").report();
+    assert_eq!(report.validity, Validity::Valid);
+    let summary = swelkie_report::summary::summary(&report, false);
+    for expected in [
+        "n0 sent a second `init_ok`",
+        "Maelstrom would reject this: duplicate-init-ok",
+    ] {
+        assert!(summary.contains(expected), "{summary}");
+    }
+}
+
+#[test]
 fn bad_replies_state_what_was_expected() {
     let cases: [(&str, &str, &[&str]); 4] = [
         ("wrong-type", "malformed-reply", &["echo_ok", "ehco_ok"]),

@@ -148,6 +148,8 @@ for line in sys.stdin.buffer:
         if mode == "error-init":
             reply(msg, {"type": "error", "code": 13, "text": "no disk"})
             continue
+        if mode == "init-twice":
+            reply(msg, {"type": "init_ok"})
         reply(msg, {"type": "init_ok"})
     elif body.get("type") == "echo":
         if not misbehave(msg):

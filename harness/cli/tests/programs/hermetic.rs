@@ -287,6 +287,60 @@ fn variable_passed_by_name_reaches_the_node_but_not_the_store() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn only_an_exit_before_init_ok_suggests_a_missing_variable() {
+    let project = Project::new();
+    let reply = r#"{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}"#;
+    // The last two nodes fail on `topology`.
+    for (script, has_hint) in [
+        ("exit 1".to_owned(), true),
+        (format!("read a; echo '{reply}'; read a; exit 1"), false),
+        (format!("read a; echo '{reply}'; exec sleep 100"), false),
+    ] {
+        fs::write(project.path().join("node.sh"), &script).unwrap();
+        let printed = project.expect(1, &format!("{TEST} -w broadcast --bin sh node.sh"));
+        let hint = "does not inherit the environment";
+        assert_eq!(printed.contains(hint), has_hint, "{script}: {printed}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn every_simulating_command_names_the_dropped_variables_once() {
+    let project = Project::new();
+    let script = "test $TERM $PASSED $TUNED_MS; exit 1";
+    fs::write(project.path().join("node.sh"), script).unwrap();
+    let run = |command: &str| {
+        let variables = "TERM=a PASSED=a TUNED=a TUNED_MS=hunter2 UNRELATED=a";
+        let output = project.shell(&format!("{variables} swelkie {command}"));
+        text(&output.stdout) + &text(&output.stderr)
+    };
+
+    let warning = "warning: simulated nodes do not inherit TUNED_MS; test with --env TUNED_MS\n";
+    let node = "--node-count 1 --seed 1 --no-report --env PASSED --bin sh node.sh";
+    for command in [
+        format!("test -w echo --sim --stress-count 2 {node}"),
+        format!("suite glomers/1 --sim {node}"),
+        format!("compare --sim {node}"),
+        format!("hunt -w echo --fail-fast --budget 1 {node}"),
+        format!("doctor audit {node}"),
+        format!("test -w echo --sim --shrink {node}"),
+        "replay".to_owned(),
+        "shrink".to_owned(),
+    ] {
+        let printed = run(&command);
+        assert_eq!(printed.matches(warning).count(), 1, "{command}: {printed}");
+        assert!(!printed.contains("hunter2"), "{command}: {printed}");
+    }
+    project.expect(1, "grep -r -e hunter2 -e 'inherit TUNED_MS' store");
+
+    for flags in ["--sim --env TUNED_MS", "--sim --env TUNED_MS=1", ""] {
+        let printed = run(&format!("test -w echo {flags} {node}"));
+        assert!(!printed.contains("simulated nodes do not"), "{printed}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn replay_restores_the_environment_or_names_what_has_changed() {
     let project = Project::new();
     let run = format!("{TEST} --bin ./own_host.py -- need GEM_HOME");

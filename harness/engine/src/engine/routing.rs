@@ -385,6 +385,7 @@ impl Engine {
             ControlReply::Awaited => self.settle(now),
             // A client program's reply to `final` has been checked, and is sent only to be recorded.
             _ if !cx.directory.is_node(packet.src) => cx.record_client_delivery(now, packet),
+            ControlReply::DuplicateInitOk => Operations::drop_duplicate_init_ok(now, packet, cx),
             ControlReply::Late => self.operations.drop_late_reply(now, packet, cx),
             ControlReply::Unexpected => Operations::drop_unexpected_message(now, packet, cx),
         }

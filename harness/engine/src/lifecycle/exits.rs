@@ -39,6 +39,8 @@ pub struct NodeExit {
     pub time: Time,
     /// The status and the last words of the process.
     pub report: ExitReport,
+    /// `true` if the node had not yet sent `init_ok`, or the server was not yet ready.
+    pub is_before_init: bool,
     /// The circumstance in which the exit is expected, or `None` if the exit is a crash.
     pub excuse: Option<CircumstanceKind>,
 }
@@ -145,6 +147,7 @@ impl Fleet {
             node,
             time: now,
             report,
+            is_before_init: matches!(self.process(node).status, Status::Spawning | Status::Init),
             excuse,
         });
 

@@ -37,6 +37,8 @@ const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 pub(crate) enum ControlReply {
     /// The control client was waiting for the message, and has handled it.
     Awaited,
+    /// The message is an `init_ok` from a process that has already sent one.
+    DuplicateInitOk,
     /// The message replies to a request that has timed out or was already answered.
     Late,
     /// The message matches no request.
@@ -129,6 +131,10 @@ impl Fleet {
             );
             self.fail(now, process, ViolationKind::InitRejected, &problem, cx);
             return ControlReply::Awaited;
+        }
+
+        if header.kind == "init_ok" && matches!(state.status, Status::Topology | Status::Up) {
+            return ControlReply::DuplicateInitOk;
         }
 
         let is_reply = matches!(&*header.kind, "init_ok" | "topology_ok" | "error");

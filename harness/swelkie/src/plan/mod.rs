@@ -39,7 +39,7 @@ use crate::harness::container_command;
 pub(crate) use assertions::effective_assertions;
 pub(crate) use faults::{ResolvedFaults, read_schedule};
 pub use labels::ValueLabels;
-pub(crate) use programs::{Nodes, passed_variables};
+pub(crate) use programs::{Nodes, passed_variables, user_commands};
 pub use programs::{model_program, node_command};
 pub use validate::check_models;
 

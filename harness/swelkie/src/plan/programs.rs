@@ -128,6 +128,20 @@ pub(super) fn adapters(
     Ok(adapters)
 }
 
+/// Returns the commands of the user's nodes, adapters and clients, without those that cannot be
+/// resolved.
+pub(crate) fn user_commands(spec: &RunSpec, harness: &Harness) -> Vec<NodeCommand> {
+    let mut commands = Vec::new();
+    for node in spec.nodes() {
+        commands.extend(node_command(spec, &node, harness));
+        if spec.interface(&node) == Interface::Adapter {
+            commands.extend(bin_command(spec, &node, harness));
+        }
+    }
+    commands.extend(client(spec, harness).ok().flatten());
+    commands
+}
+
 /// Resolves the directory of `--initial-data` for `node`.
 fn initial_data(spec: &RunSpec, node: &str) -> Result<Option<PathBuf>, UsageError> {
     let Some(path) = spec.path_for(spec.initial_data(), node) else {

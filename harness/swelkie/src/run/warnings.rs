@@ -75,15 +75,15 @@ pub(super) fn relative_path(outcome: &FinishedRun, spec: &RunSpec) -> Option<War
     Some(Warning::new(WarningKind::Option, text).about(Key::Args.name()))
 }
 
-/// Returns a reminder of the nodes' environment if a simulated program failed to start.
+/// Returns a reminder of the nodes' environment if a simulated program exited before `init_ok`.
 pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warning> {
     let has_failed = matches!(outcome.end_reason, EndReason::StartFailed { .. });
     // A program that lacks a variable does not exit with status 0.
-    let has_succeeded = outcome
+    let has_exited_early = outcome
         .exits
         .iter()
-        .any(|exit| exit.report.status == Exit::Code(0));
-    if !has_failed || has_succeeded || !spec.sim() || spec.builtin.is_some() {
+        .any(|exit| exit.is_before_init && exit.report.status != Exit::Code(0));
+    if !has_failed || !has_exited_early || !spec.sim() || spec.builtin.is_some() {
         return None;
     }
     let text = "a simulated node does not inherit the environment, apart from variables like PATH and \

@@ -253,6 +253,17 @@ impl Operations {
         });
     }
 
+    /// Drops a node's second `init_ok`. Maelstrom has closed the client by then, and stops reading
+    /// from a node that writes to a closed client.
+    pub(crate) fn drop_duplicate_init_ok(now: Time, packet: &Packet, cx: &mut Context) {
+        cx.record_drop(now, packet.id, DropReason::ClientGone);
+
+        let kind = ViolationKind::DuplicateInitOk;
+        cx.record_violation(now, packet.src.index(), kind, || {
+            "sent a second `init_ok`; expected one, which a library may send for you".to_owned()
+        });
+    }
+
     /// Drops a message that matches none of its client's requests.
     pub(crate) fn drop_unexpected_message(now: Time, packet: &Packet, cx: &mut Context) {
         cx.record_drop(now, packet.id, DropReason::ClientGone);

@@ -1,0 +1,227 @@
+//! Finds the environment variables that a simulated program would read, but does not inherit.
+//!
+//! A program reads its environment without a system call, so a simulation cannot observe which
+//! variables it asks for. The evidence is that a variable is set, and that its name occurs in the
+//! program. That depends on the shell, so it is never a part of the results.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::env;
+use std::fs::File;
+use std::io::Read as _;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use memchr::memmem;
+use swelkie_spec::RunSpec;
+
+use crate::environment::{is_inherited, is_listed};
+use crate::harness::Harness;
+use crate::host::named_files;
+use crate::plan::user_commands;
+
+/// Shorter names occur in programs by chance.
+const MIN_NAME_LENGTH: usize = 4;
+
+/// The maximum number of bytes that are searched of a file, or of a section of an executable. An
+/// argument may name a large data file.
+const MAX_SEARCHED_BYTES: u64 = 16 << 20;
+
+/// The variables that say nothing about a node, because shells, desktops, CI systems and toolchains
+/// set them, or every runtime mentions them. A `*` stands for any text.
+const AMBIENT: [&str; 6] = [
+    "SHELL SHELLOPTS SHLVL OLDPWD BASH* ZSH_* PROMPT* HISTFILE HISTSIZE HOST HOSTNAME HOSTTYPE \
+     MACHTYPE OSTYPE NAME USERNAME MAIL EDITOR VISUAL PAGER LESS MANPATH INFOPATH TMPDIR TEMP",
+    "TERM TERM_* TERMINFO* COLORTERM COLUMNS LINES *_COLOR CLICOLOR* LS_COLORS TMUX* DISPLAY \
+     WAYLAND_* BROWSER XDG_* DBUS_* SSH_* SUDO_* WSL* container",
+    "*_PROXY *_proxy SSL_* NIX_SSL_* OPENSSL_* *_CA_BUNDLE *_CA_CERTS",
+    "GITHUB_* GITLAB_* RUNNER_* CI_* JENKINS_* SWELKIE_*",
+    "CARGO CARGO_* RUSTC* RUSTUP_* RUST_RECURSION_COUNT GOBIN GOPROXY GOOS GOARCH CGO_*",
+    "PYTHON* PYENV_* PIP_* UV_* CONDA_* VIRTUAL_ENV_* NODE_VERSION NVM_* npm_* DOTNET_*",
+];
+
+/// Texts that occur in every program in Rust and in Go, respectively. These languages store their
+/// strings end to end, with no separator.
+const PACKED_STRING_MARKERS: [&str; 2] = ["RUST_BACKTRACE", "Go buildinf:"];
+
+/// Returns the names of the variables of this process that the programs of `specs` mention, but
+/// will not get because they are simulated. The names are sorted.
+///
+/// Searches each program and the files that its arguments name, but not what those import or start.
+/// Ignores programs that cannot be found or read.
+pub fn dropped_variables<'a>(
+    specs: impl IntoIterator<Item = &'a RunSpec>,
+    harness: &Harness,
+) -> Vec<String> {
+    let candidates: Vec<String> = env::vars_os()
+        .filter_map(|(name, _)| name.into_string().ok())
+        .filter(|name| is_candidate(name))
+        .collect();
+    if candidates.is_empty() {
+        return Vec::new();
+    }
+
+    // The nodes and tests usually share one program, which is searched only once.
+    let mut mentions: BTreeMap<PathBuf, BTreeSet<&str>> = BTreeMap::new();
+    let mut dropped = BTreeSet::new();
+    for spec in specs.into_iter().filter(|spec| spec.sim()) {
+        for command in user_commands(spec, harness) {
+            let is_passed = |name: &str| command.env.iter().any(|(passed, _)| passed == name);
+            for path in named_files(&command) {
+                let names = mentions
+                    .entry(path.to_owned())
+                    .or_insert_with(|| mentioned(&read_text(path), &candidates));
+                dropped.extend(names.iter().copied().filter(|name| !is_passed(name)));
+            }
+        }
+    }
+    dropped.into_iter().map(str::to_owned).collect()
+}
+
+/// Returns `true` if the user may have set the variable for a node, and a simulation drops it.
+fn is_candidate(name: &str) -> bool {
+    name.len() >= MIN_NAME_LENGTH
+        && !name.contains(' ')
+        && !is_inherited(name)
+        && !is_listed(name, &AMBIENT)
+}
+
+/// Returns those of `names` that occur in `text` as words.
+fn mentioned<'a>(text: &[u8], names: &'a [String]) -> BTreeSet<&'a str> {
+    let mut markers = PACKED_STRING_MARKERS.iter();
+    let is_packed =
+        text.contains(&0) && markers.any(|marker| memmem::find(text, marker.as_bytes()).is_some());
+
+    // Among packed strings, only a name in capitals stands out.
+    let is_separator = |byte: &u8| match byte {
+        b'A'..=b'Z' | b'0'..=b'9' | b'_' => false,
+        b'a'..=b'z' => is_packed,
+        _ => true,
+    };
+    // Most of an executable is not text, so one pass makes the search for each name much shorter.
+    let mut words = vec![b' '];
+    for word in text.split(is_separator) {
+        if word.len() >= MIN_NAME_LENGTH {
+            words.extend_from_slice(word);
+            words.push(b' ');
+        }
+    }
+
+    // A packed string can end anywhere, but rarely next to an underscore. So `BATCH_MSFANOUT` has
+    // `BATCH_MS` and `FANOUT`, but not `BATCH`.
+    let is_boundary = |byte: u8| byte == b' ' || (is_packed && byte != b'_');
+    let is_mentioned = |name: &&str| {
+        memmem::find_iter(&words, name.as_bytes())
+            .any(|start| is_boundary(words[start - 1]) && is_boundary(words[start + name.len()]))
+    };
+    names
+        .iter()
+        .map(String::as_str)
+        .filter(is_mentioned)
+        .collect()
+}
+
+/// Returns the part of a file that can have the name of a variable, or nothing if it is unreadable.
+fn read_text(path: &Path) -> Vec<u8> {
+    let Ok(file) = File::open(path) else {
+        return Vec::new();
+    };
+    data_sections(&file).unwrap_or_else(|| {
+        let mut text = Vec::new();
+        // After an error, the part that was read is still worth searching.
+        let _ = file.take(MAX_SEARCHED_BYTES).read_to_end(&mut text);
+        text
+    })
+}
+
+/// Returns the data of an executable, without its code and debug information, which are much larger
+/// and full of other words. Returns `None` unless the file is in 64-bit ELF and lists its sections.
+fn data_sections(file: &File) -> Option<Vec<u8>> {
+    // The constants and the names of the fields are those of `man 5 elf`.
+    const MAGIC: &[u8] = b"\x7fELF\x02\x01";
+    const HEADER_SIZE: u64 = 64;
+    const SHT_PROGBITS: u64 = 1;
+    const SHF_ALLOC: u64 = 2;
+    const SHF_EXECINSTR: u64 = 4;
+
+    let header = read_at(file, 0, HEADER_SIZE).filter(|header| header.starts_with(MAGIC))?;
+    let e_shoff = little_endian(&header[40..48]);
+    let e_shnum = little_endian(&header[60..62]);
+
+    let mut data = Vec::new();
+    for section in read_at(file, e_shoff, e_shnum * HEADER_SIZE)?.chunks(HEADER_SIZE as usize) {
+        let sh_type = little_endian(&section[4..8]);
+        let sh_flags = little_endian(&section[8..16]);
+        let sh_offset = little_endian(&section[24..32]);
+        let sh_size = little_endian(&section[32..40]);
+        if sh_type == SHT_PROGBITS && sh_flags & (SHF_ALLOC | SHF_EXECINSTR) == SHF_ALLOC {
+            data.extend(read_at(file, sh_offset, sh_size.min(MAX_SEARCHED_BYTES))?);
+            data.push(0);
+        }
+    }
+    (!data.is_empty()).then_some(data)
+}
+
+fn read_at(file: &File, offset: u64, length: u64) -> Option<Vec<u8>> {
+    let mut bytes = vec![0; length as usize];
+    file.read_exact_at(&mut bytes, offset).ok()?;
+    Some(bytes)
+}
+
+fn little_endian(bytes: &[u8]) -> u64 {
+    let digits = bytes.iter().rev();
+    digits.fold(0, |number, &byte| number << 8 | u64::from(byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn find(text: &str) -> Vec<String> {
+        let names = ["BATCH", "BATCH_MS", "STAR", "delay"].map(str::to_owned);
+        let found = mentioned(text.as_bytes(), &names);
+        found.into_iter().map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn finds_only_whole_words_in_scripts_and_c_programs() {
+        assert_eq!(find("RESTART ${BATCH_MS} $delay"), ["BATCH_MS", "delay"]);
+        assert_eq!(find("\0START\0MAX_BATCH_MS\0BATCH\0"), ["BATCH"]);
+        assert_eq!(find("RUST_BACKTRACE=1 RESTART=1 STAR=1"), ["STAR"]);
+        assert!(find("RUST_BACKTRACE=1 RESTART=1").is_empty());
+    }
+
+    #[test]
+    fn finds_names_between_the_strings_of_rust_and_go_programs() {
+        for marker in PACKED_STRING_MARKERS {
+            let text = format!("\0{marker}\0gossipSTARBATCH_MSsrc/main.rsdelayed");
+            assert_eq!(find(&text), ["BATCH_MS", "STAR"]);
+        }
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn reads_the_strings_of_an_executable_but_not_its_symbols() {
+        let text = read_text(&env::current_exe().unwrap());
+        let has = |part: &str| memmem::find(&text, part.as_bytes()).is_some();
+        assert!(has("a string of this test"));
+        // This name of a section is not loaded. It must not be a string of this test either.
+        assert!(!has(&".SHSTRTAB".to_lowercase()));
+    }
+
+    #[test]
+    fn ignores_short_inherited_and_ambient_names() {
+        for name in [
+            "FOO",
+            "PATH",
+            "TERM",
+            "TMPDIR",
+            "https_proxy",
+            "SWELKIE_DATA",
+        ] {
+            assert!(!is_candidate(name), "{name}");
+        }
+        for name in ["STAR", "DEBUG", "GOSSIP_MS", "NODE_COUNT", "LOG_LEVEL"] {
+            assert!(is_candidate(name), "{name}");
+        }
+    }
+}
