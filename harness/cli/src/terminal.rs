@@ -53,15 +53,12 @@ pub(crate) fn warn(text: &str) {
     anstream::eprintln!("{} {text}", paint("warning:", yellow));
 }
 
-/// Says so on stderr if this binary was built without optimization, before work that is limited by
-/// the CPU.
-pub(crate) fn note_if_unoptimized() {
-    if cfg!(unoptimized) {
-        note(
-            "this build is unoptimized, and several times slower; if this takes minutes, use \
-             `cargo run --release` or `cargo install`",
-        );
-    }
+/// Says on stderr that the code for the coming work, which is limited by the CPU, is not optimized.
+pub(crate) fn note_unoptimized() {
+    note(
+        "this build is unoptimized, and several times slower; if this takes minutes, use \
+         `cargo run --release` or `cargo install`",
+    );
 }
 
 /// Prints a note to stderr.

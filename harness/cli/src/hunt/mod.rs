@@ -124,8 +124,8 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
     ensure_writable(spec.store())?;
 
     let runner = Runner::new(&suite, &arguments.runner, harness)?;
-    if !arguments.runner.quiet {
-        terminal::note_if_unoptimized();
+    if cfg!(unoptimized) && !arguments.runner.quiet {
+        terminal::note_unoptimized();
         note_shim(&spec);
     }
     let report = search(&hunt, &spec, &runner, arguments.runner.quiet)?;

@@ -41,8 +41,8 @@ pub(crate) fn run_all(
         bail_usage!("--jobs 0: expected at least 1 thread");
     }
     let signals = Signals::install()?;
-    if !flags.common.quiet {
-        terminal::note_if_unoptimized();
+    if !swelkie_lab::IS_OPTIMIZED && !flags.common.quiet {
+        terminal::note_unoptimized();
     }
 
     let has_several = experiments.len() > 1;
