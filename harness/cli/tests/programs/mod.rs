@@ -25,6 +25,7 @@ mod recipes;
 mod registers;
 mod replay;
 mod roles;
+mod separate_files;
 mod servers;
 mod simulator_limits;
 mod sockets;

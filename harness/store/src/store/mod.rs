@@ -200,15 +200,21 @@ impl Store {
         Ok(())
     }
 
+    /// Returns the path of a node's data directory, or `None` if the run has no directory.
+    #[must_use]
+    pub fn data_directory(&self, node: &NodeId) -> Option<PathBuf> {
+        let nodes = self.directory()?.join("nodes");
+        Some(nodes.join(node.file_name()).join("data"))
+    }
+
     /// Deletes the data directory of a node that has stopped. Does nothing if there is none.
     ///
     /// # Errors
     /// Returns an error if a file cannot be removed.
     pub fn discard_data(&self, node: &NodeId) -> io::Result<()> {
-        let Some(directory) = self.directory() else {
+        let Some(path) = self.data_directory(node) else {
             return Ok(());
         };
-        let path = directory.join("nodes").join(node.file_name()).join("data");
         regular_file::remove(&path).map_err(|error| path_error("remove", &path, &error))
     }
 

@@ -11,6 +11,7 @@ mod console_log;
 mod drive;
 mod files;
 mod recorder;
+mod separate_files;
 mod verdict;
 mod warnings;
 
@@ -74,6 +75,12 @@ impl Plan {
         let checked = verdict::check(&resolved, &mut execution, &files.store, &schedule, watcher);
 
         record_verdict(&mut report, &resolved, checked);
+        report.warnings.extend(separate_files::warning(
+            &execution.outcome,
+            &report.anomalies,
+            &resolved,
+            &files.store,
+        ));
         files.close(&mut report, &schedule, &mut execution.store_warnings)?;
         record_execution(&mut report, &resolved, execution);
         files.publish(&mut report, stopwatch);
