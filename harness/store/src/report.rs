@@ -191,6 +191,11 @@ pub struct MergedTrace {
     pub description: String,
 }
 
+impl MergedTrace {
+    /// The name of the file in the run's directory.
+    pub const FILE_NAME: &str = "flame.svg";
+}
+
 /// The degree to which a simulation of external programs is deterministic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -78,7 +78,7 @@ impl Trace {
             description += &format!(" (truncated at {} MiB per node)", MAX_FILE_SIZE >> 20);
         }
 
-        let file = run_dir.join("flame.svg");
+        let file = run_dir.join(MergedTrace::FILE_NAME);
         regular_file::write(&file, &svg).map_err(|error| with_path(&file, &error))?;
         Ok(MergedTrace { file, description })
     }

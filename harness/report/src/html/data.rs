@@ -9,7 +9,8 @@ use swelkie_faults::FaultKind;
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::timestamp;
 use swelkie_store::archive::{Archive, Messages, Operations, Window};
-use swelkie_store::report::Report;
+use swelkie_store::regular_file;
+use swelkie_store::report::{MergedTrace, Report};
 
 use super::bodies::{BlockRange, Blocks};
 use super::columns::{ColumnRange, Columns};
@@ -35,6 +36,8 @@ pub(super) struct ReportData {
     pub blocks: Vec<Vec<u8>>,
     /// Number of messages.
     pub messages: usize,
+    /// The contents of `flame.svg`, if the run was profiled.
+    pub flame_graph: Option<Vec<u8>>,
     /// One sentence for each kind of data that was omitted.
     pub omissions: Vec<String>,
 }
@@ -83,13 +86,32 @@ impl ReportData {
         records.note_missing_records(&mut omissions);
         records.note_missing_bodies(&mut omissions);
         records.note_missing_logs(&mut omissions);
+        let flame_graph = read_flame_graph(archive, &mut omissions);
         let container = records.encode(options, &mut omissions);
 
         ReportData {
             container,
             blocks: records.blocks.blocks,
             messages: records.messages.rows.len(),
+            flame_graph,
             omissions,
+        }
+    }
+}
+
+/// Reads the flame graph of a run that was profiled. An unreadable file is noted in `omissions`.
+fn read_flame_graph(archive: &Archive, omissions: &mut Vec<String>) -> Option<Vec<u8>> {
+    archive.report.run.trace.as_ref()?;
+
+    // The recorded path is wrong if the run has been moved.
+    match regular_file::read(&archive.directory.join(MergedTrace::FILE_NAME)) {
+        Ok(svg) => Some(svg),
+        Err(error) => {
+            let name = MergedTrace::FILE_NAME;
+            omissions.push(format!(
+                "The flame graph is omitted: cannot read {name} ({error})."
+            ));
+            None
         }
     }
 }

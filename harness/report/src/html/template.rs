@@ -9,7 +9,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, grouped, three_digits};
 use swelkie_protocol::units::exact_duration;
-use swelkie_store::report::{Cause, Report, ViolationReport};
+use swelkie_store::report::{Cause, MergedTrace, Report, ViolationReport};
 
 use super::assets::ASSETS;
 use super::data::ReportData;
@@ -118,6 +118,7 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
         (Anomalies::of_run(report).section())
         @if !has_failure(report) { (result_section(report)) }
         (notes(report, data))
+        (flame_graph(report, data))
         (DIAGRAM.render(Disclosure::Open))
         (faults(&report.faults))
         (FINAL_STATE.render(Disclosure::Open))
@@ -190,6 +191,21 @@ fn metrics_section(all: &Metrics) -> Markup {
 
 fn result_section(report: &Report) -> Markup {
     page::section("result", "Result", metrics::key_metrics(report))
+}
+
+/// Renders the profile of a run with `--trace flame`.
+///
+/// The graph is embedded as an image, which runs no scripts, because the link works only next to
+/// the run's files.
+fn flame_graph(report: &Report, data: &ReportData) -> Markup {
+    let (Some(trace), Some(svg)) = (&report.run.trace, &data.flame_graph) else {
+        return html! {};
+    };
+    let content = html! {
+        img src={ "data:image/svg+xml;base64," (BASE64_STANDARD.encode(svg)) } alt=(safe_line(&trace.description));
+        p { "To zoom and search, open " a href=(MergedTrace::FILE_NAME) { (MergedTrace::FILE_NAME) } " from the run's directory." }
+    };
+    page::section("flame", "Flame graph", content)
 }
 
 /// Returns `true` if the reader's first question is what went wrong.
