@@ -12,7 +12,8 @@
 //! ```
 //!
 //! Each example runs in a new directory. Examples run concurrently, except that simulations of
-//! external programs are CPU-bound and run one at a time.
+//! external programs are CPU-bound and run one at a time. The examples of the Rust tutorial instead
+//! run in order, in the crate that the first one creates.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -34,7 +35,8 @@ use crate::common::{program, with_timeout};
 
 /// Shell prelude that redirects `cargo run` to a prebuilt binary and shortens waits.
 ///
-/// The guide also uses `cargo run` in the crate that `swelkie new --strategy` writes.
+/// The guide also uses `cargo run` in the crate that `swelkie new --strategy` writes. Other commands
+/// of Cargo run only in the crate of the Rust tutorial.
 const PRELUDE: &str = r#"
 cargo() {
     if [[ $1 = run && $* =~ mine|compare.toml ]]; then
@@ -44,6 +46,8 @@ cargo() {
         while [ "$1" != -- ]; do shift; done
         shift
         swelkie "$@" --seed 1 --agreement 0
+    elif [ -e src/runtime.rs ]; then
+        command cargo "$@"
     fi
 }
 swelkie() { command swelkie "$@" $more; }
@@ -54,6 +58,9 @@ const PYTHON_PROJECT: [(&str, &str); 2] = [
     ("node.py", include_str!("../templates/python/node.py")),
     ("runtime.py", include_str!("../templates/python/runtime.py")),
 ];
+
+/// The page whose examples build a crate.
+const RUST_TUTORIAL: &str = "gossip-in-rust.md";
 
 /// Separator between the outputs of consecutive commands.
 const SEPARATOR: &str = "\u{1}";
@@ -91,7 +98,7 @@ impl Example {
 }
 
 fn examples(page: &str) -> Vec<Example> {
-    let file_name = Regex::new(r"`([\w.]+)`:\s*$").unwrap();
+    let file_name = Regex::new(r"`((?:src/)?[\w.]+)`:\s*$").unwrap();
     let mut examples = Vec::new();
     let mut files = BTreeMap::new();
     let parts: Vec<&str> = page.split("\n```").collect();
@@ -163,7 +170,7 @@ fn commands(example: &Example) -> Vec<(String, Option<&str>)> {
 /// appear.
 fn output_matches(expected: &str, printed: &str, live: bool) -> bool {
     let spaces = Regex::new("[ \t]+").unwrap();
-    let numbers = Regex::new(r"\d[\d.]*( (µs|ms|s)\b)?").unwrap();
+    let numbers = Regex::new(r"\d([\d.]|,\d)*( (µs|ms|s)\b)?").unwrap();
     let normalize = |text: &str| {
         let text = spaces.replace_all(text.trim(), " ").replace(" \n", "\n");
         if live {
@@ -180,14 +187,14 @@ fn output_matches(expected: &str, printed: &str, live: bool) -> bool {
     Regex::new(&pattern).unwrap().is_match(&normalize(printed))
 }
 
-/// Runs an example and describes the first mismatch.
-fn run(example: &Example) -> Result<(), String> {
+/// Runs an example in `directory`, and describes the first mismatch.
+fn run(example: &Example, directory: &Path) -> Result<(), String> {
     static CPU_BOUND: Mutex<()> = Mutex::new(());
     let is_cpu_bound = example.text.contains("--bin ") && example.text.contains("--sim");
     let _guard = is_cpu_bound.then(|| CPU_BOUND.lock().unwrap());
-    let directory = tempfile::tempdir().unwrap();
     for (name, text) in &example.files {
-        let file = directory.path().join(name);
+        let file = directory.join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(&file, text).unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
     }
@@ -202,9 +209,13 @@ fn run(example: &Example) -> Result<(), String> {
         script += &format!("more='{more}'; (exit $status)\n{command}\n");
         script += &format!("status=$?; printf '{SEPARATOR}%s{SEPARATOR}' $status\n");
     }
+    // Keep the compiled dependencies of the Rust tutorial for the next run of the test.
+    let build_directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("guide");
     let output = with_timeout(Command::new("bash"))
         .args(["-c", &script])
-        .current_dir(directory.path())
+        .current_dir(directory)
+        .env("CARGO_BUILD_BUILD_DIR", build_directory)
+        .env("CARGO_TARGET_DIR", "target")
         .env("SWELKIE", program().get_program())
         .env("LC_ALL", "C.UTF-8")
         .env_remove("CLICOLOR_FORCE")
@@ -219,9 +230,10 @@ fn run(example: &Example) -> Result<(), String> {
     for (command, expected) in &commands {
         let printed = parts.next().unwrap_or_default();
         let status = parts.next().unwrap_or_default();
+        let runs_program = command.contains("--bin ") || command.contains("--contender ");
         let is_match = match expected {
             None | Some("") => status == "0",
-            Some(expected) => output_matches(expected, printed, command.contains("--bin ")),
+            Some(expected) => output_matches(expected, printed, runs_program),
         };
         if !is_match {
             return Err(format!(
@@ -251,16 +263,40 @@ fn jq_examples_match_their_output() {
     assert!(check_examples(Example::needs_jq) > 0);
 }
 
+#[test]
+#[ignore = "builds a crate"]
+fn rust_tutorial_matches_its_output() {
+    let (_, page) = pages()
+        .into_iter()
+        .find(|(path, _)| path.ends_with(RUST_TUTORIAL))
+        .unwrap();
+    let examples = examples(&page);
+    let (setup, steps) = examples.split_first().unwrap();
+    assert!(steps.len() > 4, "{} steps", steps.len());
+
+    let directory = tempfile::tempdir().unwrap();
+    run(setup, directory.path()).unwrap_or_else(|mismatch| panic!("{mismatch}"));
+
+    let project = directory.path().join("gossip");
+    let failures: Vec<String> = steps
+        .iter()
+        .filter_map(|step| run(step, &project).err())
+        .collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
 /// Runs the selected examples concurrently and fails if any of them prints something else.
 /// Returns the number of examples.
 fn check_examples(is_selected: fn(&Example) -> bool) -> usize {
     let mut count = 0;
-    let pages = pages();
+    let mut pages = pages();
+    pages.retain(|path, _| !path.ends_with(RUST_TUTORIAL));
     let failures: Vec<String> = std::thread::scope(|scope| {
         let mut runs = Vec::new();
         for (path, page) in &pages {
             for example in examples(page).into_iter().filter(is_selected) {
-                runs.push((path, scope.spawn(move || run(&example))));
+                let directory = tempfile::tempdir().unwrap();
+                runs.push((path, scope.spawn(move || run(&example, directory.path()))));
             }
         }
         count = runs.len();

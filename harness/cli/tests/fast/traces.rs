@@ -99,8 +99,10 @@ fn shared_file_starts_empty_in_each_run() {
 
 #[test]
 fn flame_graph_covers_all_nodes() {
-    let run = with_faults(live("broadcast", "shared-file:sync=yes"))
-        .with(|options| options.trace = Some(TraceFormat::Flame));
+    let run = with_faults(live("broadcast", "shared-file:sync=yes")).with(|options| {
+        options.trace = Some(TraceFormat::Flame);
+        options.no_report = None;
+    });
     let report = run.report();
     let svg = text(&run, "flame.svg");
     assert_is_xml(&svg);
@@ -126,6 +128,9 @@ fn flame_graph_covers_all_nodes() {
         traced.file.ends_with("flame.svg") && traced.description.contains("of work by 5 nodes")
     );
     assert!(swelkie_report::summary::summary(&report, false).contains("flame.svg"));
+    let html = text(&run, "report.html");
+    assert!(html.contains(r#"<a href="flame.svg">"#));
+    assert!(html.contains(r#"<img src="data:image/svg+xml;base64,PD94bWw"#));
     for node in 0..5 {
         assert!(text(&run, &format!("trace/n{node}.1.folded")).contains("handle"));
     }
@@ -156,7 +161,10 @@ fn flame_graph_of_a_program_includes_killed_incarnations() {
 #[test]
 fn guide_and_example_have_the_recommended_setup() {
     let setup = SETUP.replace(char::is_whitespace, "");
-    for file in ["../guide/profiling.md", "../../nodes/examples/file_lock.rs"] {
+    for file in [
+        "../guide/gossip-in-rust.md",
+        "../../nodes/examples/file_lock.rs",
+    ] {
         let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
         let source = std::fs::read_to_string(path).unwrap();
         // rustfmt adds a trailing comma.
