@@ -75,6 +75,11 @@ fn other_failures_get_no_warning() {
     // Sharing the file would not help.
     assert_no_warning(&simulated("echo", &["log"]), Invalid);
 
+    // A fault may have set a counter back.
+    let restart = "[[fault]]\nkind = 'restart'\ntargets = ['n0']\nat = '500ms'\n";
+    let run = simulated("unique-ids", &["counter"]).schedule(restart);
+    assert_no_warning(&run, Invalid);
+
     // The nodes already have a common working directory.
     let directory = tempfile::tempdir().unwrap();
     let run = simulated("broadcast", &["$SWELKIE_DATA/values"])
