@@ -169,7 +169,7 @@ fn read_at(file: &File, offset: u64, length: u64) -> Option<Vec<u8>> {
 
 fn little_endian(bytes: &[u8]) -> u64 {
     let digits = bytes.iter().rev();
-    digits.fold(0, |number, &byte| number << 8 | u64::from(byte))
+    digits.fold(0, |number, &byte| (number << 8) | u64::from(byte))
 }
 
 #[cfg(test)]
