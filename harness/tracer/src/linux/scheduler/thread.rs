@@ -8,7 +8,7 @@
 //! ```
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 use std::ops::{Index, IndexMut};
 use std::os::fd::OwnedFd;
@@ -165,7 +165,12 @@ impl Thread {
 
 /// The threads of all nodes, in creation order. Indexing panics for a thread that has exited.
 #[derive(Default)]
-pub(crate) struct Threads(BTreeMap<ThreadId, Thread>);
+pub(crate) struct Threads {
+    by_id: BTreeMap<ThreadId, Thread>,
+    /// The threads of each node, in the order of `by_id`. A driver asks every node for its next
+    /// wakeup at every step, which must not visit the threads of all other nodes.
+    by_node: Vec<BTreeSet<ThreadId>>,
+}
 
 /// A thread in the state [`ThreadState::Waiting`].
 pub(crate) struct BlockedThread<'a> {
@@ -177,66 +182,78 @@ pub(crate) struct BlockedThread<'a> {
 
 impl Threads {
     pub(crate) fn get(&self, id: ThreadId) -> Option<&Thread> {
-        self.0.get(&id)
+        self.by_id.get(&id)
     }
 
     pub(crate) fn get_mut(&mut self, id: ThreadId) -> Option<&mut Thread> {
-        self.0.get_mut(&id)
+        self.by_id.get_mut(&id)
     }
 
     pub(crate) fn insert(&mut self, id: ThreadId, thread: Thread) {
-        self.0.insert(id, thread);
+        if self.by_node.len() <= thread.node {
+            self.by_node.resize_with(thread.node + 1, BTreeSet::new);
+        }
+        self.by_node[thread.node].insert(id);
+        self.by_id.insert(id, thread);
     }
 
     pub(crate) fn remove(&mut self, id: ThreadId) -> Thread {
-        self.0.remove(&id).expect("the thread is traced")
+        let thread = self.by_id.remove(&id).expect("the thread is traced");
+        self.by_node[thread.node].remove(&id);
+        thread
     }
 
     pub(crate) fn retain(&mut self, keep: impl Fn(ThreadId, &Thread) -> bool) {
-        self.0.retain(|&id, thread| keep(id, thread));
+        self.by_id.retain(|&id, thread| keep(id, thread));
+        for ids in &mut self.by_node {
+            ids.retain(|id| self.by_id.contains_key(id));
+        }
     }
 
     pub(crate) fn find(&self, matches: impl Fn(&Thread) -> bool) -> Option<ThreadId> {
-        let (&id, _) = self.0.iter().find(|(_, thread)| matches(thread))?;
+        let (&id, _) = self.by_id.iter().find(|(_, thread)| matches(thread))?;
         Some(id)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (ThreadId, &Thread)> {
-        self.0.iter().map(|(&id, thread)| (id, thread))
+        self.by_id.iter().map(|(&id, thread)| (id, thread))
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &Thread> {
-        self.0.values()
+        self.by_id.values()
     }
 
     pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut Thread> {
-        self.0.values_mut()
+        self.by_id.values_mut()
+    }
+
+    fn ids_of_node(&self, node: usize) -> impl Iterator<Item = ThreadId> {
+        self.by_node.get(node).into_iter().flatten().copied()
     }
 
     pub(crate) fn of_node(&self, node: usize) -> impl Iterator<Item = &Thread> {
-        self.values().filter(move |thread| thread.node == node)
+        self.ids_of_node(node).map(|id| &self[id])
     }
 
     /// Iterates over the blocked threads of a node.
     pub(crate) fn blocked(&self, node: usize) -> impl Iterator<Item = BlockedThread<'_>> {
-        self.0
-            .iter()
-            .filter_map(move |(&id, thread)| match &thread.state {
-                ThreadState::Waiting(wait, deadline) if thread.node == node => {
-                    Some(BlockedThread {
-                        id,
-                        thread,
-                        wait,
-                        deadline: *deadline,
-                    })
-                }
-                _ => None,
+        self.ids_of_node(node).filter_map(|id| {
+            let thread = &self[id];
+            let ThreadState::Waiting(wait, deadline) = &thread.state else {
+                return None;
+            };
+            Some(BlockedThread {
+                id,
+                thread,
+                wait,
+                deadline: *deadline,
             })
+        })
     }
 
     /// Marks all threads of a process as exiting. The scheduler waits for them before it continues.
     pub(crate) fn mark_exiting(&mut self, process: Tid) {
-        for thread in self.0.values_mut() {
+        for thread in self.by_id.values_mut() {
             if thread.process == process {
                 thread.state = ThreadState::Exiting;
             }
