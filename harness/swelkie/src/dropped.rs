@@ -7,10 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::fs::File;
-use std::io::Read as _;
+use std::io::{Read as _, Seek as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use elf::ElfStream;
+use elf::abi::{SHF_ALLOC, SHF_EXECINSTR, SHT_PROGBITS};
+use elf::endian::AnyEndian;
 use memchr::memmem;
 use swelkie_spec::RunSpec;
 
@@ -122,54 +125,39 @@ fn mentioned<'a>(text: &[u8], names: &'a [String]) -> BTreeSet<&'a str> {
 
 /// Returns the part of a file that can have the name of a variable, or nothing if it is unreadable.
 fn read_text(path: &Path) -> Vec<u8> {
-    let Ok(file) = File::open(path) else {
+    let Ok(mut file) = File::open(path) else {
         return Vec::new();
     };
-    data_sections(&file).unwrap_or_else(|| {
-        let mut text = Vec::new();
+    if let Some(data) = data_sections(&file) {
+        return data;
+    }
+
+    let mut text = Vec::new();
+    if file.rewind().is_ok() {
         // After an error, the part that was read is still worth searching.
         let _ = file.take(MAX_SEARCHED_BYTES).read_to_end(&mut text);
-        text
-    })
+    }
+    text
 }
 
 /// Returns the data of an executable, without its code and debug information, which are much larger
-/// and full of other words. Returns `None` unless the file is in 64-bit ELF and lists its sections.
+/// and full of other words. Returns `None` unless the file is in ELF and lists its sections.
 fn data_sections(file: &File) -> Option<Vec<u8>> {
-    // The constants and the names of the fields are those of `man 5 elf`.
-    const MAGIC: &[u8] = b"\x7fELF\x02\x01";
-    const HEADER_SIZE: u64 = 64;
-    const SHT_PROGBITS: u64 = 1;
-    const SHF_ALLOC: u64 = 2;
-    const SHF_EXECINSTR: u64 = 4;
-
-    let header = read_at(file, 0, HEADER_SIZE).filter(|header| header.starts_with(MAGIC))?;
-    let e_shoff = little_endian(&header[40..48]);
-    let e_shnum = little_endian(&header[60..62]);
+    let executable = ElfStream::<AnyEndian, _>::open_stream(file).ok()?;
 
     let mut data = Vec::new();
-    for section in read_at(file, e_shoff, e_shnum * HEADER_SIZE)?.chunks(HEADER_SIZE as usize) {
-        let sh_type = little_endian(&section[4..8]);
-        let sh_flags = little_endian(&section[8..16]);
-        let sh_offset = little_endian(&section[24..32]);
-        let sh_size = little_endian(&section[32..40]);
-        if sh_type == SHT_PROGBITS && sh_flags & (SHF_ALLOC | SHF_EXECINSTR) == SHF_ALLOC {
-            data.extend(read_at(file, sh_offset, sh_size.min(MAX_SEARCHED_BYTES))?);
+    for section in executable.section_headers() {
+        let is_loaded = section.sh_flags & u64::from(SHF_ALLOC) != 0;
+        let is_code = section.sh_flags & u64::from(SHF_EXECINSTR) != 0;
+        if section.sh_type == SHT_PROGBITS && is_loaded && !is_code {
+            let mut bytes = vec![0; section.sh_size.min(MAX_SEARCHED_BYTES) as usize];
+            file.read_exact_at(&mut bytes, section.sh_offset).ok()?;
+            data.extend(bytes);
+            // No word continues in the next section.
             data.push(0);
         }
     }
     (!data.is_empty()).then_some(data)
-}
-
-fn read_at(file: &File, offset: u64, length: u64) -> Option<Vec<u8>> {
-    let mut bytes = vec![0; length as usize];
-    file.read_exact_at(&mut bytes, offset).ok()?;
-    Some(bytes)
-}
-
-fn little_endian(bytes: &[u8]) -> u64 {
-    let digits = bytes.iter().rev();
-    digits.fold(0, |number, &byte| (number << 8) | u64::from(byte))
 }
 
 #[cfg(test)]

@@ -10,6 +10,9 @@ use super::Estimate;
 const SMALL: f64 = 1e-3;
 const LARGE: f64 = 1e9;
 
+/// The maximum number of decimal places of a percentage.
+const MAX_PERCENT_PLACES: i32 = 4;
+
 /// Formats `value` with `digits` significant digits. The integer part is never shortened.
 ///
 /// ```
@@ -89,7 +92,8 @@ impl Estimate {
 
         // Three digits are enough, but near 100% the digits that matter are those of the rest.
         let wanted = places_for(percent, 3).max(places_for(100.0 - percent, 2));
-        let places = supported_places(self.interval.half_width() * 100.0, wanted);
+        let half_width = self.interval.half_width() * 100.0;
+        let places = supported_places(half_width, wanted.min(MAX_PERCENT_PLACES));
         let unit = 10_f64.powi(-places);
         let (sign, shown) = if percent < unit / 2.0 {
             ("<", unit)

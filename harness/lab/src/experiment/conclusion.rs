@@ -18,8 +18,9 @@ use crate::threshold::{Candidates, Search, Threshold};
 const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
 const COST: Metric = Metric::MessagesPerNode;
 
-/// The fraction of trials in which a strategy must reach all nodes to be recommended.
-const RELIABLE: f64 = 0.99;
+/// The fraction of trials in which a strategy must reach all nodes to be recommended. The
+/// table may round this fraction to 99%, and the sentence must not contradict the table.
+const RELIABLE: f64 = 0.985;
 
 /// The maximum number of strategies that a sentence names.
 const MAX_NAMED: usize = 3;
@@ -69,7 +70,7 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
         }
     }
 
-    let mut standard = format!("in at least {} of the trials", exact_fraction(RELIABLE));
+    let mut standard = "in about 99% or more of the trials".to_owned();
     if strategies[0].len() > 1 {
         standard += " under each condition";
     }

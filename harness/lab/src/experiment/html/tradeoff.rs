@@ -159,7 +159,9 @@ pub struct Contender {
 }
 
 /// Renders the trade-off chart of results from outside the lab, with the labels of the x and y axes
-/// in `axes`. Returns `None` if there are no `contenders`.
+/// in `axes`. Colors follow the order of `contenders`, so charts of the same ones agree.
+///
+/// Returns `None` if there are no `contenders`.
 #[must_use]
 pub fn figure(
     title: &str,
@@ -170,8 +172,6 @@ pub fn figure(
     if contenders.is_empty() {
         return None;
     }
-    let mut contenders: Vec<&Contender> = contenders.iter().collect();
-    contenders.sort_by(|left, right| left.cost.total_cmp(&right.cost));
 
     let merit = |contender: &Contender| match better {
         Better::Higher => Point::new(contender.cost, contender.value),
@@ -183,7 +183,7 @@ pub fn figure(
     let mut series = Vec::new();
     let mut front = Vec::new();
     let mut others = Vec::new();
-    for contender in &contenders {
+    for contender in contenders {
         let point = Point {
             x: contender.cost,
             y: contender.value,
@@ -202,6 +202,7 @@ pub fn figure(
             others.push(point);
         }
     }
+    front.sort_by(|left, right| left.x.total_cmp(&right.x));
     series.push(Series::scattered("others", others));
     series.push(Series::reference("not beaten on both axes", front));
 
