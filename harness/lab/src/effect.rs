@@ -55,6 +55,8 @@ pub struct Ineffective {
 pub enum Reason {
     /// The strategy chooses its peers without regard to the topology.
     IgnoresTopology,
+    /// The strategy ignores the topology, which still decides which nodes are immune hubs.
+    OnlyPicksHubs,
     /// The strategy does not declare whether it follows the topology, so the effect is unknown.
     UndeclaredTopology,
     /// No timer fired, so there were no rounds to synchronize.
@@ -70,11 +72,20 @@ pub enum Reason {
 }
 
 impl Ineffective {
+    /// Returns `true` if the condition is known to have had no effect at all.
+    pub(crate) fn is_certain(&self) -> bool {
+        !matches!(
+            self.reason,
+            Reason::UndeclaredTopology | Reason::OnlyPicksHubs
+        )
+    }
+
     /// Returns the words that follow the value of the condition in tables and charts.
     #[must_use]
     pub fn mark(&self) -> &'static str {
         match self.reason {
             Reason::UndeclaredTopology => "(effect unknown)",
+            Reason::OnlyPicksHubs => "(only picks hubs)",
             _ => "(no effect)",
         }
     }
@@ -84,7 +95,9 @@ impl Ineffective {
 impl fmt::Display for Ineffective {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let reason = match self.reason {
-            Reason::IgnoresTopology => "the strategy sends to other nodes than its neighbors",
+            Reason::IgnoresTopology | Reason::OnlyPicksHubs => {
+                "the strategy chooses its peers without it"
+            }
             Reason::UndeclaredTopology => "the strategy's `INFO` does not declare a `topology`",
             Reason::NoRounds => "the strategy has no rounds",
             Reason::NoNodes => "the percentage rounds to no node",
@@ -134,6 +147,7 @@ impl Cell {
         }
         match self.parsed_strategy().follows_topology() {
             Some(true) => None,
+            Some(false) if self.count_nodes(self.immune_hubs) > 0 => Some(Reason::OnlyPicksHubs),
             Some(false) => Some(Reason::IgnoresTopology),
             None => Some(Reason::UndeclaredTopology),
         }

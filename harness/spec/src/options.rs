@@ -168,7 +168,7 @@ options! {
     /// Test a built-in node, such as flood or flood-retry:retry=50ms (see `swelkie list nodes`)
     Builtin("builtin") => builtin: String = NAME;
 
-    /// Simulate in virtual time: much faster, and deterministic for a given seed
+    /// Simulate in virtual time: usually faster, and deterministic for a given seed
     Sim("sim") => sim: bool = SWITCH;
 
     /// Arguments for the node program; put them after -- if they start with a dash

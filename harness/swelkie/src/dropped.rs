@@ -46,6 +46,17 @@ const AMBIENT: [&str; 6] = [
 /// strings end to end, with no separator.
 const PACKED_STRING_MARKERS: [&str; 2] = ["RUST_BACKTRACE", "Go buildinf:"];
 
+/// The variables that Rust and Go read, whose names end in or contain other common names.
+const RUNTIME_NAMES: [&str; 4] = [
+    "RUST_BACKTRACE",
+    "RUST_LIB_BACKTRACE",
+    "GODEBUG",
+    "GOTRACEBACK",
+];
+
+/// Among packed strings, a shorter name counts only at the start or end of a run of capitals.
+const MIN_INNER_NAME_LENGTH: usize = 6;
+
 /// Returns the names of the variables of this process that the programs of `specs` mention, but
 /// will not get because they are simulated. The names are sorted.
 ///
@@ -109,12 +120,26 @@ fn mentioned<'a>(text: &[u8], names: &'a [String]) -> BTreeSet<&'a str> {
         }
     }
 
-    // A packed string can end anywhere, but rarely next to an underscore. So `BATCH_MSFANOUT` has
-    // `BATCH_MS` and `FANOUT`, but not `BATCH`.
-    let is_boundary = |byte: u8| byte == b' ' || (is_packed && byte != b'_');
+    if is_packed {
+        for name in RUNTIME_NAMES {
+            let starts: Vec<usize> = memmem::find_iter(&words, name.as_bytes()).collect();
+            for start in starts {
+                words[start..start + name.len()].fill(b' ');
+            }
+        }
+    }
+
     let is_mentioned = |name: &&str| {
-        memmem::find_iter(&words, name.as_bytes())
-            .any(|start| is_boundary(words[start - 1]) && is_boundary(words[start + name.len()]))
+        memmem::find_iter(&words, name.as_bytes()).any(|start| {
+            let neighbors = [words[start - 1], words[start + name.len()]];
+            if !is_packed {
+                return neighbors == [b' '; 2];
+            }
+            // A packed string can end anywhere, but rarely next to an underscore. So
+            // `BATCH_MSFANOUT` has `BATCH_MS` and `FANOUT`, but not `BATCH`.
+            !neighbors.contains(&b'_')
+                && (name.len() >= MIN_INNER_NAME_LENGTH || neighbors.contains(&b' '))
+        })
     };
     names
         .iter()
@@ -176,6 +201,15 @@ mod tests {
         assert_eq!(find("\0START\0MAX_BATCH_MS\0BATCH\0"), ["BATCH"]);
         assert_eq!(find("RUST_BACKTRACE=1 RESTART=1 STAR=1"), ["STAR"]);
         assert!(find("RUST_BACKTRACE=1 RESTART=1").is_empty());
+    }
+
+    #[test]
+    fn names_that_runtimes_contain_are_not_mentions() {
+        let names = ["DEBUG", "TRACE", "RACE"].map(str::to_owned);
+        let runtime = "\0RUST_BACKTRACE\0ACKTRACEH\0GODEBUGGOTRACEBACK\0";
+        assert!(mentioned(runtime.as_bytes(), &names).is_empty());
+        let own = format!("{runtime}GODEBUGDEBUG\0");
+        assert_eq!(Vec::from_iter(mentioned(own.as_bytes(), &names)), ["DEBUG"]);
     }
 
     #[test]

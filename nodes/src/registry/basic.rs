@@ -29,7 +29,7 @@ const SYNC: Parameter = Parameter {
     name: "sync",
     kind: Kind::Choice(&["no", "yes"]),
     default: "no",
-    summary: "whether to sync writes to disk before releasing the lock",
+    summary: "whether to sync writes under the lock, which makes it the bottleneck",
 };
 
 const ISOLATION: Parameter = Parameter {

@@ -28,11 +28,17 @@ fn is_typographic_dash(character: char) -> bool {
     )
 }
 
+/// Returns `true` for the spaces that a shell does not split at, and for characters without width.
+fn is_invisible(character: char) -> bool {
+    character.is_whitespace()
+        || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
+}
+
 /// A word of the command line, read as if it were an option.
 struct Word {
     /// `true` if the word starts with a hyphen or a dash.
     has_prefix: bool,
-    /// `true` if the prefix or the name has a typographic dash.
+    /// `true` if the prefix or the name has a typographic dash, or follows an invisible character.
     is_typographic: bool,
     /// The name without the prefix, and with plain hyphens.
     name: String,
@@ -42,15 +48,16 @@ struct Word {
 
 impl Word {
     fn parse(argument: &OsString) -> Word {
-        let text = argument.to_string_lossy();
+        let raw = argument.to_string_lossy();
+        let text = raw.trim_start_matches(is_invisible);
         let (flag, value) = match text.split_once(|c: char| c == '=' || c.is_whitespace()) {
             Some((flag, value)) => (flag, Some(value.to_owned())),
-            None => (&*text, None),
+            None => (text, None),
         };
         let plain = flag.replace(is_typographic_dash, "-");
         Word {
             has_prefix: plain.starts_with('-'),
-            is_typographic: plain != flag,
+            is_typographic: plain != flag || text != raw,
             name: plain.trim_start_matches('-').to_owned(),
             value,
         }
@@ -111,7 +118,7 @@ pub(crate) fn reject_dashes(
             && let Some(flag) = spelling(&options, &word.name)
         {
             let message = format!(
-                "`{}` has a typographic dash in place of a hyphen\nhelp: retype it as `{flag}`\n",
+                "`{}` has a typographic dash or an invisible character\nhelp: retype it as `{flag}`\n",
                 short(argument.as_encoded_bytes())
             );
             return Err(clap::Error::raw(ErrorKind::UnknownArgument, message));
@@ -222,6 +229,8 @@ mod tests {
             ("test —nemesis\u{a0}partition", "--nemesis"),
             ("test ‑‑node‑count 3", "--node-count"),
             ("test --node–count 3", "--node-count"),
+            ("test \u{a0}--nemesis partition", "--nemesis"),
+            ("test \u{200b}--nemesis partition", "--nemesis"),
             ("test –w echo", "-w"),
             ("test –n a", "-n"),
             ("test —node a", "--node"),

@@ -39,7 +39,7 @@ impl ExperimentProgress {
     /// Starts the task at `index`, counted from 0.
     pub(crate) fn start_task(&self, index: usize) {
         self.bar.set_position(0);
-        let message = format!("{} of {}", index + 1, self.tasks);
+        let message = format!("measuring {} of {}", index + 1, self.tasks);
         self.bar.set_message(message);
     }
 

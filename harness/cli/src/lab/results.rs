@@ -117,8 +117,9 @@ impl AgreementCounts {
             let text = format!("{disagree} of {total} results disagree with their expected values");
             (ExitStatus::Failure, text)
         } else if inconclusive > 0 {
-            let text =
-                format!("{inconclusive} of {total} results are inconclusive: too few trials");
+            let text = format!(
+                "{inconclusive} of {total} results are inconclusive; --full runs more trials"
+            );
             (ExitStatus::Inconclusive, text)
         } else {
             let text = format!("{agree} of {total} results agree with their expected values");

@@ -17,15 +17,15 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie lab threshold --builtin sample --vary share --n 25 --topology grid
   swelkie lab threshold --builtin sample --vary fanout --n 10,100 --loss 5% --target 99%
-  swelkie lab threshold --builtin rumor:direction=pull --vary k --n 100 --target 0.9
+  swelkie lab threshold --builtin rumor --vary k --n 100 --target 0.9
 
-A range such as 16…17 means that the trials cannot resolve the threshold further. Increase --trials
+A range such as 16–17 means that the trials cannot resolve the threshold further. Increase --trials
 to narrow it.";
 
 /// The arguments of `swelkie lab threshold`.
 #[derive(Args, Debug)]
 pub(crate) struct ThresholdArguments {
-    /// Test this strategy, such as sample or rumor:direction=pull
+    /// Test this strategy, such as sample or rumor:interest=blind
     #[arg(long, value_name = "SPEC")]
     builtin: String,
     /// Search for the smallest sufficient value of this parameter, which is a count or a fraction
@@ -47,7 +47,8 @@ pub(crate) struct ThresholdArguments {
         default_value = "5,10,25,100,1000"
     )]
     nodes: Vec<String>,
-    /// Run at most this many trials per candidate [default: as many as take a few seconds]
+    /// Run at most this many trials per candidate; fewer are faster, but less precise [default:
+    /// 100,000, or fewer for over 700 nodes]
     #[arg(long)]
     trials: Option<u64>,
     /// Set the step between candidate fractions [default: 0.001 up to 100 nodes, finer for more]

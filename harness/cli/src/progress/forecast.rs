@@ -12,6 +12,9 @@ use swelkie_engine::Rate;
 /// The wall time of simulations from which their speed is extrapolated.
 const MIN_SAMPLE: Duration = Duration::from_secs(1);
 
+/// The time by which a healthy run may exceed its expected length, for its recovery and final reads.
+const MAX_OVERRUN: Duration = Duration::from_secs(15);
+
 /// The operations per second that are assumed for `--rate max`.
 const ASSUMED_MAX_RATE: f64 = 1000.0;
 
@@ -75,6 +78,8 @@ pub(super) struct Forecast {
     elapsed: Duration,
     /// The part of `elapsed` in which no live run was in progress.
     simulating: Duration,
+    /// `true` if an active run has lasted so long that its end cannot be predicted.
+    is_overdue: bool,
 }
 
 impl Forecast {
@@ -94,6 +99,7 @@ impl Forecast {
             duration,
             elapsed: Duration::ZERO,
             simulating: Duration::ZERO,
+            is_overdue: false,
         }
     }
 
@@ -121,10 +127,12 @@ impl Forecast {
             test.active = 0.0;
         }
         let mut is_live = false;
+        self.is_overdue = false;
         for (index, time) in active {
             let test = &mut self.tests[index];
             test.active += time.div_duration_f64(test.size.length).min(1.0);
             is_live |= !test.size.is_simulated;
+            self.is_overdue |= time.saturating_sub(test.size.length) > MAX_OVERRUN;
         }
 
         if !is_live {
@@ -144,7 +152,7 @@ impl Forecast {
         of_runs.max(of_time).min(1.0)
     }
 
-    /// Returns the wall time that the suite still needs, or `None` if it is too early to tell.
+    /// Returns the wall time that the suite still needs, or `None` if that is not known.
     pub(super) fn time_left(&self) -> Option<Duration> {
         let until_deadline = self
             .duration
@@ -153,6 +161,10 @@ impl Forecast {
     }
 
     fn time_for_runs(&self) -> Option<Duration> {
+        if self.is_overdue {
+            return None;
+        }
+
         let mut seconds = 0.0;
         let mut simulated_work = 0.0;
         let mut work_to_simulate = 0.0;
@@ -204,6 +216,9 @@ mod tests {
         forecast.update(12 * SECOND, [(2, 10 * SECOND)].into_iter());
         assert_eq!(forecast.time_left(), Some(10 * SECOND));
         assert_eq!(forecast.fraction(), 2.5 / 3.0);
+
+        forecast.update(62 * SECOND, [(2, 60 * SECOND)].into_iter());
+        assert_eq!(forecast.time_left(), None, "the run is overdue");
     }
 
     #[test]

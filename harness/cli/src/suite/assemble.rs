@@ -37,6 +37,20 @@ enum Origin {
     },
 }
 
+/// Returns the options of a file, overridden by `flags`.
+///
+/// `--env` replaces only the variables that it names, because a node may depend on the others.
+fn override_with(flags: &RunSpec, written: &RunSpec) -> RunSpec {
+    let mut spec = flags.or(written);
+    if let (Some(given), Some(in_file)) = (&flags.env, &written.env) {
+        let kept = in_file
+            .iter()
+            .filter(|variable| given.iter().all(|other| other.name != variable.name));
+        spec.env = Some(kept.chain(given).cloned().collect());
+    }
+    spec
+}
+
 impl LoadedSuite {
     /// Reads the file at `path` or, if there is none, the built-in suite with that name.
     pub(super) fn load(path: &Path) -> Result<LoadedSuite> {
@@ -83,7 +97,7 @@ impl LoadedSuite {
             Origin::File => None,
         };
         let overrides = TestFlags {
-            spec: flags.spec.or(&project_node.clone().unwrap_or_default()),
+            spec: override_with(&flags.spec, &project_node.clone().unwrap_or_default()),
             ..flags.clone()
         };
 
@@ -142,6 +156,20 @@ impl LoadedSuite {
             return Ok(names);
         }
 
+        // Results have the joint name of tests that ran as one, so that name selects both.
+        let mut only = only.to_vec();
+        if matches!(self.origin, Origin::Builtin { .. }) {
+            for (index, first) in self.file.tests.iter().enumerate() {
+                for second in &self.file.tests[index + 1..] {
+                    let joint = suite::joint_name(&first.name, &second.name);
+                    if first.spec == second.spec && only.contains(&joint) {
+                        only.retain(|name| *name != joint);
+                        only.extend([first.name.clone(), second.name.clone()]);
+                    }
+                }
+            }
+        }
+
         if let Some(unknown) = only.iter().find(|name| !names.contains(&name.as_str())) {
             let suggestion = closest(unknown, names.iter().copied())
                 .map(|name| format!("; did you mean \"{name}\"?"));
@@ -190,7 +218,7 @@ impl LoadedSuite {
     /// Returns the test with its options overridden by the command line.
     fn apply_flags(&self, written: &SuiteTest, flags: &TestFlags) -> SuiteTest {
         let mut test = written.clone();
-        test.spec = flags.spec.or(&written.spec);
+        test.spec = override_with(&flags.spec, &written.spec);
         // `--seed` sets only the base seed. A regression test depends on the seed that it sets.
         test.spec.seed = written.spec.seed;
         test.stress = flags.stress.or(test.stress);

@@ -39,7 +39,7 @@ fn mistyped_options_do_not_reach_the_node_silently() {
     assert_eq!(dash.status.code(), Some(254));
     assert_eq!(
         text(&dash.stderr),
-        "error: `–-nemesis` has a typographic dash in place of a hyphen\n\
+        "error: `–-nemesis` has a typographic dash or an invisible character\n\
          help: retype it as `--nemesis`\n"
     );
 

@@ -656,3 +656,35 @@ fn planning_error_points_at_the_option_that_causes_it() {
         assert!(stderr.contains("ci.toml:6:"), "{stderr}");
     }
 }
+
+#[test]
+fn env_flag_keeps_the_other_variables_of_the_project() {
+    let directory = tempfile::tempdir().unwrap();
+    let suite = "[defaults]\nworkload = 'echo'\nbin = 'false'\nenv = ['KEPT=1', 'SET=1']\n\
+                 [[test]]\nname = 'own'";
+    std::fs::write(directory.path().join("suite.toml"), suite).unwrap();
+
+    for name in ["suite.toml", "glomers/1"] {
+        let output = crate::common::swelkie(directory.path(), &["suite", name, "--env", "SET=2"]);
+        let out = crate::common::text(&output.stdout);
+        assert!(out.contains("--env KEPT=1 --env SET=2"), "{out}");
+    }
+}
+
+#[test]
+fn joint_name_selects_both_challenges() {
+    let directory = tempfile::tempdir().unwrap();
+    let name = "3d+3e under partitions";
+    let arguments = [
+        "suite",
+        "glomers/3",
+        "--builtin",
+        "hub",
+        "--dry-run",
+        "--only",
+        name,
+    ];
+    let output = crate::common::swelkie(directory.path(), &arguments);
+    let out = crate::common::text(&output.stdout);
+    assert!(out.contains(name) && !out.contains("efficient"), "{out}");
+}

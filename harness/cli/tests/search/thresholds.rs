@@ -91,8 +91,8 @@ fn too_few_trials_give_a_range() {
         text(&output.stdout)
     };
     let range = with_trials("1300");
-    assert!(range.contains('…'), "{range}");
-    assert!(!with_trials("60000").contains('…'));
+    assert!(range.contains('–'), "{range}");
+    assert!(!with_trials("60000").contains('–'));
 }
 
 #[test]

@@ -72,7 +72,7 @@ impl Profile {
         let utilization = percent(work as f64 / self.total as f64);
         let spent = short_duration(Duration::from_nanos(work));
         let nodes = counted(nodes as u64, "node", "nodes");
-        let summary = format!("{spent} of work by {nodes}, {utilization} of their time");
+        let summary = format!("{spent} of work by {nodes}, {utilization} of the whole run");
 
         let svg = self.render_svg(format!("Time per span: {summary}"))?;
         Ok((svg, format!("{summary}: {}", self.top_spans(work))))
@@ -154,7 +154,7 @@ mod tests {
         let (svg, summary) = profile.render(2).expect("the graph renders");
         assert_eq!(
             summary,
-            "1.00 µs of work by 2 nodes, 10% of their time: append 80%, handle 10%, lock 10%"
+            "1.00 µs of work by 2 nodes, 10% of the whole run: append 80%, handle 10%, lock 10%"
         );
         let svg = String::from_utf8(svg).expect("the SVG is UTF-8");
         assert!(svg.contains("append (800 ns, 80.00%)"), "{svg}");
@@ -170,7 +170,7 @@ mod tests {
         let (_, summary) = profile.render(1).expect("the graph renders");
         assert_eq!(
             summary,
-            "1.00 µs of work by 1 node, 25% of their time: wait for lock 100%"
+            "1.00 µs of work by 1 node, 25% of the whole run: wait for lock 100%"
         );
     }
 

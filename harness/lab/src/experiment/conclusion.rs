@@ -1,6 +1,8 @@
 //! The answer of an experiment in a sentence or two, derived from its results.
 
 use itertools::Itertools as _;
+use swelkie_nodes::registry::assignments;
+use swelkie_nodes::strategy::Among;
 use swelkie_protocol::text::{counted, grouped, list};
 use swelkie_protocol::units::exact_fraction;
 use swelkie_workloads::topology::Shape;
@@ -66,7 +68,7 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
     for rows in &strategies {
         let mut estimates = rows.iter().filter_map(|row| estimate(row, RELIABILITY));
         if estimates.all(|reliability| reliability.value >= RELIABLE) {
-            reliable.push((rows[0].strategy.as_str(), total_cost(rows)?));
+            reliable.push((name_of(rows), total_cost(rows)?));
         }
     }
 
@@ -82,7 +84,7 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
     let cheapest: Vec<String> = reliable
         .iter()
         .filter(|(_, cost)| cost.low <= bound)
-        .map(|(spec, _)| format!("`{spec}`"))
+        .map(|(name, _)| name.clone())
         .collect();
     let names = list(&cheapest, MAX_NAMED);
     Some(if cheapest.len() == 1 && reliable.len() == 1 {
@@ -92,6 +94,22 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
             "{names} sent the fewest messages of the strategies that reached all nodes {standard}."
         )
     })
+}
+
+/// Returns the strategy of `rows` for a sentence, which says so if it did not follow the topology.
+fn name_of(rows: &[&CellResult]) -> String {
+    let spec = &rows[0].strategy;
+    let mut conditions = rows.iter().flat_map(|row| &row.ineffective);
+    if conditions.any(|condition| {
+        matches!(
+            condition.reason,
+            Reason::IgnoresTopology | Reason::OnlyPicksHubs
+        )
+    }) {
+        format!("`{spec}` (which ignores the topology)")
+    } else {
+        format!("`{spec}`")
+    }
 }
 
 fn estimate(cell: &CellResult, metric: Metric) -> Option<Estimate> {
@@ -108,7 +126,8 @@ fn environments<'a>(cells: &[&'a CellResult]) -> Vec<Vec<Option<&'a str>>> {
         .collect()
 }
 
-/// Returns the bounds of the sum of the `cells`' messages per node.
+/// Returns the bounds of the sum of the `cells`' messages per node, or `None` if there
+/// were too few trials for bounds.
 fn total_cost(cells: &[&CellResult]) -> Option<Interval> {
     let mut total = Interval {
         low: 0.0,
@@ -119,7 +138,7 @@ fn total_cost(cells: &[&CellResult]) -> Option<Interval> {
         total.low += cost.low;
         total.high += cost.high;
     }
-    Some(total)
+    total.high.is_finite().then_some(total)
 }
 
 /// Returns a sentence for the first threshold, and one for the last that is comparable to it.
@@ -146,8 +165,16 @@ pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<Strin
 /// for 99% of the values to reach all nodes.`
 fn sentence(search: &Search, threshold: &Threshold) -> String {
     let cell = search.candidate_cell(0);
-    let setting = describe_setting(&cell, &threshold.ineffective);
     let parameter = &search.parameter;
+    let mut setting = describe_setting(&cell, &threshold.ineffective);
+    // The rest of the sentence covers the searched parameter and the choice of peers.
+    let fixed = assignments(&cell.strategy)
+        .filter(|&(name, _)| name != parameter && name != Among::PARAMETER.name)
+        .map(|(name, value)| format!("{name}={}", value.unwrap_or_default()))
+        .join(", ");
+    if !fixed.is_empty() {
+        setting += &format!(" ({fixed})");
+    }
     let subjects = if cell.broadcasts == 1 {
         "values"
     } else {

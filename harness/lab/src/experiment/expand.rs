@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use swelkie_protocol::Seed;
 use swelkie_protocol::diagnostic::{Diagnostic, Spanned};
 use swelkie_protocol::units::parse_fraction;
 
@@ -96,6 +97,7 @@ pub(super) fn threshold_searches(
 ) -> Result<Vec<Search>, Diagnostic> {
     let defaults = loader.defaults();
     let mut searches = Vec::new();
+    let mut seen = BTreeSet::new();
     let mut descriptions = Vec::new();
 
     for spanned in blocks {
@@ -109,6 +111,11 @@ pub(super) fn threshold_searches(
             search.cell.full = block.conditions.full || defaults.full;
             if let Some(thresholds) = &block.expect {
                 search.expect = expected_value(loader, thresholds, index, count)?;
+            }
+
+            // A value that is listed twice gives the same search twice.
+            if !seen.insert(search.key(Seed(0))) {
+                continue;
             }
 
             // The searched parameter has a column of its own.

@@ -3,13 +3,14 @@
 use std::io::{self, Write};
 
 use itertools::Itertools as _;
+use swelkie_nodes::registry::{assignments, with_parameter};
 use swelkie_protocol::text;
 use swelkie_protocol::units::exact_fraction;
 use swelkie_workloads::topology::Shape;
 
 use crate::Milestone;
 use crate::cell::STRATEGY;
-use crate::effect::{Ineffective, Reason};
+use crate::effect::Ineffective;
 use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::Metric;
@@ -229,7 +230,14 @@ fn describe_cells(cells: &[CellResult]) -> Option<String> {
         });
     }
     if lacks_column(STRATEGY) {
-        parts.push(format!("strategy {}", first.condition(STRATEGY)?));
+        let mut spec = first.condition(STRATEGY)?.to_owned();
+        for parameter @ (name, value) in assignments(&first.strategy) {
+            let mut others = cells.iter().map(|cell| assignments(&cell.strategy));
+            if others.all(|mut parameters| parameters.contains(&parameter)) {
+                spec = with_parameter(&spec, name, value?);
+            }
+        }
+        parts.push(format!("strategy {spec}"));
     }
     Some(format!("Each row: {}.", parts.join(", ")))
 }
@@ -354,7 +362,7 @@ pub fn thresholds(thresholds: &[Threshold]) -> Table {
 fn ineffective_keys(ineffective: &[Ineffective]) -> String {
     let certain = ineffective
         .iter()
-        .filter(|condition| condition.reason != Reason::UndeclaredTopology);
+        .filter(|condition| condition.is_certain());
     certain.map(|condition| &condition.name).join(" ")
 }
 

@@ -51,7 +51,7 @@ pub struct Threshold {
     pub observed: Observations,
 }
 
-/// Formats as `7`, `95.2%…95.8%`, `23 or more, or none`, or `none`.
+/// Formats as `7`, `95.2%–95.8%`, `23 or more, or none`, or `none`.
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let [low, high] = self
@@ -61,7 +61,7 @@ impl fmt::Display for Threshold {
             (None, _) => f.write_str("none"),
             (Some(low), None) => write!(f, "{low} or more, or none"),
             (Some(low), Some(high)) if low == high => f.write_str(&low),
-            (Some(low), Some(high)) => write!(f, "{low}…{high}"),
+            (Some(low), Some(high)) => write!(f, "{low}–{high}"),
         }
     }
 }

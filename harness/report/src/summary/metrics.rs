@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::stats;
 use swelkie_checkers::{Metric, Metrics, Validity};
-use swelkie_engine::FaultRecord;
+use swelkie_engine::{FaultRecord, Rate};
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_store::MESSAGES_PER_OPERATION;
@@ -73,7 +73,7 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
 pub(super) fn brief_facts(report: &Report) -> Vec<Fact> {
     let metrics = &report.metrics;
     let mut facts = Vec::new();
-    add_outcomes(&mut facts, metrics);
+    add_outcomes(&mut facts, report);
     add_assertions(&mut facts, report);
 
     if report.validity == Validity::Valid {
@@ -93,7 +93,8 @@ pub(super) fn brief_facts(report: &Report) -> Vec<Fact> {
 }
 
 /// Adds the number of operations with each outcome, such as `98 ok, 6 fail (node-down 6)`.
-fn add_outcomes(facts: &mut Vec<Fact>, metrics: &Metrics) {
+fn add_outcomes(facts: &mut Vec<Fact>, report: &Report) {
+    let metrics = &report.metrics;
     let mut parts = Vec::new();
     for outcome in ["ok", "fail", "info", "pending"] {
         let count = metrics.count_of(&format!("ops.{outcome}"));
@@ -107,9 +108,17 @@ fn add_outcomes(facts: &mut Vec<Fact>, metrics: &Metrics) {
         }
         parts.push(part);
     }
-    if !parts.is_empty() {
-        facts.push(("operations", parts.join(", ")));
+    if parts.is_empty() {
+        return;
     }
+
+    // Without a fixed rate, the throughput is the result that the user asked for.
+    let seconds = report.spec.time_limit().as_secs_f64();
+    if report.spec.rate() == Rate::Max && report.validity == Validity::Valid && seconds > 0.0 {
+        let throughput = metrics.count_of("ops.ok") as f64 / seconds;
+        parts.push(format!("about {} per second", grouped(throughput as u64)));
+    }
+    facts.push(("operations", parts.join(", ")));
 }
 
 /// Adds the number of started faults of each kind, such as `1 kill, 2 partition (1 without effect)`.

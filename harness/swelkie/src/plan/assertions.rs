@@ -23,9 +23,43 @@ pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Asser
     Ok(assertions)
 }
 
-/// Returns `true` if an assertion is about the traffic between nodes.
-pub(super) fn limit_traffic(assertions: &[Assertion]) -> bool {
-    assertions
-        .iter()
-        .any(|assertion| assertion.name().starts_with("net.servers."))
+/// Returns `true` if `spec` has an assertion about the messages that the nodes send.
+pub(super) fn limits_traffic(spec: &RunSpec) -> bool {
+    // A malformed assertion is reported by `parse`.
+    let texts = spec.assertions().iter();
+    let mut assertions = texts.filter_map(|text| text.parse::<Assertion>().ok());
+    assertions.any(|assertion| {
+        let name = assertion.name();
+        name.starts_with("net.servers.") || name.starts_with("net.all.")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Plan;
+
+    #[test]
+    fn limit_on_traffic_covers_the_whole_recovery_of_every_workload_that_has_one() {
+        let waits = |workload: &str, node: &str, assertion: &str| {
+            let spec = RunSpec {
+                assert: Some(vec![assertion.to_owned()]),
+                ..RunSpec::builder(workload).builtin(node).build()
+            };
+            let config = Plan::new(&spec).unwrap().config;
+            config.recovery.fixed || config.agreement == std::time::Duration::MAX
+        };
+        for (workload, node) in [
+            ("broadcast", "flood"),
+            ("kafka", "kafka"),
+            ("queue", "queue"),
+        ] {
+            assert!(
+                waits(workload, node, "net.servers.msgs-per-op < 5"),
+                "{workload}"
+            );
+            assert!(waits(workload, node, "net.all.msgs < 800"), "{workload}");
+            assert!(!waits(workload, node, "ops.count > 0"), "{workload}");
+        }
+    }
 }

@@ -7,16 +7,9 @@ use swelkie_workloads::topology::Shape;
 
 use super::unused_option;
 
-/// Returns `spec` with a node that follows the topology, if the user has named one and the node
-/// leaves that choice open. The stored specification thus states what ran.
-pub(super) fn resolve(spec: &RunSpec, registry: &Registry) -> RunSpec {
-    RunSpec {
-        builtin: resolve_node(spec, registry),
-        ..spec.clone()
-    }
-}
-
-fn resolve_node(spec: &RunSpec, registry: &Registry) -> Option<String> {
+/// Returns the built-in node to run. It follows the topology if the user has named one and the node
+/// leaves that choice open.
+pub(super) fn resolve_node(spec: &RunSpec, registry: &Registry) -> Option<String> {
     let node = spec.builtin.as_ref()?;
     if spec.is_set(Key::Topology) && spec.topology().is_some() {
         Some(registry.for_named_topology(node))

@@ -17,7 +17,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use swelkie_analysis::check::{Requirements, Strictness};
-use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::coverage::Source;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::NodeCommand;
@@ -90,7 +89,7 @@ impl Plan {
     /// Returns the same errors as [`Plan::new`].
     pub fn with_harness(spec: &RunSpec, harness: &Harness) -> Result<Plan, UsageError> {
         validate::validate(spec, harness)?;
-        let spec = &builtin::resolve(spec, &harness.registry);
+        let spec = &make_explicit(spec, harness);
         let names: Vec<NodeId> = spec
             .nodes()
             .iter()
@@ -122,7 +121,6 @@ impl Plan {
         let timeouts = Timeouts::new(spec, &*workload, &faults.plan.network, topology.as_ref())?;
         let live_latency = (!spec.sim()).then(|| latency(&faults.plan.network).mean);
 
-        let warnings = warnings(spec, harness, &faults, &timeouts, &assertions);
         let resolved = Resolved {
             spec: spec.clone(),
             harness: harness.clone(),
@@ -143,7 +141,7 @@ impl Plan {
                 has_real_sockets: spec.builtin.is_none() && (!spec.sim() || spec.host_network()),
                 operation_source,
             },
-            warnings,
+            warnings: warnings(spec, harness, &faults, &timeouts),
             faults,
             logged_node: None,
             debugged: None,
@@ -155,8 +153,8 @@ impl Plan {
         Ok(Plan { config, resolved })
     }
 
-    /// Returns the specification of the run. A strategy that follows the named topology has an
-    /// explicit `among=neighbors` in it.
+    /// Returns the specification of the run, including the options that others imply, such as
+    /// `among=neighbors` for a named topology.
     #[must_use]
     pub fn spec(&self) -> &RunSpec {
         &self.resolved.spec
@@ -237,7 +235,7 @@ impl Resolved {
             init_timeout: timeouts.init,
             rpc_timeout: timeouts.rpc,
             recovery: timeouts.recovery,
-            agreement: agreement(spec, &*workload, &self.requirements),
+            agreement: agreement(spec, &*workload),
             workload,
             network: network_config(&self.faults.plan.network),
             schedule: self.faults.plan.schedule.clone(),
@@ -248,6 +246,18 @@ impl Resolved {
             journal: journal_config(spec),
         }
     }
+}
+
+/// Returns `spec` with the options that others imply, so that the stored one states what ran.
+fn make_explicit(spec: &RunSpec, harness: &Harness) -> RunSpec {
+    let mut explicit = spec.clone();
+    explicit.builtin = builtin::resolve_node(spec, &harness.registry);
+
+    // Only workloads that converge keep reading while they wait. The others read once at the end.
+    if counts_whole_recovery(spec) && !spec.workload_properties().converges() {
+        explicit.recovery_fixed = Some(true);
+    }
+    explicit
 }
 
 fn build_workload(spec: &RunSpec, labels: Option<Labels>) -> Result<Box<dyn Workload>, UsageError> {
@@ -296,7 +306,6 @@ fn warnings(
     harness: &Harness,
     faults: &ResolvedFaults,
     timeouts: &Timeouts,
-    assertions: &[Assertion],
 ) -> Vec<Warning> {
     let about_faults = faults
         .plan
@@ -316,7 +325,7 @@ fn warnings(
     let mut unused = spec.unused_options();
     let uses_agreement =
         spec.is_set(Key::Agreement) && unused.iter().all(|&(key, _)| key != Key::Agreement);
-    if uses_agreement && counts_whole_recovery(spec, assertions) {
+    if uses_agreement && counts_whole_recovery(spec) {
         unused.push((
             Key::Agreement,
             "a limit on messages covers the whole recovery",
@@ -343,14 +352,14 @@ fn unused_option(kind: WarningKind, key: Key, reason: &str) -> Warning {
 ///
 /// Maelstrom counts messages for the entire recovery phase. A node that gossips on a timer must not
 /// meet a limit because the run ended sooner.
-fn counts_whole_recovery(spec: &RunSpec, assertions: &[Assertion]) -> bool {
-    spec.workload_properties().converges() && assertions::limit_traffic(assertions)
+fn counts_whole_recovery(spec: &RunSpec) -> bool {
+    spec.has_final_reads() && assertions::limits_traffic(spec)
 }
 
 /// Returns how long the nodes must keep agreeing before the run ends.
-fn agreement(spec: &RunSpec, workload: &dyn Workload, requirements: &Requirements) -> Duration {
+fn agreement(spec: &RunSpec, workload: &dyn Workload) -> Duration {
     let properties = workload.properties();
-    if counts_whole_recovery(spec, &requirements.assertions) {
+    if counts_whole_recovery(spec) {
         return Duration::MAX;
     }
     if let Some(agreement) = spec.agreement {

@@ -16,9 +16,10 @@ use swelkie_protocol::units::{exact_fraction, percent};
 use swelkie_report::summary::format_metric;
 use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
-use super::table::{Table, short_name};
+use super::table::{Table, describe_ignored, short_name};
 use super::worst::{TrackedMetric, tracked_metrics};
 use super::{Counts, Results, RunResult, TestResults};
+use crate::plan::ignored_options;
 
 /// The length at which the name of a metric is truncated.
 const MAX_METRIC_NAME: usize = 48;
@@ -62,8 +63,13 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
         } else {
             String::new()
         };
+        let mut name = short_name(test.test);
+        let ignored = ignored_options(&test.test.spec, &test.test.harness.registry);
+        if let Some(remark) = describe_ignored(&ignored) {
+            name += &format!(" ({remark})");
+        }
         // Only the first row of a test has these cells.
-        let mut heading = [short_name(test.test), expected, result(test.counts())];
+        let mut heading = [name, expected, result(test.counts())];
         for score in scores {
             let mut row = Vec::from(std::mem::take(&mut heading));
             row.extend([score.label, score.measured, score.limit]);

@@ -9,6 +9,7 @@ use swelkie_protocol::text::{counted, excerpt, grouped};
 use swelkie_protocol::units::{percent, short_duration};
 use swelkie_report::summary;
 use swelkie_report::summary::style::{BAD, FAINT, GOOD, SummaryWriter, UNDECIDED, safe};
+use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
 use super::aggregate::{merge_warnings, named_warnings};
@@ -208,6 +209,12 @@ pub(super) fn format_failure_rate(test: &TestResults) -> Option<String> {
 
 pub(super) fn short_name(test: &TestCase) -> String {
     excerpt(&test.name, MAX_TEST_NAME)
+}
+
+/// Returns a remark such as `ignores topology`, or `None` if there are no `ignored` options.
+pub(super) fn describe_ignored(ignored: &[Key]) -> Option<String> {
+    let mut names = ignored.iter().map(|key| key.name());
+    (!ignored.is_empty()).then(|| format!("ignores {}", names.join(", ")))
 }
 
 /// Lists the protocol violations that Swelkie tolerates but Maelstrom rejects.

@@ -62,6 +62,25 @@ fn row_says_that_its_strategy_ignored_the_topology() {
 }
 
 #[test]
+fn conclusion_and_notes_state_what_the_rows_leave_out() {
+    let results = run("nodes = 5\ntopology = 'line'\nstrategy = ['hub', 'sample:fanout=2']");
+    let sentence = conclusion::of_cells(&results).unwrap();
+    assert!(
+        sentence.starts_with("`hub` (which ignores the topology) sent"),
+        "{sentence}"
+    );
+
+    let results = run("nodes = [4, 5]\nstrategy = 'sample:share=63%'");
+    assert_eq!(
+        table::notes(&results, &[]),
+        ["Each row: 50 trials, complete graph, strategy sample:share=63%."]
+    );
+
+    let results = run("nodes = 5\ntopology = 'star'\nstrategy = 'hub'\nimmune-hubs = '20%'");
+    assert_eq!(rows(&results), ["hub | star (only picks hubs)"]);
+}
+
+#[test]
 fn other_conditions_without_effect_are_marked() {
     for (conditions, expected) in [
         ("immune = ['1%', '20%']", ["1% (no effect)", "20%"]),
@@ -175,7 +194,7 @@ fn threshold_is_a_sentence_about_the_conditions_that_had_an_effect() {
         ),
         search(
             "share",
-            "strategy = 'sample:share={share}', topology = 'star'",
+            "strategy = 'sample:share={share},back=no', topology = 'star'",
         ),
         search(
             "share",

@@ -103,7 +103,7 @@ fn narrow_range_containing_expected_value_agrees() {
     };
     let agrees = |precision: &str| Agreement::Agrees(precision.to_owned());
     assert_eq!(check([6, 6], "7"), agrees("exactly"));
-    assert_eq!(check([6, 7], "7"), agrees("within 7…8"));
+    assert_eq!(check([6, 7], "7"), agrees("within 7–8"));
     let disagrees = Agreement::Disagrees("8 is ruled out: 7".to_owned());
     assert_eq!(check([6, 6], "8"), disagrees);
     assert!(matches!(check([2, 9], "7"), Agreement::Inconclusive(_)));

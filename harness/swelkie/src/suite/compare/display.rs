@@ -12,14 +12,15 @@ use swelkie_protocol::text::{counted, grouped, list, table, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_report::shell;
 use swelkie_report::summary::{self, BAD, SummaryWriter, safe};
+use swelkie_spec::Key;
 
 use super::{
     Ranking, RankingKind, RankingMetric, Spread, Tolerance, measure, reached_all, registry_entry,
     validity,
 };
-use crate::plan::ignored_options;
+use crate::plan::{ignored_options, ignores_topology};
 use crate::suite::failures::write_skipped;
-use crate::suite::table::{Table, short_name, write_seeds, write_verdict};
+use crate::suite::table::{Table, describe_ignored, short_name, write_seeds, write_verdict};
 use crate::suite::{Counts, RunResult, TestResults, group_anomalies, page};
 
 /// The width into which the table for the terminal is fitted, by leaving out columns.
@@ -206,12 +207,8 @@ impl Ranking<'_> {
                 };
                 [failure].into_iter().chain(closest(&others)).collect()
             }
-            ([only], 0) => vec![format!("{} passed{}.", short_name(only.test), cost(only))],
-            ([only], _) => vec![format!(
-                "Only {} passed{}.",
-                short_name(only.test),
-                cost(only)
-            )],
+            ([only], 0) => vec![format!("{} passed{}.", self.name(only), cost(only))],
+            ([only], _) => vec![format!("Only {} passed{}.", self.name(only), cost(only))],
             (_, failed) => {
                 let count = correct.len();
                 let tally = match failed {
@@ -228,13 +225,29 @@ impl Ranking<'_> {
                     }
                     other => [other, RankingMetric::Messages],
                 };
-                let winners = metrics
+                let mut winners = metrics
                     .into_iter()
-                    .filter_map(|metric| best(&correct, metric))
-                    .map(|sentence| format!("{among}{sentence}"));
-                [tally].into_iter().chain(winners).collect()
+                    .filter_map(|metric| self.best(&correct, metric));
+                let first = winners.next().map(|sentence| format!("{among}{sentence}"));
+                [tally].into_iter().chain(first).chain(winners).collect()
             }
         }
+    }
+
+    /// Returns a sentence about the `nodes` with the lowest `metric`, or `None` if none has a value.
+    fn best(&self, nodes: &[&TestResults], metric: RankingMetric) -> Option<String> {
+        let measured = nodes
+            .iter()
+            .filter_map(|node| Some((self.name(node), measure(node, metric)?.median)));
+        let best = measured.min_set_by(|(_, a), (_, b)| a.total_cmp(b));
+
+        let &(_, value) = best.first()?;
+        let names: Vec<String> = best.into_iter().map(|(name, _)| name).collect();
+        Some(format!(
+            "{} {}.",
+            list(&names, MAX_NAMED),
+            metric.describe_best(value)
+        ))
     }
 
     /// Returns the table with as many figures as fit [`MAX_WIDTH`].
@@ -311,11 +324,18 @@ impl Ranking<'_> {
         if has_simulations && !test.spec.sim() {
             remarks.push("live".to_owned());
         }
-        let ignored = ignored_options(&test.spec, &test.harness.registry);
-        if !ignored.is_empty() {
-            let mut names = ignored.iter().map(|key| key.name());
-            remarks.push(format!("ignores {}", names.join(", ")));
+        // Beside a node that follows the default topology, a node that does not would look better
+        // than it is. A survey has no room for that remark, and is not about any topology.
+        let registry = &test.harness.registry;
+        let mut ignored = ignored_options(&test.spec, registry);
+        let is_comparison = self.kind == RankingKind::Comparison;
+        if is_comparison
+            && !ignored.contains(&Key::Topology)
+            && ignores_topology(&test.spec, registry)
+        {
+            ignored.insert(0, Key::Topology);
         }
+        remarks.extend(describe_ignored(&ignored));
 
         let name = short_name(test);
         if remarks.is_empty() {
@@ -339,22 +359,6 @@ impl Ranking<'_> {
         };
         self.results.tests.iter().filter_map(point).collect()
     }
-}
-
-/// Returns a sentence about the `nodes` with the lowest `metric`, or `None` if none has a value.
-fn best(nodes: &[&TestResults], metric: RankingMetric) -> Option<String> {
-    let measured = nodes
-        .iter()
-        .filter_map(|node| Some((short_name(node.test), measure(node, metric)?.median)));
-    let best = measured.min_set_by(|(_, a), (_, b)| a.total_cmp(b));
-
-    let &(_, value) = best.first()?;
-    let names: Vec<String> = best.into_iter().map(|(name, _)| name).collect();
-    Some(format!(
-        "{} {}.",
-        list(&names, MAX_NAMED),
-        metric.describe_best(value)
-    ))
 }
 
 /// Returns a sentence about the most reliable of `nodes`, unless it lost no value.
