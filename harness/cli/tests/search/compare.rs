@@ -110,8 +110,8 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
     for part in [
         out.lines().next().unwrap(),
         "% of values that reached all nodes",
-        ">sample:fanout=1</li>",
         ">flood</li>",
+        ">sample:fanout=1 (ignores topology)</li>",
         "median latency in ms",
         "<table>",
         "report.html\">sample:fanout=1</a>",
@@ -123,7 +123,7 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
 #[test]
 fn columns_give_way_to_long_names_but_not_the_one_that_is_sorted_by() {
     let directory = tempfile::tempdir().unwrap();
-    let long = "sample:share=0.250000000000,among=others,back=no";
+    let long = "sample:share=0.25,among=others,back=no";
     for (sort, has_bytes) in [("msgs", false), ("bytes", true)] {
         let line = format!("--builtin {long} --builtin flood --sort {sort} {SHORT}");
         let out = text(&compare(directory.path(), &line).stdout);
@@ -261,12 +261,9 @@ fn contenders_have_their_own_names_and_arguments() {
 
 #[test]
 #[ignore = "slow"]
-fn script_of_the_guide_agrees_with_the_strategy_that_it_imitates_in_simulation() {
+fn script_agrees_with_the_strategy_that_it_imitates_in_simulation() {
     let directory = tempfile::tempdir().unwrap();
-    let (_, script) = include_str!("../../../guide/lab.md")
-        .split_once("```python\n")
-        .unwrap();
-    let (script, _) = script.split_once("```").unwrap();
+    let script = include_str!("../nodes/share.py");
     std::fs::write(directory.path().join("share.py"), script).unwrap();
 
     let line = "--contender 'python3 share.py 0.63' --builtin sample:share=0.63,among=neighbors,back=no \

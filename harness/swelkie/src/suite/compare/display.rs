@@ -225,11 +225,11 @@ impl Ranking<'_> {
                     }
                     other => [other, RankingMetric::Messages],
                 };
-                let mut winners = metrics
+                let winners = metrics
                     .into_iter()
-                    .filter_map(|metric| self.best(&correct, metric));
-                let first = winners.next().map(|sentence| format!("{among}{sentence}"));
-                [tally].into_iter().chain(first).chain(winners).collect()
+                    .filter_map(|metric| self.best(&correct, metric))
+                    .map(|sentence| format!("{among}{sentence}"));
+                [tally].into_iter().chain(winners).collect()
             }
         }
     }
@@ -264,8 +264,9 @@ impl Ranking<'_> {
         ];
         if self.kind == RankingKind::Survey {
             // A survey says which strategies may miss nodes.
-            expendable.extend([Figure::Reach, Figure::Metric(RankingMetric::MedianLatency)]);
+            expendable.push(Figure::Reach);
         }
+        expendable.push(Figure::Metric(RankingMetric::MedianLatency));
 
         let mut table = self.table(&figures, Medium::Terminal);
         for dropped in expendable.into_iter().filter(|&figure| figure != sorted_by) {
