@@ -12,11 +12,12 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_protocol::text::{counted, short};
+use swelkie_protocol::text::counted;
 
 use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
+use crate::liveness::describe_error;
 use crate::verdict::{Anomaly, Validity, Verdict};
 
 /// The kind of [warning](crate::Warning) for an auxiliary operation that never got a meaningful
@@ -301,7 +302,11 @@ fn describe_attempts(history: &History, count: usize, detail: &str, examples: &[
     let text = format!(
         "{} was tried {} and never succeeded{detail}; the attempt on {}{} ended with {}",
         example.f,
-        counted(count as u64, "time", "times"),
+        if count == 1 {
+            "once".to_owned()
+        } else {
+            counted(count as u64, "time", "times")
+        },
         history.nodes[example.node].name,
         history.when("at", example.invoked),
         describe_error(example),
@@ -325,14 +330,6 @@ fn is_unimplemented(operation: &Operation) -> bool {
         operation.cause_kind(),
         Some(CauseKind::MalformedReply | CauseKind::NotSupported)
     )
-}
-
-fn describe_error(operation: &Operation) -> String {
-    match &operation.cause {
-        Some(cause) if cause.text.is_empty() => short(cause.kind.as_str()),
-        Some(cause) => format!("{}: {}", short(cause.kind.as_str()), short(&cause.text)),
-        None => "no cause given".to_owned(),
-    }
 }
 
 #[cfg(test)]

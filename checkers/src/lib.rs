@@ -92,5 +92,5 @@ pub use history::{
 pub use kinds::{AnomalyKind, CauseKind, CycleKind, CycleOrder, OtherKind, Phenomenon};
 pub use metrics::{Metric, Metrics};
 pub use value_table::{ValueId, ValueTable};
-pub use verdict::{Anomaly, MAX_EXAMPLES, MissingValue, Validity, Verdict, Warning};
+pub use verdict::{Anomaly, MAX_EXAMPLES, MissingValue, StaleRead, Validity, Verdict, Warning};
 pub use violation_kind::ViolationKind;

@@ -28,6 +28,8 @@ const ERROR_CHARS: usize = 200;
 /// The outcome of the last requests to one node.
 #[derive(Clone, Default)]
 struct LastRequests {
+    /// The first unanswered request, even if a fault affected it. The silence began no later.
+    first_unanswered: Option<usize>,
     /// The unanswered requests that no fault affected.
     unanswered: Vec<usize>,
     /// The last request of the final phase.
@@ -101,8 +103,11 @@ fn last_requests(history: &History) -> Vec<LastRequests> {
             let answered = history.nodes[operation.node].last_served >= operation.invoked;
             last.has_final_read |= operation.outcome == Outcome::Ok && answered;
         }
-        if !operation.is_affected() && is_unanswered(history, operation) {
-            last.unanswered.push(index);
+        if is_unanswered(history, operation) {
+            last.first_unanswered.get_or_insert(index);
+            if !operation.is_affected() {
+                last.unanswered.push(index);
+            }
         }
     }
     nodes
@@ -223,44 +228,49 @@ fn duration(operation: &Operation) -> Option<Nanos> {
     Some(operation.completed? - operation.invoked)
 }
 
-fn describe_last_reply(history: &History, node: usize) -> String {
+/// Says since when `node` has been silent, as a predicate.
+fn describe_silence(history: &History, node: usize) -> String {
     let Some(operation) = last_reply(history, node) else {
-        return "it never answered an operation in time".to_owned();
+        return "never answered an operation in time".to_owned();
     };
     let completed = operation.end_time();
     // A late reply, or the reply to `init` after a restart, is not part of the history.
     let reply = if history.nodes[node].last_served > completed {
-        "last timely reply to an operation"
+        "last timely reply"
     } else {
-        "last reply"
+        "reply"
     };
     format!(
-        "its {reply} was{} (to `{}`)",
+        "stopped answering after its {reply} to `{}`{}",
+        short(operation.f),
         history.when("at", completed),
-        short(operation.f)
     )
 }
 
 fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly {
-    let since = history.operations[last.unanswered[0]].invoked;
-    let name = &history.nodes[node].name;
-    let count = match last.unanswered.len() {
-        1 => "1 request".to_owned(),
-        count => format!("{count} requests"),
-    };
-
+    let first = last.first_unanswered.unwrap_or(last.unanswered[0]);
+    let request = &history.operations[first];
     let mut text = format!(
-        "{name} left {count} unanswered{} to the end of the run; {}",
-        history.when("from", since),
-        describe_last_reply(history, node),
+        "{} {}; the first request that it left unanswered was `{}`{}",
+        history.nodes[node].name,
+        describe_silence(history, node),
+        short(request.f),
+        history.when("at", request.invoked),
     );
     if !is_unresponsive(history, &last.unanswered) {
-        text += ". That is too few to tell whether the node has hung; increase the time limit";
+        text +=
+            ". The run ended too soon to tell whether the node has hung; increase the time limit";
     }
 
-    let evidence = last.unanswered.iter().copied().take(MAX_EXAMPLES);
+    // The first request dates the silence, and those that no fault affected prove it.
+    let later = last
+        .unanswered
+        .iter()
+        .copied()
+        .filter(|&index| index != first);
+    let evidence = std::iter::once(first).chain(later).take(MAX_EXAMPLES);
     Anomaly::new(AnomalyKind::Unresponsive, text)
-        .with_time(since)
+        .with_time(request.invoked)
         .with_operations(evidence)
 }
 
@@ -341,11 +351,14 @@ mod tests {
             let verdict = verdict(unanswered, |index| Some(index) == affected);
             assert_eq!(verdict.validity, expected, "{unanswered:?} {verdict:?}");
         }
-        let verdict = verdict(&three, |_| false);
+
+        // A fault during the first request does not postpone the beginning of the silence.
+        let four = [three[0], three[1], three[2], (18_500, 23_500)];
+        let verdict = verdict(&four, |index| index == 0);
         assert_eq!(
             verdict.anomalies[0].text,
-            "n0 left 3 requests unanswered from 3.200 s to the end of the run; its last reply \
-             was at 3.001 s (to `add`)"
+            "n0 stopped answering after its reply to `add` at 3.001 s; the first request that it \
+             left unanswered was `add` at 3.200 s"
         );
     }
 
@@ -358,23 +371,23 @@ mod tests {
             }
             let mut history = builder.build();
             history.nodes[0].last_served = ms(last_served);
-            describe_last_reply(&history, 0)
+            describe_silence(&history, 0)
         };
 
         // The node came up at the instant of a request that timed out.
         assert_eq!(
             describe(&[info(0, 5000)], 0),
-            "it never answered an operation in time"
+            "never answered an operation in time"
         );
         // The node replied with a `timeout` error.
         assert_eq!(
             describe(&[ok(0, 1), info(100, 200)], 100),
-            "its last reply was at 0.200 s (to `add`)"
+            "stopped answering after its reply to `add` at 0.200 s"
         );
         // The node replied to the second request too late.
         assert_eq!(
             describe(&[ok(0, 1), info(100, 5100)], 5500),
-            "its last timely reply to an operation was at 0.001 s (to `add`)"
+            "stopped answering after its last timely reply to `add` at 0.001 s"
         );
     }
 

@@ -1,5 +1,6 @@
 //! Checker results: validity, anomalies and warnings.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize, Serializer};
@@ -210,6 +211,17 @@ pub struct MissingValue {
     pub nodes: Vec<usize>,
 }
 
+/// The last read that lacked a value, which ends the value's stable latency.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StaleRead {
+    /// The value.
+    pub value: ValueId,
+    /// The read, as an index into [`History::operations`].
+    pub read: usize,
+    /// `true` if the latency begins with the acknowledgment of the value, and not with an earlier read.
+    pub was_acknowledged: bool,
+}
+
 /// A caveat that does not affect validity. Displayed and serialized as `kind: text`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
@@ -238,7 +250,7 @@ pub struct Verdict {
     pub validity: Validity,
     /// The anomalies, most significant first. Non-empty unless the verdict is valid.
     pub anomalies: Vec<Anomaly>,
-    /// The excused anomalies that have no bearing on the verdict. See [`crate::excuses::apply`].
+    /// The excused anomalies that have no bearing on the verdict. See [`crate::excuses`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub excused: Vec<Anomaly>,
     /// Caveats that do not affect validity.
@@ -248,6 +260,9 @@ pub struct Verdict {
     pub missing: Vec<MissingValue>,
     /// The measurements taken during the check.
     pub metrics: Metrics,
+    /// The read that determined each metric of stable latency, by the name of the metric.
+    #[serde(skip)]
+    pub stale_reads: BTreeMap<String, StaleRead>,
     /// An additional observation about the history, as a phrase for the report's headline.
     #[serde(skip)]
     pub remark: Option<String>,
@@ -264,6 +279,7 @@ impl Verdict {
             warnings: Vec::new(),
             missing: Vec::new(),
             metrics: Metrics::default(),
+            stale_reads: BTreeMap::new(),
             remark: None,
         }
     }
@@ -351,6 +367,7 @@ impl Verdict {
         self.warnings.extend(other.warnings);
         self.missing.extend(other.missing);
         self.metrics.0.extend(other.metrics.0);
+        self.stale_reads.extend(other.stale_reads);
         self.remark = self.remark.or(other.remark);
         self
     }

@@ -10,13 +10,12 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
 use crate::history::Nanos;
-use crate::verdict::{Anomaly, Validity, Verdict};
+use crate::verdict::{Anomaly, Validity};
 use table::TABLE;
 
 /// The period of something that holds throughout a run.
@@ -232,67 +231,45 @@ pub fn find<'a>(
         })
 }
 
-/// Attaches its excuse to each anomaly that has one, and revises the validity accordingly.
-///
-/// An excused anomaly stays in [`Verdict::anomalies`] if it is a reason why the verdict is unknown.
-/// Otherwise it would only dilute the others, and moves to [`Verdict::excused`].
-pub fn apply(verdict: &mut Verdict, circumstances: &[Circumstance]) {
-    let mut violations = Vec::new();
-    let mut doubted = Vec::new();
-    let mut inconclusive = Vec::new();
-    let mut validity = Validity::Valid;
-
-    for mut anomaly in std::mem::take(&mut verdict.anomalies) {
-        let Some((effect, circumstance)) = find(&anomaly, circumstances) else {
-            if anomaly.inconclusive {
-                validity = validity.min(Validity::Unknown);
-                inconclusive.push(anomaly);
-            } else {
-                validity = Validity::Invalid;
-                violations.push(anomaly);
-            }
-            continue;
-        };
-
-        // The missing values would be explained as if the nodes had lost them.
-        if anomaly.class == Class::Convergence {
-            verdict.missing.clear();
-        }
-
-        attach(&mut anomaly, circumstance);
-        if effect != Effect::Expected {
-            validity = validity.min(Validity::Unknown);
-        }
-        match effect {
-            Effect::Expected | Effect::Premature => verdict.excused.push(anomaly),
-            Effect::Doubt => doubted.push(anomaly),
-        }
-    }
-
-    // The first anomaly represents the run, so it must be one that determines the verdict.
-    if violations.is_empty() {
-        verdict.anomalies = doubted;
-    } else {
-        verdict.anomalies = violations;
-        verdict.excused.extend(doubted);
-    }
-    verdict.anomalies.extend(inconclusive);
-    verdict.validity = validity;
+/// An anomaly, together with what excuses it.
+#[derive(Clone, Copy, Debug)]
+pub struct Assessment<'a> {
+    /// The anomaly, as it was reported.
+    pub anomaly: &'a Anomaly,
+    /// The result of [`find`].
+    pub excuse: Option<(Effect, &'a Circumstance)>,
 }
 
-fn attach(anomaly: &mut Anomaly, circumstance: &Circumstance) {
-    anomaly.excuse = Some(circumstance.kind);
-    anomaly.inconclusive = true;
+impl Assessment<'_> {
+    /// Returns the effect of the excuse, if there is one.
+    #[must_use]
+    pub fn effect(&self) -> Option<Effect> {
+        self.excuse.map(|(effect, _)| effect)
+    }
 
-    // A placeholder follows the anomalies that it stands for, which give the reason.
-    if anomaly.omitted.is_none() {
-        let reason = &circumstance.text;
-        let _ = write!(
-            anomaly.text,
-            "\nthis does not prove a bug, because {reason}"
-        );
-        if let Some(help) = circumstance.help {
-            let _ = write!(anomaly.text, "\nhelp: {help}");
+    /// Returns the validity of a run that has only this anomaly.
+    #[must_use]
+    pub fn validity(&self) -> Validity {
+        match self.effect() {
+            Some(Effect::Expected) => Validity::Valid,
+            Some(Effect::Premature | Effect::Doubt) => Validity::Unknown,
+            None if self.anomaly.inconclusive => Validity::Unknown,
+            None => Validity::Invalid,
         }
     }
+}
+
+/// Pairs each anomaly with its excuse, in the order of `anomalies`.
+#[must_use]
+pub fn apply<'a>(
+    anomalies: &'a [Anomaly],
+    circumstances: &'a [Circumstance],
+) -> Vec<Assessment<'a>> {
+    anomalies
+        .iter()
+        .map(|anomaly| Assessment {
+            anomaly,
+            excuse: find(anomaly, circumstances),
+        })
+        .collect()
 }

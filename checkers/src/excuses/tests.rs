@@ -3,7 +3,6 @@
 use itertools::{Itertools as _, iproduct};
 
 use super::*;
-use crate::verdict::MissingValue;
 
 /// The anomalies of the tests are about this node, from 10 ns to 20 ns.
 const NODE: usize = 1;
@@ -114,23 +113,20 @@ fn circumstances(rows: &[GuideRow]) -> Vec<Circumstance> {
         .collect()
 }
 
-fn verdict_with(anomalies: &[(Validity, Class)]) -> Verdict {
-    let mut verdict = Verdict::valid();
-    for &(validity, class) in anomalies {
-        let mut anomaly = Anomaly::new(name(class), "it failed").with_class(class);
-        anomaly.scope = Scope::of_node(NODE, PERIOD);
-        verdict.add_anomaly(validity, anomaly);
-    }
-    verdict
-}
-
-fn judge(anomalies: &[(Validity, Class)], circumstances: &[Circumstance]) -> Verdict {
-    let mut verdict = verdict_with(anomalies);
-    apply(&mut verdict, circumstances);
-
-    let kept = verdict.anomalies.len() + verdict.excused.len();
-    assert_eq!(kept, anomalies.len(), "{verdict:?}");
-    verdict
+/// Returns the validity and the excuse of an anomaly that a checker has reported with `validity`.
+fn judge(
+    validity: Validity,
+    class: Class,
+    circumstances: &[Circumstance],
+) -> (Validity, Option<CircumstanceKind>) {
+    let anomalies = [Anomaly {
+        inconclusive: validity == Validity::Unknown,
+        scope: Scope::of_node(NODE, PERIOD),
+        ..Anomaly::new(name(class), "it failed").with_class(class)
+    }];
+    let assessment = apply(&anomalies, circumstances)[0];
+    let excuse = assessment.excuse.map(|(_, circumstance)| circumstance.kind);
+    (assessment.validity(), excuse)
 }
 
 #[test]
@@ -142,18 +138,12 @@ fn each_circumstance_does_to_each_class_what_the_guide_says() {
             .iter()
             .find_map(|row| row.verdict(&class_name, &circumstance));
 
-        let verdict = judge(
-            &[(Validity::Invalid, class)],
-            std::slice::from_ref(&circumstance),
-        );
-        let anomaly = verdict
-            .anomalies
-            .iter()
-            .chain(&verdict.excused)
-            .next()
-            .unwrap();
         assert_eq!(
-            (verdict.validity, anomaly.excuse),
+            judge(
+                Validity::Invalid,
+                class,
+                std::slice::from_ref(&circumstance)
+            ),
             (
                 promised.unwrap_or(Validity::Invalid),
                 promised.map(|_| circumstance.kind)
@@ -169,9 +159,8 @@ fn circumstances_together_excuse_no_more_than_the_best_of_them() {
     all.retain(|each| each.period == WHOLE_RUN);
 
     for class in classes() {
-        let validity = |circumstances: &[Circumstance]| {
-            judge(&[(Validity::Invalid, class)], circumstances).validity
-        };
+        let validity =
+            |circumstances: &[Circumstance]| judge(Validity::Invalid, class, circumstances).0;
         let alone: Vec<Validity> = all.chunks(1).map(validity).collect();
         assert_eq!(Some(&validity(&all)), alone.iter().max(), "{class:?}");
 
@@ -187,54 +176,19 @@ fn circumstances_together_excuse_no_more_than_the_best_of_them() {
 }
 
 #[test]
-fn nothing_excuses_or_dilutes_a_safety_violation() {
+fn nothing_excuses_a_safety_violation() {
     let all = circumstances(&guide_rows());
-    for class in classes() {
-        let verdict = judge(
-            &[
-                (Validity::Invalid, class),
-                (Validity::Invalid, Class::Safety),
-            ],
-            &all,
-        );
-        assert_eq!(verdict.validity, Validity::Invalid, "{class:?}");
-        assert!(
-            verdict.anomalies.iter().all(|each| !each.inconclusive),
-            "{verdict:?}"
-        );
-    }
+    assert_eq!(
+        judge(Validity::Invalid, Class::Safety, &all),
+        (Validity::Invalid, None)
+    );
 }
 
 #[test]
 fn unknown_run_never_becomes_valid() {
     let all = circumstances(&guide_rows());
     for (class, circumstances) in iproduct!(classes(), all.chunks(1).chain([&all[..]])) {
-        let verdict = judge(&[(Validity::Unknown, class)], circumstances);
-        assert_eq!(
-            verdict.validity,
-            Validity::Unknown,
-            "{class:?}, {circumstances:?}"
-        );
+        let (validity, _) = judge(Validity::Unknown, class, circumstances);
+        assert_eq!(validity, Validity::Unknown, "{class:?}, {circumstances:?}");
     }
-}
-
-#[test]
-fn excused_anomaly_represents_the_run_and_gives_its_excuse() {
-    let mut verdict = verdict_with(&[
-        (Validity::Unknown, Class::Safety),
-        (Validity::Invalid, Class::Convergence),
-    ]);
-    verdict.missing.push(MissingValue {
-        kind: "lost".into(),
-        value: 0,
-        nodes: vec![NODE],
-    });
-    let throttled = Circumstance::new(CircumstanceKind::Throttled, WHOLE_RUN, "of this");
-    apply(&mut verdict, &[throttled.with_help("do that")]);
-
-    assert_eq!(
-        verdict.anomalies[0].text,
-        "it failed\nthis does not prove a bug, because of this\nhelp: do that"
-    );
-    assert_eq!(verdict.missing, []);
 }

@@ -86,7 +86,7 @@ pub fn check_with_audiences(history: &History, rules: &Rules, audiences: &Audien
     liveness::check_with_final_reads(history, &mut verdict);
 
     let pooled = set_full::analyze(history, rules, &reads, audiences);
-    pooled.write_metrics(rules.prefix, &mut verdict.metrics);
+    pooled.write_metrics(rules.prefix, &mut verdict);
     visibility::measure(history, rules, &ledger, &reads, &mut verdict.metrics);
     verdict
 }

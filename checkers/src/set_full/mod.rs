@@ -39,10 +39,10 @@ use std::collections::BTreeMap;
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Outcome, Phase, Value};
 use crate::index::Index;
-use crate::metrics::{Metric, Metrics, ORDER_STATISTICS};
+use crate::metrics::{Metric, ORDER_STATISTICS};
 use crate::set::{Audiences, Read, Reads, Rules};
 use crate::value_table::ValueId;
-use crate::verdict::Validity;
+use crate::verdict::{StaleRead, Validity, Verdict};
 
 const MILLISECOND: Nanos = 1_000_000;
 
@@ -74,11 +74,19 @@ pub(crate) struct SetFull {
     /// Number of values that some read listed more than once.
     pub duplicated_count: usize,
     /// For each stable value, the time from becoming known to the last read that omitted it.
-    pub stable_latencies: Vec<Nanos>,
+    pub stable_latencies: Vec<Latency>,
     /// The stable latencies, grouped by class.
-    pub stable_latencies_by_class: BTreeMap<&'static str, Vec<Nanos>>,
+    pub stable_latencies_by_class: BTreeMap<&'static str, Vec<Latency>>,
     /// For each lost value, the time from becoming known to the last read that returned it.
-    pub lost_latencies: Vec<Nanos>,
+    pub lost_latencies: Vec<Latency>,
+}
+
+/// The latency of one value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Latency {
+    pub nanos: Nanos,
+    /// The read that ends a stable latency above zero.
+    stale_read: Option<StaleRead>,
 }
 
 /// Runs the `set-full` analysis on the main phase and the last round of final reads.
@@ -93,7 +101,8 @@ pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
 struct ValueState {
     /// The invocation time of the value's first add.
     first_invoked: Option<Nanos>,
-    acknowledged: bool,
+    /// The earliest time at which the value was acknowledged.
+    acknowledged: Option<Nanos>,
     /// The earliest time at which the value was acknowledged or read.
     known: Option<Nanos>,
     /// The last-invoked read that contains the value, and the last-invoked read that omits it.
@@ -127,7 +136,7 @@ pub(crate) fn analyze(
 
     let mut summary = SetFull::default();
     for (value, state) in (0..).zip(&states) {
-        summary.add_value(history, state, audiences.class(value));
+        summary.add_value(history, value, state, audiences.class(value));
     }
     summary
 }
@@ -142,8 +151,8 @@ fn states_after_adds(history: &History, rules: &Rules) -> Vec<ValueState> {
             let state = &mut states[value as usize];
             state.first_invoked.get_or_insert(operation.invoked);
             if operation.outcome == Outcome::Ok {
-                state.acknowledged = true;
                 state.mark_known(operation.end_time());
+                state.acknowledged = state.known;
             }
         }
     }
@@ -273,7 +282,13 @@ impl NodeScan {
 
 impl SetFull {
     /// Classifies a value as stable, lost or never read.
-    fn add_value(&mut self, history: &History, state: &ValueState, class: Option<&'static str>) {
+    fn add_value(
+        &mut self,
+        history: &History,
+        value: ValueId,
+        state: &ValueState,
+        class: Option<&'static str>,
+    ) {
         self.duplicated_count += usize::from(state.duplicated);
 
         // A value that no client tried to add is neither stable, lost nor never read.
@@ -281,7 +296,7 @@ impl SetFull {
             return;
         }
         self.attempt_count += 1;
-        self.acknowledged_count += usize::from(state.acknowledged);
+        self.acknowledged_count += usize::from(state.acknowledged.is_some());
 
         let Some(known) = state.known else {
             // The value was neither acknowledged nor read.
@@ -297,25 +312,42 @@ impl SetFull {
 
         // Operations are indexed in invocation order, and `None` is less than any index.
         if state.last_present > state.last_absent {
-            self.add_stable(known, absent_at, class);
+            let last_absent = state.last_absent.map(|read| StaleRead {
+                value,
+                read: read.get(),
+                was_acknowledged: state.acknowledged == Some(known),
+            });
+            self.add_stable(known, absent_at, last_absent, class);
         } else if absent_at.is_some_and(|time| known <= time) {
             self.lost_count += 1;
-            self.lost_latencies
-                .push(present_at.map_or(0, |time| time.saturating_sub(known)));
+            self.lost_latencies.push(Latency {
+                nanos: present_at.map_or(0, |time| time.saturating_sub(known)),
+                stale_read: None,
+            });
         } else {
             // No read was invoked after the value became known, so its absence proves nothing.
             self.never_read_count += 1;
         }
     }
 
-    fn add_stable(&mut self, known: Nanos, absent_at: Option<Nanos>, class: Option<&'static str>) {
+    fn add_stable(
+        &mut self,
+        known: Nanos,
+        absent_at: Option<Nanos>,
+        last_absent: Option<StaleRead>,
+        class: Option<&'static str>,
+    ) {
         self.stable_count += 1;
         // Maelstrom adds one nanosecond before truncating to milliseconds.
         if absent_at.is_some_and(|time| (time + 1).saturating_sub(known) >= MILLISECOND) {
             self.stale_count += 1;
         }
 
-        let latency = absent_at.map_or(0, |time| time.saturating_sub(known));
+        let nanos = absent_at.map_or(0, |time| time.saturating_sub(known));
+        let latency = Latency {
+            nanos,
+            stale_read: last_absent.filter(|_| nanos > 0),
+        };
         self.stable_latencies.push(latency);
         if let Some(class) = class {
             self.stable_latencies_by_class
@@ -336,8 +368,9 @@ impl SetFull {
         }
     }
 
-    /// Adds the results to `metrics`, under `prefix`.
-    pub(crate) fn write_metrics(self, prefix: &str, metrics: &mut Metrics) {
+    /// Adds the results to the metrics of `verdict`, under `prefix`.
+    pub(crate) fn write_metrics(self, prefix: &str, verdict: &mut Verdict) {
+        let metrics = &mut verdict.metrics;
         let counts = [
             self.attempt_count,
             self.acknowledged_count,
@@ -359,32 +392,36 @@ impl SetFull {
         }
 
         write_quantiles(
-            metrics,
+            verdict,
             &format!("{prefix}.stable-latency"),
             self.stable_latencies,
         );
         write_quantiles(
-            metrics,
+            verdict,
             &format!("{prefix}.lost-latency"),
             self.lost_latencies,
         );
         for (class, sample) in self.stable_latencies_by_class {
-            write_quantiles(metrics, &format!("{prefix}.stable-latency.{class}"), sample);
+            write_quantiles(verdict, &format!("{prefix}.stable-latency.{class}"), sample);
         }
     }
 }
 
 /// Sets the quantiles of `sample` as Maelstrom defines them, unless the sample is empty.
-fn write_quantiles(metrics: &mut Metrics, name: &str, mut sample: Vec<Nanos>) {
+fn write_quantiles(verdict: &mut Verdict, name: &str, mut sample: Vec<Latency>) {
     if sample.is_empty() {
         return;
     }
 
-    sample.sort_unstable();
+    sample.sort_by_key(|latency| latency.nanos);
     for (suffix, quantile) in ORDER_STATISTICS {
         let index = (sample.len() as f64 * quantile) as usize;
         let latency = sample[index.min(sample.len() - 1)];
-        metrics.set(format!("{name}.{suffix}"), Metric::Duration(latency));
+        let name = format!("{name}.{suffix}");
+        if let Some(read) = latency.stale_read {
+            verdict.stale_reads.insert(name.clone(), read);
+        }
+        verdict.metrics.set(name, Metric::Duration(latency.nanos));
     }
 }
 

@@ -11,6 +11,17 @@ fn analyze_history(builder: &HistoryBuilder) -> SetFull {
     set_full(&builder.build(), &RULES)
 }
 
+/// Returns the stable latencies in ascending order.
+fn stable_nanos(summary: &SetFull) -> Vec<Nanos> {
+    let mut latencies: Vec<Nanos> = summary
+        .stable_latencies
+        .iter()
+        .map(|each| each.nanos)
+        .collect();
+    latencies.sort_unstable();
+    latencies
+}
+
 #[test]
 fn stable_latency_ends_at_last_absent_read() {
     let mut builder = HistoryBuilder::new(2);
@@ -25,9 +36,9 @@ fn stable_latency_ends_at_last_absent_read() {
         (
             summary.stable_count,
             summary.stale_count,
-            &summary.stable_latencies[..]
+            stable_nanos(&summary)
         ),
-        (1, 1, &[ms(15)][..])
+        (1, 1, vec![ms(15)])
     );
     assert_eq!(summary.validity(), Validity::Valid);
 }
@@ -39,7 +50,13 @@ fn early_read_makes_a_value_known() {
     builder.read(0, Phase::Main, ok(1, 2), &[0]);
     builder.read(0, Phase::Main, ok(10, 11), &[]);
     builder.read(0, Phase::Final, ok(30, 31), &[0]);
-    assert_eq!(analyze_history(&builder).stable_latencies, [ms(8)]);
+    let summary = analyze_history(&builder);
+    assert_eq!(stable_nanos(&summary), [ms(8)]);
+
+    let mut verdict = Verdict::valid();
+    summary.write_metrics("g-set", &mut verdict);
+    let stale = verdict.stale_reads["g-set.stable-latency.max"];
+    assert_eq!((stale.read, stale.was_acknowledged), (2, false));
 }
 
 #[test]
@@ -59,10 +76,10 @@ fn lost_requires_a_read_after_known() {
     assert_eq!(
         (
             summary.lost_count,
-            &summary.lost_latencies[..],
+            summary.lost_latencies[0].nanos,
             summary.validity()
         ),
-        (1, &[0][..], Validity::Invalid)
+        (1, 0, Validity::Invalid)
     );
     builder.add(0, 1, fail(10, 11));
     builder.add(0, 2, info(10, 11));
@@ -85,9 +102,9 @@ fn quantiles_use_maelstrom_indexing() {
     }
     builder.read(0, Phase::Main, ok(50, 51), &[]);
     builder.read(0, Phase::Final, ok(60, 61), &[0, 1]);
-    let mut metrics = Metrics::default();
-    analyze_history(&builder).write_metrics("g-set", &mut metrics);
-    let latency = |name: &str| metrics.get(&format!("g-set.stable-latency.{name}"));
+    let mut verdict = Verdict::valid();
+    analyze_history(&builder).write_metrics("g-set", &mut verdict);
+    let latency = |name: &str| verdict.metrics.get(&format!("g-set.stable-latency.{name}"));
     assert_eq!(latency("min"), Some(Metric::Duration(ms(30))));
     assert_eq!(
         latency("p50"),
@@ -95,6 +112,9 @@ fn quantiles_use_maelstrom_indexing() {
         "the median of two samples should be the one at index 1"
     );
     assert_eq!(latency("max"), Some(Metric::Duration(ms(40))));
+
+    let value = |name: &str| verdict.stale_reads[&format!("g-set.stable-latency.{name}")].value;
+    assert_ne!(value("min"), value("max"));
 }
 
 /// A direct port of Jepsen's fold, which updates every value at every read.
@@ -210,10 +230,9 @@ proptest! {
             let span: Span = ok(2 * time, 2 * (time + duration));
             builder.read(*node, phase, span, list);
         }
-        let mut summary = analyze_history(&builder);
-        summary.stable_latencies.sort_unstable();
+        let summary = analyze_history(&builder);
         prop_assert_eq!(
-            (summary.stable_count, summary.lost_count, summary.never_read_count, summary.stable_latencies),
+            (summary.stable_count, summary.lost_count, summary.never_read_count, stable_nanos(&summary)),
             naive(&builder)
         );
     }

@@ -67,6 +67,8 @@ pub enum Reason {
     ConvergedWrong,
     /// A service returned an overwritten value during a node's final read.
     StaleRead,
+    /// An operation never succeeded, because the replies to it had the wrong format.
+    MalformedReply,
     /// A node reported that one of its assertions failed.
     NodeAssertion,
     /// A mistake with the offsets of a log. It is stored under its own name.
@@ -94,6 +96,7 @@ impl Reason {
             Reason::Overwritten => "overwritten",
             Reason::ConvergedWrong => "converged-wrong",
             Reason::StaleRead => "stale-read",
+            Reason::MalformedReply => "malformed-reply",
             Reason::NodeAssertion => "node-assertion",
             Reason::Offsets(mistake) => mistake.name(),
         }

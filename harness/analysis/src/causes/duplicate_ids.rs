@@ -215,6 +215,8 @@ mod tests {
             faults: &[],
             propagation: None,
             requests: &RequestAnalysis::default(),
+            panics: &[],
+            violations: &swelkie_engine::ViolationLog::default(),
         };
         find(&unique_ids::check(&history), &records)
             .into_iter()

@@ -13,6 +13,7 @@
 
 mod counter;
 mod duplicate_ids;
+mod malformed;
 mod missing;
 mod node_assertions;
 mod offsets;
@@ -25,7 +26,7 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Verdict};
-use swelkie_engine::FaultRecord;
+use swelkie_engine::{FaultRecord, LoggedPanic, ViolationLog};
 use swelkie_store::report::{Cause, Reason};
 
 use crate::propagation::Propagation;
@@ -44,6 +45,10 @@ pub(crate) struct Records<'a> {
     pub propagation: Option<&'a Propagation>,
     /// The analysis of requests between nodes and to services.
     pub requests: &'a RequestAnalysis,
+    /// The first panic in each node's stderr, by node index.
+    pub panics: &'a [Option<LoggedPanic>],
+    /// The protocol violations.
+    pub violations: &'a ViolationLog,
 }
 
 /// Groups the anomalies of `verdict` by cause. Causes are ordered by their first anomaly.
@@ -54,7 +59,11 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
 
     let mut causes = explain_missing_values(verdict, records);
     causes.extend(duplicate_ids::find(verdict, records));
-    causes.extend(records.requests.blocked_causes(anomalies, history));
+    causes.extend(
+        records
+            .requests
+            .blocked_causes(anomalies, history, records.panics),
+    );
     causes.extend(find_wrong_state(anomalies, records));
 
     // These explanations blame the nodes, and would be shown instead of an excuse. They also assume
@@ -69,6 +78,7 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     });
     causes.extend(node_assertions::find(anomalies));
     causes.extend(violations::find(anomalies, history));
+    malformed::add(&mut causes, anomalies, records);
 
     // Each explanation is written without its final period. That of an offset ends with a quotation.
     for cause in &mut causes {

@@ -32,16 +32,11 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
         .map(|indices| group(anomalies, indices))
         .collect();
 
-    if anomalies
-        .iter()
-        .any(|anomaly| anomaly.kind == AnomalyKind::AllCrashed)
-    {
-        add_consequences_to_first_crash(&mut causes, anomalies, history);
-    }
+    add_consequences_to_first_crash(&mut causes, anomalies, history);
     causes
 }
 
-/// Attributes the anomalies that merely follow from the crash of every node to the first crash.
+/// Attributes the anomalies that merely follow from crashes to the first crash.
 fn add_consequences_to_first_crash(causes: &mut [Cause], anomalies: &[Anomaly], history: &History) {
     let crashed = AnomalyKind::from(ViolationKind::Crashed);
     let Some(crash) = causes
@@ -51,8 +46,10 @@ fn add_consequences_to_first_crash(causes: &mut [Cause], anomalies: &[Anomaly], 
         return;
     };
 
+    let mut kinds = anomalies.iter().map(|anomaly| &anomaly.kind);
+    let have_all_crashed = kinds.any(|kind| *kind == AnomalyKind::AllCrashed);
     for (index, anomaly) in anomalies.iter().enumerate() {
-        if follows_from_crashes(anomaly, history) {
+        if follows_from_crashes(anomaly, history, have_all_crashed) {
             crash.anomalies.push(index);
             *crash.cases.entry(anomaly.kind.clone()).or_default() += 1;
         }
@@ -100,11 +97,11 @@ fn group(anomalies: &[Anomaly], indices: Vec<usize>) -> Cause {
     cause
 }
 
-/// Returns `true` if `anomaly` is only a consequence of the crash of every node.
-fn follows_from_crashes(anomaly: &Anomaly, history: &History) -> bool {
+/// Returns `true` if `anomaly` is only a consequence of crashes.
+fn follows_from_crashes(anomaly: &Anomaly, history: &History, have_all_crashed: bool) -> bool {
     match anomaly.kind {
-        AnomalyKind::AllCrashed | AnomalyKind::NoOperations => true,
-        AnomalyKind::NoFinalRead => anomaly.node_name.is_none(),
+        AnomalyKind::AllCrashed | AnomalyKind::NoOperations => have_all_crashed,
+        AnomalyKind::NoFinalRead => have_all_crashed && anomaly.node_name.is_none(),
         AnomalyKind::NeverSucceeded => anomaly.operations.iter().all(|&index| {
             let cause = history.operations[index].cause.as_ref();
             cause.is_some_and(|cause| cause.kind == CauseKind::NodeDown)

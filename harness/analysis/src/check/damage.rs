@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
-use swelkie_checkers::{Anomaly, Class, Crash, Outcome, Validity, Value, Verdict};
+use swelkie_checkers::{Anomaly, Class, Crash, Outcome, Value, Verdict};
 use swelkie_engine::{FaultNote, FinishedRun};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{excerpt, list, short, strip_colors};
@@ -61,7 +61,7 @@ pub(super) fn annotate(run: &FinishedRun, verdict: &mut Verdict, causes: &mut [C
             );
         }
     }
-    if clauses.is_empty() || verdict.validity != Validity::Invalid {
+    if clauses.is_empty() {
         return;
     }
 

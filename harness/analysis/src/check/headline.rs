@@ -62,16 +62,13 @@ pub(super) fn count_by_kind(anomalies: &[Anomaly]) -> Vec<String> {
         .collect()
 }
 
-/// If `verdict` is valid, replaces its remark with a statement of what was checked.
+/// States what was checked, for a `verdict` that is valid.
 pub(crate) fn describe_valid(
     workload: &dyn Workload,
     history: &History,
     reads: FinalReads,
-    verdict: &mut Verdict,
-) {
-    if verdict.validity != Validity::Valid {
-        return;
-    }
+    verdict: &Verdict,
+) -> String {
     let mut text = workload
         .describe_valid(history, verdict, reads)
         .unwrap_or_else(|| format!("found no anomalies in the {} history", workload.name()));
@@ -99,7 +96,7 @@ pub(crate) fn describe_valid(
             counted(total, "operation", "operations")
         );
     }
-    verdict.remark = Some(text);
+    text
 }
 
 #[cfg(test)]
@@ -211,9 +208,8 @@ mod tests {
             down: 1,
             has_backends: false,
         };
-        describe_valid(&*workload, &History::default(), reads, &mut verdict);
         assert_eq!(
-            verdict.remark.unwrap(),
+            describe_valid(&*workload, &History::default(), reads, &verdict),
             "all 4 surviving nodes returned a sum consistent with 9 acknowledged adds and 1 \
              indeterminate add (1 node down at the end)"
         );

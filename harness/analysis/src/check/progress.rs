@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, CauseKind, Class, MAX_EXAMPLES, Nanos, Operation, Outcome, Verdict,
+    Anomaly, AnomalyKind, CauseKind, Class, MAX_EXAMPLES, Nanos, Operation, Outcome,
 };
 use swelkie_engine::{FaultRecord, FinishedRun, ProgressRecord};
 use swelkie_faults::Origin;
@@ -68,27 +68,9 @@ pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
         .collect()
 }
 
-/// Removes the stalls that only repeat another violation of `verdict`, which stays invalid.
-pub(super) fn remove_repetitions(run: &FinishedRun, verdict: &mut Verdict) {
-    let Some(record) = &run.progress else {
-        return;
-    };
-    let has_violation = |kind| {
-        let mut anomalies = verdict.anomalies.iter();
-        anomalies.any(|anomaly| anomaly.kind == kind && !anomaly.inconclusive)
-    };
-    // A majority need not work if even all nodes together do not, and a stall without any replies
-    // says only that a node has hung.
-    let repeats_stall = has_violation(AnomalyKind::NoProgress);
-    let repeats_silence = has_violation(AnomalyKind::Unresponsive) && was_silent(record);
-
-    verdict
-        .anomalies
-        .retain(|anomaly| match (anomaly.class, &anomaly.kind) {
-            (Class::Stall, AnomalyKind::NoProgress) => !repeats_silence,
-            (Class::Stall, _) => !repeats_stall,
-            _ => true,
-        });
+/// Returns `true` if `run` had a progress phase, and no node replied to any of its requests.
+pub(super) fn was_unanswered(run: &FinishedRun) -> bool {
+    run.progress.as_ref().is_some_and(was_silent)
 }
 
 /// Returns `true` if no node replied to any request of the progress phase.

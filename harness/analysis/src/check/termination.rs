@@ -1,8 +1,6 @@
 //! Judges the way in which a run ended.
 
-use std::fmt::Write as _;
-
-use swelkie_checkers::excuses::CircumstanceKind;
+use swelkie_checkers::excuses::{Assessment, Effect};
 use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
 use swelkie_engine::{EndReason, FinishedRun};
 
@@ -97,18 +95,17 @@ fn interruption(run: &FinishedRun) -> Anomaly {
 }
 
 /// Tells the user who has interrupted a run which anomalies do not count for that reason.
-pub(super) fn list_premature(verdict: &mut Verdict) {
-    let mut premature = verdict.excused.clone();
-    premature.retain(|anomaly| anomaly.excuse == Some(CircumstanceKind::EndedEarly));
-
-    let mut anomalies = verdict.anomalies.iter_mut();
-    if !premature.is_empty()
-        && let Some(interruption) = anomalies.find(|each| each.kind == AnomalyKind::Interrupted)
-    {
-        let kinds = count_by_kind(&premature).join(", ");
-        let _ = write!(
-            interruption.text,
-            "; anomalies that more time might have resolved were ignored: {kinds}"
-        );
+pub(super) fn describe_premature(excused: &[Assessment]) -> Option<String> {
+    let premature: Vec<Anomaly> = excused
+        .iter()
+        .filter(|each| each.effect() == Some(Effect::Premature))
+        .map(|each| each.anomaly.clone())
+        .collect();
+    if premature.is_empty() {
+        return None;
     }
+    let kinds = count_by_kind(&premature).join(", ");
+    Some(format!(
+        "anomalies that more time might have resolved were ignored: {kinds}"
+    ))
 }

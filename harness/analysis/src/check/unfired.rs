@@ -2,28 +2,22 @@
 
 use std::fmt::Write as _;
 
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind};
 use swelkie_engine::FinishedRun;
 use swelkie_protocol::text::printable;
 
-/// Makes the verdict unknown if a required fault never fired, unless it is already invalid. The
-/// records of the faults mention the reason in either case.
-pub(super) fn check(run: &FinishedRun, verdict: &mut Verdict) {
-    if verdict.validity == Validity::Invalid {
-        return;
-    }
-    let required = run.unfired.iter().filter(|fault| !fault.optional);
-    for (index, fault) in required.enumerate() {
+/// Returns an anomaly for each required fault that never fired.
+pub(super) fn check(run: &FinishedRun) -> Vec<Anomaly> {
+    let mut anomalies = Vec::new();
+    for fault in run.unfired.iter().filter(|fault| !fault.optional) {
         let mut text = printable(&format!("{}: {}", fault.name, fault.reason));
-        if index == 0 {
+        if anomalies.is_empty() {
             text += &help(run);
         }
-        let anomaly = Anomaly::new(AnomalyKind::FaultNeverFired, text);
-        verdict.add_anomaly(Validity::Unknown, anomaly);
+        anomalies.push(Anomaly::new(AnomalyKind::FaultNeverFired, text));
     }
-    if let Some(anomaly) = super::rounds::omission(run) {
-        verdict.add_anomaly(Validity::Unknown, anomaly);
-    }
+    anomalies.extend(super::rounds::omission(run));
+    anomalies
 }
 
 /// Returns further lines that list the message types that a trigger could have matched.

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::excuses::Scope;
 use swelkie_checkers::{Anomaly, Class, Validity, Verdict};
 use swelkie_engine::{FinishedRun, Violation, ViolationKind};
-use swelkie_store::report::ViolationReport;
+use swelkie_store::report::{Cause, Reason, ViolationReport};
 
 use super::{Requirements, circumstances, sockets, stderr};
 
@@ -88,7 +88,9 @@ fn describe(violation: &Violation) -> String {
 }
 
 /// Returns the violations that did not end their node.
-pub(super) fn non_fatal(run: &FinishedRun) -> Vec<ViolationReport> {
+pub(super) fn non_fatal(run: &FinishedRun, causes: &[Cause]) -> Vec<ViolationReport> {
+    let explains_run = |cause: &Cause| cause.reason == Some(Reason::MalformedReply);
+    let quotes_reply = causes.iter().any(explains_run);
     run.violations
         .iter()
         .filter(|violation| !violation.kind.is_fatal())
@@ -99,7 +101,8 @@ pub(super) fn non_fatal(run: &FinishedRun) -> Vec<ViolationReport> {
             first_ns: violation.first_time.nanos(),
             description: violation.description.clone(),
             stderr_tail: violation.stderr_tail.clone(),
-            quoted: violation.is_quoted,
+            quoted: violation.is_quoted
+                || (quotes_reply && violation.kind == ViolationKind::MalformedReply),
             fails_in_maelstrom: super::suits_maelstrom(run)
                 && ViolationKind::REJECTED_BY_MAELSTROM.contains(&violation.kind),
         })

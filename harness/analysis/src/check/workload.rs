@@ -45,20 +45,8 @@ pub(super) fn check(
     {
         verdict.add_anomaly(Validity::Invalid, stall);
     }
-    require_survivor(run, &mut verdict);
     verdict.metrics.0.extend(stats::metrics(&run.history).0);
     WorkloadCheck { verdict, summary }
-}
-
-/// Makes a valid `verdict` unknown if no node was left to show that the cluster still works.
-fn require_survivor(run: &FinishedRun, verdict: &mut Verdict) {
-    let has_survivor = run.history.nodes.iter().any(|node| node.checked);
-    let is_complete = run.end_reason == EndReason::Complete;
-    if is_complete && !has_survivor && verdict.validity == Validity::Valid {
-        let text = "no node was left to serve after the faults";
-        let anomaly = Anomaly::new(AnomalyKind::NoProgress, text).with_class(Class::Stall);
-        verdict.add_anomaly(Validity::Unknown, anomaly);
-    }
 }
 
 /// Confines the anomalies of a checker to the operations and the recovery. Whatever happened in the

@@ -65,8 +65,11 @@ pub(super) fn check_recording(
     };
     let mut verdict = check.check_workload(initial);
     add_facts(&check.recording, &mut verdict);
-    let history = &check.recording.history;
-    headline::describe_valid(workload, history, check.final_reads(), &mut verdict);
+    if verdict.validity == Validity::Valid {
+        let history = &check.recording.history;
+        let remark = headline::describe_valid(workload, history, check.final_reads(), &verdict);
+        verdict.remark = Some(remark);
+    }
     verdict
 }
 

@@ -80,13 +80,15 @@ pub enum Selection<'a> {
 /// The default journal size limit: 1 GiB, which takes two to ten seconds to analyze.
 pub const DEFAULT_LIMIT: u64 = 1 << 30;
 
-/// The remark that ends every statement that relies on inferred message contents.
+/// The remark that ends a statement about message contents, if their inference was ambiguous.
 pub(crate) const INFERRED_CAVEAT: &str = " (message contents are inferred)";
 
 /// The result of a propagation analysis.
 pub struct Propagation {
     /// `false` if the contents of messages were inferred.
     exact: bool,
+    /// `true` if the inference may have mistaken a field for a carrier of values, or missed one.
+    ambiguous: bool,
     /// The labels of the message fields that contain values.
     carriers: Vec<String>,
     warnings: Vec<String>,
@@ -129,6 +131,11 @@ impl Propagation {
     #[must_use]
     pub fn is_skipped(&self) -> bool {
         self.skipped
+    }
+
+    /// Returns `true` if the inference may have mistaken a field for a carrier of values, or missed one.
+    pub(crate) fn is_ambiguous(&self) -> bool {
+        self.ambiguous
     }
 
     /// Returns caveats about the analysis.

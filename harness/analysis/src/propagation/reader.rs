@@ -107,6 +107,7 @@ fn read_journal<'a>(
 fn skipped(query: &Query, added: AddedValues, endpoints: Endpoints, reason: &str) -> Propagation {
     Propagation {
         exact: query.builtin,
+        ambiguous: false,
         carriers: carrier_labels(query, None),
         warnings: vec![format!("skipped the propagation analysis: {reason}")],
         skipped: true,
@@ -307,9 +308,11 @@ impl<'a> PropagationReader<'a> {
             self.message_counts = MessageCounts::default();
         }
 
+        let mut ambiguous = self.carriers.as_ref().is_some_and(Carriers::is_ambiguous);
         if self.explains_verdict() {
             let discarded = self.discard_contradicted_traces();
             if discarded > 0 {
+                ambiguous |= !self.query.builtin;
                 warnings.push(format!(
                     "cannot trace {}: a node returned what no message to it appears to contain",
                     counted(discarded, "missing value", "missing values")
@@ -320,6 +323,7 @@ impl<'a> PropagationReader<'a> {
 
         Propagation {
             exact: self.query.builtin,
+            ambiguous,
             carriers: carrier_labels(&self.query, self.carriers.as_ref()),
             warnings,
             skipped: false,

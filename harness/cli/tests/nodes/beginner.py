@@ -5,6 +5,8 @@
   waits  blocks client requests while it waits for a peer's reply
   polls  polls lin-kv forever instead of replying
   crash  raises an exception on the first broadcast
+  typo   misspells the field `messages`
+  deaf   ignores everything on n0 once it has two values
 """
 import json, sys
 
@@ -32,6 +34,11 @@ def handle(message):
     global node_id, peers
     src, body = message["src"], message["body"]
     reply = {"type": body["type"] + "_ok", "in_reply_to": body.get("msg_id")}
+    if bug == "deaf":
+        is_deaf = node_id == "n0" and len(seen) >= 2
+        print("ignoring" if is_deaf else "handling", body["type"], file=sys.stderr)
+        if is_deaf:
+            return
     if body["type"] == "init":
         node_id, peers = body["node_id"], [node for node in body["node_ids"] if node != body["node_id"]]
     elif body["type"] == "broadcast":
@@ -48,7 +55,8 @@ def handle(message):
     elif body["type"] == "gossip":
         seen.update(body["seen"])
     elif body["type"] == "read":
-        reply["messages"] = list({int(key) for key in seen} if bug == "waits" else seen)
+        values = list(seen if bug == "keys" else {int(key) for key in seen})
+        reply["mesages" if bug == "typo" else "messages"] = values
     if "msg_id" in body:
         send(src, reply)
 

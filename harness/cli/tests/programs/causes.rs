@@ -7,6 +7,7 @@ use swelkie::FaultKind;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_report::advice;
+use swelkie_report::summary::summary;
 use swelkie_store::report::Report;
 use swelkie_testing::test_size;
 
@@ -49,7 +50,7 @@ const BEGINNER_BUGS: [(&str, &str, &str, &str); 6] = [
     ),
     // This node always has a request in flight, but each is answered, so it is not blocked.
     ("broadcast", "polls", "", "unresponsive"),
-    ("broadcast", "crash", "", "crashed/KeyError@beginner.py:42"),
+    ("broadcast", "crash", "", "crashed/KeyError@beginner.py:49"),
 ];
 
 fn simulate(run: Run, seed: u64, nemesis: &str) -> Report {
@@ -110,6 +111,54 @@ fn cause_keys_are_stable_across_seeds() {
             assert_causes_cover_anomalies(&report);
         }
     }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn misspelled_field_is_reported_once() {
+    let run = Run::script("broadcast", "beginner.py", &["typo"]).with(|options| {
+        options.node_count = Some(2);
+        options.time_limit = Some(Duration::from_secs(1));
+        options.recovery = Some(Duration::from_secs(1));
+    });
+    let report = simulate(run, 1, "");
+    assert_causes_cover_anomalies(&report);
+
+    let text = summary(&report, false);
+    assert_eq!(text.matches("`messages` is missing").count(), 1, "{text}");
+    assert!(text.contains("mesages"), "{text}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn silence_before_the_first_fault_blames_none_and_quotes_its_node() {
+    let run = Run::script("broadcast", "beginner.py", &["deaf"]).with(|options| {
+        options.node_count = Some(3);
+        options.time_limit = Some(Duration::from_secs(4));
+        options.rpc_timeout = Some(Duration::from_millis(500));
+        options.recovery = Some(Duration::from_secs(1));
+    });
+    let report = simulate(run, 1, "partition");
+
+    let text = summary(&report, false);
+    assert!(text.contains("No fault was involved"), "{text}");
+    let logs = &report.run.last_logs;
+    assert!(logs.iter().all(|line| line.node == "n0"), "{text}");
+    assert!(text.contains("n0: ignoring"), "{text}");
+}
+
+#[test]
+fn failed_latency_limit_offers_the_path_of_the_measured_value() {
+    let run = Run::sim("broadcast", "flood").with(|options| {
+        options.time_limit = Some(Duration::from_secs(2));
+        options.assert = Some(vec!["broadcast.stable-latency.max < 1ms".to_owned()]);
+    });
+    let report = simulate(run, 1, "");
+
+    let value = report.anomalies[0].value.as_ref().unwrap();
+    let text = summary(&report, false);
+    assert!(text.contains(&format!("after value {value} was")), "{text}");
+    assert!(text.contains(&format!("--follow-value {value}")), "{text}");
 }
 
 #[test]
@@ -388,6 +437,6 @@ fn stall_cites_the_last_reply_and_the_faults_around_it() {
     );
     let stall = report.anomalies.iter().find(|it| it.kind == "unresponsive");
     let text = &stall.expect("a node should stall").text;
-    assert!(text.contains("its last reply was at "), "{text}");
+    assert!(text.contains("stopped answering after its reply to "), "{text}");
     assert!(text.contains("around that time: partition-1"), "{text}");
 }

@@ -133,11 +133,9 @@ impl Engine {
             Some(_) => (ViolationKind::ForgedSource, ""),
             None => (ViolationKind::UnknownSource, ", which does not exist"),
         };
-        let name = self.cx.directory.node_name(node).clone();
         self.cx.record_violation(now, node, kind, || {
             format!(
-                "sent a message as `{}`{detail}; expected its own id as `src` (the message still \
-                 travels over {name}'s link)",
+                "sent a message as `{}`{detail}; expected its own id as `src`",
                 excerpt(src, MAX_QUOTED_FIELD)
             )
         });

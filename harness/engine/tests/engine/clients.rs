@@ -213,8 +213,9 @@ fn silent_node_is_excused_if_its_majority_stays_down() {
             }
         })
         .outcome;
-        let mut verdict = outcome.workload.check(&outcome.history);
-        excuses::apply(&mut verdict, &outcome.circumstances);
-        assert_eq!(verdict.validity, expected);
+        let anomalies = outcome.workload.check(&outcome.history).anomalies;
+        let assessments = excuses::apply(&anomalies, &outcome.circumstances);
+        let worst = assessments.iter().map(excuses::Assessment::validity).min();
+        assert_eq!(worst.unwrap_or(Validity::Valid), expected);
     }
 }

@@ -71,7 +71,7 @@ pub(crate) fn write_causes(out: &mut SummaryWriter, report: &Report, detail: Det
     }
 }
 
-/// Writes what the nodes of the first anomaly logged last.
+/// Writes what the nodes of an anomaly logged last.
 pub(super) fn write_last_logs(out: &mut SummaryWriter, report: &Report) {
     if report.run.last_logs.is_empty() {
         return;
@@ -123,9 +123,11 @@ fn write_cause(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: 
         out.wrapped(&format!("      likely cause: {advice}"), 6);
     }
 
+    let mut listed = cause.anomalies.iter();
+    let value = listed.find_map(|&index| report.anomalies[index].value.as_deref());
     if detail == Detail::Full {
         write_examples(out, report, cause, detail);
-    } else if let Some(command) = follow_command(report, cause) {
+    } else if let Some(command) = follow_command(report, value) {
         out.line(&format!("      example: {command}"));
     }
 }
@@ -136,19 +138,15 @@ fn show_command(report: &Report) -> Option<String> {
     Some(safe(&shell::for_run(&report.run, "show", directory)))
 }
 
-/// Returns the command that shows the path of one value of `cause`, if the run's records allow it.
-fn follow_command(report: &Report, cause: &Cause) -> Option<String> {
+/// Returns the command that shows the path of `value`, if the run's records allow it.
+fn follow_command(report: &Report, value: Option<&str>) -> Option<String> {
     if report.propagation.is_none() || report.run.records_discarded {
         return None;
     }
-    let value = cause
-        .anomalies
-        .iter()
-        .find_map(|&index| report.anomalies[index].value.as_deref())?;
     let show = show_command(report)?;
     Some(format!(
         "{show} --follow-value {}",
-        safe(&shell::quote(value))
+        safe(&shell::quote(value?))
     ))
 }
 
@@ -165,6 +163,11 @@ fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detai
     for &index in cause.anomalies.iter().take(max_examples) {
         let anomaly = &report.anomalies[index];
         write_anomaly(out, anomaly);
+        if anomaly.kind == AnomalyKind::Assertion
+            && let Some(command) = follow_command(report, anomaly.value.as_deref())
+        {
+            out.line(&format!("      its path: {command}"));
+        }
         // One entry can represent several anomalies.
         shown += anomaly.count();
     }

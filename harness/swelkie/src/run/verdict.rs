@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::io::{self, BufRead, Read as _};
 
 use swelkie_analysis::causes::requests::RequestAnalysis;
-use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, StormStats, check_run};
+use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, check_run};
 use swelkie_analysis::histories::read_for_model;
 use swelkie_analysis::propagation::{Propagation, Query, Selection};
 use swelkie_checkers::Verdict;
@@ -122,7 +122,7 @@ fn incomplete_records(outcome: &FinishedRun, write_error: Option<&io::Error>) ->
     Some(format!("the run's records are incomplete: {problem}"))
 }
 
-/// Analyzes the message journal for storms, unanswered requests and the propagation of values.
+/// Analyzes the message journal for unanswered requests and the propagation of values.
 fn analyze_journal(
     resolved: &Resolved,
     outcome: &FinishedRun,
@@ -135,9 +135,7 @@ fn analyze_journal(
         return analysis;
     }
     let nodes: BTreeSet<&str> = outcome.nodes.iter().map(NodeId::as_str).collect();
-    analysis.storm = storm_copies(outcome, &nodes, store);
 
-    // A storm can happen during startup, but the other analyses follow the messages of operations.
     let spec = &resolved.spec;
     let has_started_operations = outcome.milestones.zero.is_some();
     let stores_messages = !spec.no_messages() && !spec.no_store();
@@ -197,20 +195,6 @@ fn messages_before_probes<'a>(
 ) -> io::Result<Box<dyn BufRead + 'a>> {
     let size = outcome.milestones.journal_size_before_probes();
     Ok(Box::new(store.messages()?.take(size)))
-}
-
-/// Counts the copies of the offending message if the run ended in a message storm.
-fn storm_copies(
-    outcome: &FinishedRun,
-    nodes: &BTreeSet<&str>,
-    store: &Store,
-) -> Option<StormStats> {
-    let EndReason::Storm(storm) = &outcome.end_reason else {
-        return None;
-    };
-    let journal = store.messages().ok()?;
-    let copies = StormStats::read(journal, &storm.body, &|name| nodes.contains(name)).ok()?;
-    (copies.total > 0).then_some(copies)
 }
 
 /// Returns the content of `faults.toml`, with a comment on what each fault did.

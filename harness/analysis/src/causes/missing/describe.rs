@@ -76,7 +76,7 @@ impl<'a> Group<'a> {
             LossCause::NeverSent => self.describe_never_sent(),
             LossCause::TooLate => self.describe_missing() + " when the final reads were invoked",
         };
-        if !self.cases[0].path.exact {
+        if self.propagation.is_ambiguous() {
             text += INFERRED_CAVEAT;
         }
         text

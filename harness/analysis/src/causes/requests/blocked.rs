@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Anomaly, AnomalyKind, History, Nanos};
+use swelkie_engine::LoggedPanic;
 use swelkie_protocol::text::{list, short};
 use swelkie_protocol::units::timestamp;
 use swelkie_store::report::{Cause, Reason};
@@ -123,10 +124,14 @@ pub(super) fn causes(
     blocked: &BTreeMap<String, PendingRequest>,
     anomalies: &[Anomaly],
     history: &History,
+    panics: &[Option<LoggedPanic>],
 ) -> Vec<Cause> {
     let mut by_kind: BTreeMap<&AnomalyKind, Vec<BlockedNode>> = BTreeMap::new();
     for (index, anomaly) in anomalies.iter().enumerate() {
+        // After a panic, the thread that sent an unanswered request may be dead rather than waiting.
+        let panic = anomaly.node.and_then(|node| panics.get(node)?.as_ref());
         if can_explain(anomaly)
+            && panic.is_none()
             && let Some(node) = &anomaly.node_name
             && let Some(request) = blocked.get(node)
             && has_client_request_since(history, node, request.sent)

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
 use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
+use swelkie_engine::LoggedPanic;
 use swelkie_engine::{DropReason, Omitted};
 use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 use swelkie_store::report::Cause;
@@ -68,14 +69,14 @@ impl RequestAnalysis {
         })
     }
 
-    /// Withdraws the finding that `node` waits for a reply.
-    pub(crate) fn clear_blocked(&mut self, node: &str) {
-        self.blocked.remove(node);
-    }
-
     /// Explains unresponsive nodes by the replies that they wait for.
-    pub(super) fn blocked_causes(&self, anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
-        blocked::causes(&self.blocked, anomalies, history)
+    pub(super) fn blocked_causes(
+        &self,
+        anomalies: &[Anomaly],
+        history: &History,
+        panics: &[Option<LoggedPanic>],
+    ) -> Vec<Cause> {
+        blocked::causes(&self.blocked, anomalies, history, panics)
     }
 
     /// Attributes wrong sums and lost writes to lost updates in a service, if there were any.

@@ -25,6 +25,8 @@
 //!    ranked by arrival, the mean rank in the field is at least `k / 4`. This is measured once
 //!    `k` reaches 8.
 //!
+//! Only the first rule is a proof. The inference is *ambiguous* if it has relied on the others.
+//!
 //! The inference has two limits. An acknowledgment that repeats values counts as a carrier, and
 //! values embedded in longer strings are not found.
 
@@ -70,6 +72,7 @@ pub(super) fn infer_carriers(
     }
     Ok(Some(Carriers {
         carriers: pass.learner.carriers(),
+        is_ambiguous: pass.learner.is_ambiguous(),
         fields: pass.fields,
         candidates: pass.candidates,
         saw_data: pass.learner.saw_data,
@@ -149,11 +152,14 @@ struct FieldCounts {
 }
 
 impl FieldCounts {
+    fn is_causal(&self) -> bool {
+        self.impossible == 0 && self.possible > 0
+    }
+
     fn is_carrier(&self) -> bool {
-        let is_causal = self.impossible == 0 && self.possible > 0;
         let is_mostly_values = self.others * SCALARS_PER_NON_VALUE <= self.possible + self.others;
         let has_recent_values = self.rank_sum >= MIN_MEAN_RANK * self.ranked as f64;
-        is_causal && is_mostly_values && has_recent_values
+        self.is_causal() && is_mostly_values && has_recent_values
     }
 }
 
@@ -246,6 +252,17 @@ impl Learner {
         }
     }
 
+    /// Returns `true` unless causality alone has told the carriers from the other fields.
+    fn is_ambiguous(&self) -> bool {
+        let fields = self.counts.values();
+        let candidates: Vec<&FieldCounts> = fields.filter(|counts| counts.is_causal()).collect();
+        candidates.iter().any(|counts| {
+            // While there are few values, a counter next to the real carrier looks just like it.
+            let is_untested = counts.ranked == 0 && candidates.len() > 1;
+            !counts.is_carrier() || counts.others > 0 || is_untested
+        })
+    }
+
     fn carriers(&self) -> BTreeSet<Field> {
         self.counts
             .iter()
@@ -262,6 +279,7 @@ fn values_of(scalars: &[Scalar]) -> impl Iterator<Item = ValueId> {
 /// The fields that were inferred to contain values.
 pub(super) struct Carriers {
     carriers: BTreeSet<Field>,
+    is_ambiguous: bool,
     fields: Fields,
     /// The scalars of the last message. The buffer is reused.
     candidates: Candidates,
@@ -295,6 +313,11 @@ impl Carriers {
             .collect();
         labels.dedup();
         labels
+    }
+
+    /// Returns `true` if a field may have been mistaken for a carrier, or a carrier for another field.
+    pub(super) fn is_ambiguous(&self) -> bool {
+        self.is_ambiguous
     }
 
     /// Returns `true` if messages contained data, but no field qualified as a carrier.

@@ -61,11 +61,19 @@ fn finds_nested_values() {
         );
         let source = run.analyze().source();
         assert!(!source.exact);
-        assert!(
-            run.explain("7", 1, &[])
-                .ends_with("(message contents are inferred).")
-        );
+        assert!(!run.explain("7", 1, &[]).contains("inferred"));
     }
+}
+
+#[test]
+fn explanation_says_when_the_inference_was_ambiguous() {
+    // The nodes have had the value 0 from the start, so only a heuristic rules this field out.
+    let run = forwarding(|value| format!(r#"{{"type":"x","v":{value},"epoch":0}}"#));
+    assert_eq!(carriers(&run), ["x.v"]);
+    assert!(
+        run.explain("7", 1, &[])
+            .ends_with("(message contents are inferred).")
+    );
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests of first arrivals and propagation metrics.
 
-use swelkie_checkers::{Metric, Metrics};
+use swelkie_checkers::{Metric, Metrics, StaleRead};
 use swelkie_engine::{DropReason, Journal, JournalConfig};
 use swelkie_protocol::{Body, NodeId, Time};
 use swelkie_store::metric_catalog;
@@ -250,11 +250,20 @@ fn reads_journal_written_by_engine() {
     assert!(run.analyze().warnings().is_empty());
 }
 
-/// Returns the breakdown of a metric, assuming that the nodes sent each other five messages.
-fn breakdown(run: &Run, name: &str) -> Option<String> {
-    let mut metrics = metrics(run);
-    metrics.set("net.servers.msgs", Metric::Count(5));
-    run.analyze().breakdown(name, &run.history, &metrics)
+/// Explains why a read on `node` at `time_ms` lacks the value 17.
+fn delay(mut run: Run, node: usize, time_ms: u64) -> String {
+    let propagation = run.analyze();
+    let mut read = run.history.operations[0].clone();
+    read.node = node;
+    read.invoked = ms(time_ms);
+    run.history.operations.push(read);
+
+    let stale = StaleRead {
+        value: run.history.values.intern("17").unwrap(),
+        read: run.history.operations.len() - 1,
+        was_acknowledged: true,
+    };
+    propagation.describe_delay(&run.history, &stale).unwrap()
 }
 
 #[test]
@@ -277,21 +286,20 @@ fn breaks_down_message_count() {
     "#,
     )
     .with_add(0, "17", 10);
+    let mut metrics = metrics(&run);
+    metrics.set("net.servers.msgs", Metric::Count(5));
     assert_eq!(
-        breakdown(&run, "net.servers.msgs-per-op").unwrap(),
-        "40% of messages between nodes delivered a new value, 40% only redundant values, and \
-         20% no values"
+        run.analyze().describe_messages(&metrics).unwrap(),
+        "Of the messages between nodes, 40% brought their recipient a new value, 40% only values \
+         that it had and 20% no value at all, like an acknowledgment"
     );
-    assert_eq!(breakdown(&run, "net.servers.bytes-per-op"), None);
-    assert_eq!(breakdown(&run, "ops.read.latency.max"), None);
 }
 
 #[test]
 fn breaks_down_latency() {
-    let slowest = "broadcast.stable-latency.max";
     assert_eq!(
-        breakdown(&flood(), slowest).unwrap(),
-        "value 17 reached the last node, n2, after 200 ms: 2 hops, 199 ms in flight, 1.00 ms waiting"
+        delay(flood(), 2, 900),
+        "A message had already delivered it there"
     );
     let batch = Run::new(
         2,
@@ -304,7 +312,7 @@ fn breaks_down_latency() {
     )
     .with_add(0, "17", 10);
     assert_eq!(
-        breakdown(&batch, slowest).unwrap(),
-        "value 17 reached the last node, n1, after 400 ms: 1 hop, 100 ms in flight, 300 ms waiting"
+        delay(batch, 1, 400),
+        "It took 1 hop to get there, and waited on nodes for 75% of the time"
     );
 }

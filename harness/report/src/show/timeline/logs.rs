@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::io::{self, BufReader, Seek as _, SeekFrom};
 
+use swelkie_checkers::AnomalyKind;
 use swelkie_engine::journal::{EventRecord, LoggedEvent};
 use swelkie_protocol::text::{excerpt, strip_colors};
 use swelkie_store::archive::Archive;
@@ -18,14 +19,19 @@ const MAX_LINE_CHARS: usize = 200;
 /// The size of the end of the event log that is searched, in bytes.
 const MAX_SEARCHED: u64 = 32 << 20;
 
-/// Returns the last lines that the nodes of the first anomaly logged up to its last evidence.
+/// Returns the last lines that the nodes of an anomaly logged up to its last evidence.
 ///
+/// The node that the anomaly is about comes first, and the others share the remaining lines.
 /// Lines that differ only in numbers count once, so that routine lines do not displace a warning.
 ///
 /// # Errors
 /// Returns an error if the run's files cannot be read.
 pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
-    let Some(anomaly) = first_anomaly(&archive.report) else {
+    // The history cannot show why a node has fallen silent, so its log is needed most.
+    let mut anomalies = archive.report.anomalies.iter();
+    let silence =
+        anomalies.find(|each| each.kind == AnomalyKind::Unresponsive && !each.inconclusive);
+    let Some(anomaly) = silence.or_else(|| first_anomaly(&archive.report)) else {
         return Ok(Vec::new());
     };
     // The other anomalies concern no node, or quote its stderr themselves.
@@ -40,7 +46,8 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
     file.seek(SeekFrom::Start(start))?;
     let mut lines = Lines::new(BufReader::new(file));
 
-    let mut last: VecDeque<(u64, LogLine)> = VecDeque::new();
+    let mut own: VecDeque<(u64, LogLine)> = VecDeque::new();
+    let mut others: VecDeque<(u64, LogLine)> = VecDeque::new();
     while let Some(line) = lines.read()? {
         if let Some(record) = EventRecord::parse(line.text)
             && record.time <= focus.end
@@ -49,6 +56,8 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
             && focus.nodes.contains(&process.node)
             && !text.trim().is_empty()
         {
+            let is_own = anomaly.node_name.as_ref() == Some(&process.node);
+            let last = if is_own { &mut own } else { &mut others };
             let shape = Content::parse(text).shape;
             last.retain(|(other, _)| *other != shape);
             if last.len() == MAX_LINES {
@@ -67,5 +76,8 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
             ));
         }
     }
-    Ok(last.into_iter().map(|(_, line)| line).collect())
+
+    let surplus = (own.len() + others.len()).saturating_sub(MAX_LINES);
+    let quoted = own.into_iter().chain(others.into_iter().skip(surplus));
+    Ok(quoted.map(|(_, line)| line).collect())
 }

@@ -1,0 +1,66 @@
+//! Attributes to a malformed reply the anomalies that only follow from it.
+//!
+//! A node that misspells a field of `read_ok` has no read that succeeds, and so no final read.
+
+use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, Operation, ViolationKind};
+use swelkie_protocol::text::short;
+use swelkie_store::report::{Cause, Reason};
+
+use super::{Records, positions};
+
+/// Adds a cause for each kind of operation that never succeeded because its replies were malformed.
+pub(super) fn add(causes: &mut Vec<Cause>, anomalies: &[Anomaly], records: &Records) {
+    let operations = &records.history.operations;
+    let is_malformed = |reply: &Operation| reply.cause_kind() == Some(&CauseKind::MalformedReply);
+
+    // Returns the kind of operation whose malformed replies are all the evidence of an anomaly.
+    let malformed_kind = |anomaly: &Anomaly| {
+        let is_symptom = matches!(
+            anomaly.kind,
+            AnomalyKind::NeverSucceeded | AnomalyKind::NoFinalRead
+        );
+        let mut evidence = anomaly.operations.iter().map(|&index| &operations[index]);
+        let f = evidence.clone().next()?.f;
+        (is_symptom && anomaly.excuse.is_none() && evidence.all(is_malformed)).then_some(f)
+    };
+
+    for (index, anomaly) in anomalies.iter().enumerate() {
+        if anomaly.kind != AnomalyKind::NeverSucceeded {
+            continue;
+        }
+        let Some(f) = malformed_kind(anomaly) else {
+            continue;
+        };
+
+        // Only the first malformed reply of each node is quoted, which may be to another request.
+        let example = records.violations.iter().find(|violation| {
+            let mut replies = operations.iter().filter(|reply| is_malformed(reply));
+            violation.kind == ViolationKind::MalformedReply
+                && replies.any(|reply| {
+                    reply.f == f
+                        && reply.node == violation.node
+                        && reply.completed == Some(violation.first_time.nanos())
+                })
+        });
+        let Some(example) = example else {
+            continue;
+        };
+
+        let text = format!("no {} succeeded. {}", short(f), example.description);
+        let mut cause = Cause::unexplained(AnomalyKind::NeverSucceeded, 1, vec![index])
+            .explained_by(Reason::MalformedReply, text);
+        let symptoms = positions(anomalies, |other| {
+            other.kind == AnomalyKind::NoFinalRead && malformed_kind(other) == Some(f)
+        });
+        for symptom in symptoms {
+            if !causes
+                .iter()
+                .any(|other| other.anomalies.contains(&symptom))
+            {
+                cause.anomalies.push(symptom);
+                *cause.cases.entry(AnomalyKind::NoFinalRead).or_default() += 1;
+            }
+        }
+        causes.push(cause);
+    }
+}

@@ -1,0 +1,216 @@
+//! Explains a ruling: adds evidence to its anomalies, and groups them by cause.
+
+use std::fmt::Write as _;
+
+use swelkie_checkers::excuses::Assessment;
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity, Verdict};
+use swelkie_engine::FinishedRun;
+use swelkie_store::report::Cause;
+use swelkie_workloads::FinalReads;
+
+use super::observations::Observations;
+use super::ruling::Ruling;
+use super::{JournalAnalysis, OwnChecks};
+use super::{damage, external, headline, membership, missing, rounds, stalls, stderr};
+use super::{takedowns, termination};
+use crate::causes::{Records, find_causes};
+
+/// The result of [`explain`].
+pub(super) struct Explanation {
+    pub verdict: Verdict,
+    pub causes: Vec<Cause>,
+}
+
+/// Returns the verdict as it is reported. Its validity is that of `ruling`.
+pub(super) fn explain(
+    run: &FinishedRun,
+    own_checks: &OwnChecks,
+    observed: &Observations,
+    ruling: &Ruling,
+) -> Explanation {
+    let describe = |assessment: &Assessment| describe(run, &observed.journal, ruling, assessment);
+    let gaps = ruling.gaps.iter().map(|&gap| Anomaly {
+        inconclusive: true,
+        ..gap.clone()
+    });
+    // The user's checker may reuse the name of a built-in kind, whose explanation would not apply.
+    let (from_checker, built_in): (Vec<Anomaly>, Vec<Anomaly>) = ruling
+        .reasons
+        .iter()
+        .map(describe)
+        .chain(gaps)
+        .partition(|anomaly| anomaly.from_checker);
+
+    // Values whose loss is excused would be explained as if the nodes had lost them.
+    let mut assessments = ruling.reasons.iter().chain(&ruling.excused);
+    let is_loss_excused =
+        assessments.any(|each| each.anomaly.class == Class::Convergence && each.excuse.is_some());
+    let mut verdict = Verdict {
+        validity: ruling.validity,
+        anomalies: built_in,
+        excused: ruling.excused.iter().map(describe).collect(),
+        warnings: observed.warnings.clone(),
+        missing: if is_loss_excused {
+            Vec::new()
+        } else {
+            observed.missing.clone()
+        },
+        metrics: observed.metrics.clone(),
+        remark: observed.remark.clone(),
+        ..Verdict::valid()
+    };
+
+    let records = Records {
+        history: &run.history,
+        faults: &run.faults,
+        // The causes of missing values take a node that is not checked for one that went down.
+        propagation: if run.membership.is_fixed() && run.frontends.len() == run.nodes.len() {
+            observed.journal.propagation.as_ref()
+        } else {
+            None
+        },
+        requests: &observed.journal.requests,
+        panics: &observed.journal.panics,
+        violations: &run.violations,
+    };
+    // Some causes quote an anomaly, and must not quote its context too.
+    let mut causes = find_causes(&verdict, &records);
+    add_context(run, &records, &mut verdict);
+
+    for anomaly in from_checker {
+        let index = verdict.anomalies.len();
+        causes.push(Cause::unexplained(anomaly.kind.clone(), 1, vec![index]));
+        verdict.anomalies.push(anomaly);
+    }
+    // The first cause represents the run, so it must be one that determines the validity.
+    causes.sort_by_key(|cause| {
+        let first = cause.anomalies.first();
+        first.is_some_and(|&index| verdict.anomalies[index].inconclusive)
+    });
+
+    match ruling.validity {
+        Validity::Valid => {
+            verdict.remark = Some(describe_valid(run, own_checks, observed, &verdict))
+        }
+        Validity::Invalid => damage::annotate(run, &mut verdict, &mut causes),
+        Validity::Unknown => {}
+    }
+    Explanation { verdict, causes }
+}
+
+/// Returns an anomaly with what the records of its node show, and with its excuse.
+fn describe(
+    run: &FinishedRun,
+    journal: &JournalAnalysis,
+    ruling: &Ruling,
+    assessment: &Assessment,
+) -> Anomaly {
+    let mut anomaly = assessment.anomaly.clone();
+    if let Some(node) = anomaly.node {
+        anomaly.node_name = Some(run.nodes[node].to_string());
+        if stalls::is_stall(&anomaly) {
+            add_stall_evidence(run, journal, node, &mut anomaly);
+        }
+    }
+    if anomaly.kind == AnomalyKind::Interrupted
+        && !anomaly.from_checker
+        && let Some(clause) = termination::describe_premature(&ruling.excused)
+    {
+        let _ = write!(anomaly.text, "; {clause}");
+    }
+
+    let Some((_, circumstance)) = assessment.excuse else {
+        return anomaly;
+    };
+    anomaly.excuse = Some(circumstance.kind);
+    anomaly.inconclusive = true;
+
+    // A placeholder follows the anomalies that it stands for, which give the reason.
+    if anomaly.omitted.is_none() {
+        let reason = &circumstance.text;
+        let _ = write!(
+            anomaly.text,
+            "\nthis does not prove a bug, because {reason}"
+        );
+        if let Some(help) = circumstance.help {
+            let _ = write!(anomaly.text, "\nhelp: {help}");
+        }
+    }
+    anomaly
+}
+
+/// Adds the faults on `node`, its first panic and its stacks to the anomaly that reports its stall.
+fn add_stall_evidence(
+    run: &FinishedRun,
+    journal: &JournalAnalysis,
+    node: usize,
+    anomaly: &mut Anomaly,
+) {
+    if let Some(faults) = stalls::describe_faults(anomaly, node, &run.history, &run.faults) {
+        let _ = write!(anomaly.text, ". {faults}");
+    }
+    if let Some(Some(panic)) = journal.panics.get(node) {
+        let heading = ". The first panic or traceback in its stderr:";
+        stderr::append(
+            &mut anomaly.text,
+            heading,
+            &stderr::expand_tabs(&panic.excerpt),
+        );
+        anomaly.crash = panic.crash.clone().map(Box::new);
+    }
+    if anomaly.kind == AnomalyKind::Unresponsive
+        && let Some(stacks) = journal.stacks.get(&node)
+    {
+        let heading = "\nIts stacks at the end of the run, innermost call first:";
+        stderr::append(&mut anomaly.text, heading, stacks);
+    }
+}
+
+/// Adds to each anomaly the path of its value, or else what happened to the cluster meanwhile.
+fn add_context(run: &FinishedRun, records: &Records, verdict: &mut Verdict) {
+    let explanations = missing::explain(verdict, records);
+    for (index, anomaly) in verdict.anomalies.iter_mut().enumerate() {
+        let mut sentences = Vec::new();
+        if let Some(explanation) = explanations.get(&index) {
+            sentences.push(explanation.clone());
+        } else {
+            sentences.extend(takedowns::describe_crash(run, anomaly));
+            sentences.extend(membership::describe_changes(run, anomaly));
+            let faults = missing::describe_faults(run, anomaly);
+            sentences.extend(faults.or_else(|| takedowns::describe(run, anomaly)));
+        }
+        for sentence in sentences {
+            let _ = write!(anomaly.text, "\n{sentence}");
+        }
+    }
+}
+
+/// States what was checked in a valid run.
+fn describe_valid(
+    run: &FinishedRun,
+    own_checks: &OwnChecks,
+    observed: &Observations,
+    verdict: &Verdict,
+) -> String {
+    let up = run.history.nodes.iter().filter(|node| node.checked).count();
+    let frontends = run.frontends.iter();
+    let members = frontends.filter(|&&node| run.membership.contains(node));
+    let reads = FinalReads::Run {
+        up,
+        down: members.count() - up,
+        has_backends: run.frontends.len() < run.nodes.len(),
+    };
+
+    let mut clauses = vec![headline::describe_valid(
+        &*run.workload,
+        &run.history,
+        reads,
+        verdict,
+    )];
+    clauses.extend(observed.model_remark.clone());
+    if let Some(checker) = &own_checks.checker {
+        clauses.push(format!("{} accepted the run", external::subject(checker)));
+    }
+    clauses.extend(rounds::describe(run));
+    clauses.join("; ")
+}

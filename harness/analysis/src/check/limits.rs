@@ -1,0 +1,58 @@
+//! Checks the user's limits on metrics (`--assert`), and shows what is behind a measured value.
+
+use std::fmt::Write as _;
+
+use swelkie_checkers::assertion::Assertion;
+use swelkie_checkers::{Anomaly, History, StaleRead, Validity, Verdict};
+use swelkie_engine::FinishedRun;
+use swelkie_protocol::text::short;
+
+use super::{JournalAnalysis, circumstances};
+
+/// Evaluates `assertion` on the metrics of `found`.
+///
+/// # Errors
+/// Returns the anomaly and its validity, unless the assertion is shown to hold.
+#[expect(clippy::result_large_err, reason = "a run has few limits")]
+pub(super) fn check(
+    run: &FinishedRun,
+    assertion: &Assertion,
+    found: &Verdict,
+    journal: &JournalAnalysis,
+) -> Result<(), (Validity, Anomaly)> {
+    let Err((validity, mut anomaly)) = assertion.evaluate(&found.metrics) else {
+        return Ok(());
+    };
+    anomaly.scope.period = circumstances::until(run, run.milestones.end);
+
+    let history = &run.history;
+    let propagation = journal.propagation.as_ref();
+    let mut sentences = Vec::new();
+    if let Some(stale) = found.stale_reads.get(assertion.name()) {
+        anomaly.value = Some(history.values.text(stale.value).to_owned());
+        sentences.push(describe_stale_read(history, stale));
+        sentences.extend(propagation.and_then(|paths| paths.describe_delay(history, stale)));
+    } else if assertion.name().ends_with(".msgs-per-op")
+        && let Some(propagation) = propagation
+    {
+        sentences.extend(propagation.describe_messages(&found.metrics));
+    }
+    for sentence in sentences {
+        let _ = write!(anomaly.text, ". {sentence}");
+    }
+    Err((validity, anomaly))
+}
+
+/// Says what a stable latency has measured. It follows the figure, and so does not repeat it.
+fn describe_stale_read(history: &History, stale: &StaleRead) -> String {
+    let known = if stale.was_acknowledged {
+        "was acknowledged"
+    } else {
+        "was first read"
+    };
+    format!(
+        "That long after value {} {known}, a read on {} still lacked it",
+        short(history.values.text(stale.value)),
+        history.nodes[history.operations[stale.read].node].name,
+    )
+}

@@ -1,0 +1,148 @@
+//! Collects what happened in a run. Nothing here depends on whether an anomaly counts.
+
+use swelkie_checkers::excuses::Circumstance;
+use swelkie_checkers::node_assertions::EVALUATED;
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Metrics, MissingValue, Verdict, Warning};
+use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_store::report::WorkloadVerdict;
+
+use super::ruling::Gaps;
+use super::{JournalAnalysis, OwnChecks, Requirements};
+use super::{circumstances, exits, external, limits, metrics, termination, unfired};
+use super::{violations, workload};
+
+/// Everything that the checkers, the engine and the user's programs have found in a run.
+pub(super) struct Observations {
+    /// The anomalies, with those that are closest to a bug first.
+    pub anomalies: Vec<Anomaly>,
+    pub circumstances: Vec<Circumstance>,
+    pub gaps: Gaps,
+    pub metrics: Metrics,
+    /// The values that are absent from final reads.
+    pub missing: Vec<MissingValue>,
+    /// The warnings of the checkers.
+    pub warnings: Vec<Warning>,
+    /// The remark of the workload's checker, for the headline.
+    pub remark: Option<String>,
+    /// What the user's model has shown, if it accepted the history.
+    pub model_remark: Option<String>,
+    /// The verdict of the workload's checker alone, or `None` if the workload never started.
+    pub workload_verdict: Option<WorkloadVerdict>,
+    pub journal: JournalAnalysis,
+}
+
+impl Observations {
+    /// Runs all checks. See [`check_run`](super::check_run) for `analyze`.
+    pub(super) fn collect(
+        run: &FinishedRun,
+        requirements: &Requirements,
+        own_checks: &OwnChecks,
+        analyze: impl FnOnce(&Verdict) -> JournalAnalysis,
+    ) -> Observations {
+        let circumstances = circumstances::of_run(run);
+        let has_started = run.milestones.zero.is_some();
+
+        // A failed node assertion comes first, because it is closer to the bug than its consequences.
+        let mut found = check_node_assertions(run)
+            .merge(violations::check(run, requirements))
+            .merge(exits::check(run))
+            .merge(termination::check(run));
+
+        let mut workload_verdict = None;
+        if has_started {
+            let checked = workload::check(run, requirements, &circumstances);
+            found = found.merge(checked.verdict);
+            workload_verdict = Some(checked.summary);
+        }
+        metrics::set(run, &mut found.metrics);
+
+        let mut untested = Vec::from_iter(no_survivor(run));
+        untested.extend(nothing_checked(run, own_checks, &found.metrics));
+
+        let mut model_remark = None;
+        if let Some(output) = &own_checks.model {
+            let mut model = external::model_verdict(output);
+            model_remark = model.remark.take();
+            let is_gap = |each: &mut Anomaly| each.inconclusive && each.kind.is_unexercised();
+            untested.extend(model.anomalies.extract_if(.., is_gap));
+            found = found.merge(model);
+        }
+
+        // The user may limit the metrics of propagation too, so the journal comes before the limits.
+        let journal = analyze(&found);
+        if let Some(propagation) = &journal.propagation {
+            propagation.set_metrics(&run.history, run.workload.name(), &mut found.metrics);
+        }
+        if has_started {
+            for assertion in &requirements.assertions {
+                if let Err((validity, anomaly)) = limits::check(run, assertion, &found, &journal) {
+                    found.add_anomaly(validity, anomaly);
+                }
+            }
+        }
+
+        if let Some(checker) = &own_checks.checker
+            && let Some((validity, anomaly)) = external::finding(checker, &run.nodes)
+        {
+            found.add_anomaly(validity, anomaly);
+        }
+
+        Observations {
+            anomalies: found.anomalies,
+            circumstances,
+            gaps: Gaps {
+                untested,
+                unfired: unfired::check(run),
+            },
+            metrics: found.metrics,
+            missing: found.missing,
+            warnings: found.warnings,
+            remark: found.remark,
+            model_remark,
+            workload_verdict,
+            journal,
+        }
+    }
+}
+
+/// Checks the assertions of the nodes. One that first fails while its node shuts down is about the
+/// final state, and the node cannot know whether it has had the time to converge.
+fn check_node_assertions(run: &FinishedRun) -> Verdict {
+    let end = run.milestones.end;
+    let mut verdict = run.assertions.check();
+    for anomaly in &mut verdict.anomalies {
+        if anomaly.kind == AnomalyKind::NodeAssertion && anomaly.time >= Some(end.nanos()) {
+            anomaly.class = Class::Convergence;
+            anomaly.scope.period = circumstances::until(run, end);
+        }
+    }
+    verdict
+}
+
+/// Returns a gap if no node was left to show that the cluster still works.
+fn no_survivor(run: &FinishedRun) -> Option<Anomaly> {
+    let has_survivor = run.history.nodes.iter().any(|node| node.checked);
+    if has_survivor || run.end_reason != EndReason::Complete {
+        return None;
+    }
+    let text = "no node was left to serve after the faults";
+    Some(Anomaly::new(AnomalyKind::NoProgress, text).with_class(Class::Stall))
+}
+
+/// Returns a gap if neither the workload, nor the nodes, nor the user have checked anything.
+fn nothing_checked(
+    run: &FinishedRun,
+    own_checks: &OwnChecks,
+    metrics: &Metrics,
+) -> Option<Anomaly> {
+    let was_checked = run.workload.schema().is_checked()
+        || metrics.count_of(EVALUATED) > 0
+        || own_checks.checker.is_some()
+        || own_checks.model.is_some();
+    if was_checked {
+        return None;
+    }
+    let text = "the workload has no checks of its own, and no node evaluated an `always` or \
+                `agree` assertion\nhelp: report assertions on stderr, or pass --checker or --model";
+    Some(Anomaly::new(AnomalyKind::NothingChecked, text))
+}

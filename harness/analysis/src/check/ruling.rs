@@ -1,0 +1,144 @@
+//! Derives the validity of a run, and selects the anomalies that are reported as its reasons.
+//!
+//! The validity is the worst that any anomaly or gap implies. The selection cannot change it.
+
+use swelkie_checkers::excuses::{Assessment, Effect};
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity};
+
+/// The ways in which a run has tested less than it should. Any of them makes it at best unknown.
+#[derive(Default)]
+pub(super) struct Gaps {
+    /// The checks that had nothing to judge. Whatever else went wrong may explain that.
+    pub untested: Vec<Anomaly>,
+    /// The faults that never fired. They do not matter once a bug has been found without them.
+    pub unfired: Vec<Anomaly>,
+}
+
+/// The validity of a run, and its reasons.
+pub(super) struct Ruling<'a> {
+    pub validity: Validity,
+    /// The anomalies to report. The first one represents the run, so it determines the validity.
+    pub reasons: Vec<Assessment<'a>>,
+    /// The gaps to report after the reasons.
+    pub gaps: Vec<&'a Anomaly>,
+    /// The excused anomalies that would only dilute the reasons.
+    pub excused: Vec<Assessment<'a>>,
+}
+
+impl<'a> Ruling<'a> {
+    /// `was_unanswered` is `true` if no node replied to any request of the progress phase.
+    pub(super) fn derive(
+        assessments: &[Assessment<'a>],
+        gaps: &'a Gaps,
+        was_unanswered: bool,
+    ) -> Ruling<'a> {
+        let worst = assessments.iter().map(Assessment::validity).min();
+        let worst = worst.unwrap_or(Validity::Valid);
+
+        let gaps: Vec<&Anomaly> = match worst {
+            Validity::Invalid => Vec::new(),
+            Validity::Unknown => gaps.unfired.iter().collect(),
+            Validity::Valid => gaps.untested.iter().chain(&gaps.unfired).collect(),
+        };
+        let validity = if gaps.is_empty() {
+            worst
+        } else {
+            Validity::Unknown
+        };
+
+        let (mut reasons, excused): (Vec<Assessment>, Vec<Assessment>) =
+            assessments.iter().partition(|each| match each.effect() {
+                None => true,
+                Some(Effect::Doubt) => validity != Validity::Invalid,
+                Some(Effect::Expected | Effect::Premature) => false,
+            });
+        // A possible bug says more than the reason why a check could not decide.
+        reasons.sort_by_key(|each| each.anomaly.inconclusive);
+
+        // A majority need not work if even all nodes together do not, and a stall without any
+        // replies says only that a node has hung.
+        let has_violation = |kind| {
+            let mut all = assessments.iter();
+            all.any(|each| each.anomaly.kind == kind && each.validity() == Validity::Invalid)
+        };
+        let repeats_stall = has_violation(AnomalyKind::NoProgress);
+        let repeats_silence = was_unanswered && has_violation(AnomalyKind::Unresponsive);
+        reasons.retain(|each| match (each.anomaly.class, &each.anomaly.kind) {
+            (Class::Stall, AnomalyKind::NoProgress) => !repeats_silence,
+            (Class::Stall, _) => !repeats_stall,
+            _ => true,
+        });
+
+        Ruling {
+            validity,
+            reasons,
+            gaps,
+            excused,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_checkers::excuses::{self, Circumstance, CircumstanceKind, Scope, WHOLE_RUN};
+
+    use super::*;
+
+    /// Returns the validity and the reported kinds of a run with the given anomalies and gaps.
+    fn rule(names: &[&str]) -> (Validity, String) {
+        let mut anomalies = Vec::new();
+        let mut gaps = Gaps::default();
+        for &name in names {
+            let mut anomaly = Anomaly::new(name, "");
+            anomaly.scope = Scope::of_node(0, WHOLE_RUN);
+            anomaly.inconclusive = name == "undecided";
+            match name {
+                "untested" => gaps.untested.push(anomaly),
+                "unfired" => gaps.unfired.push(anomaly),
+                "expected" => anomalies.push(anomaly.with_class(Class::Exit)),
+                "doubted" => anomalies.push(anomaly.with_class(Class::Stall)),
+                _ => anomalies.push(anomaly),
+            }
+        }
+        let circumstances = [CircumstanceKind::Supervised, CircumstanceKind::Throttled]
+            .map(|kind| Circumstance::new(kind, WHOLE_RUN, "").with_node(0));
+
+        let ruling = Ruling::derive(&excuses::apply(&anomalies, &circumstances), &gaps, false);
+        let reasons = ruling.reasons.iter().map(|each| each.anomaly);
+        let kinds: Vec<&str> = reasons
+            .chain(ruling.gaps)
+            .map(|anomaly| anomaly.kind.as_str())
+            .collect();
+        (ruling.validity, kinds.join(" "))
+    }
+
+    #[test]
+    fn violation_comes_first_and_is_not_diluted() {
+        let all = [
+            "undecided",
+            "doubted",
+            "expected",
+            "bug",
+            "untested",
+            "unfired",
+        ];
+        assert_eq!(rule(&all), (Validity::Invalid, "bug undecided".to_owned()));
+    }
+
+    #[test]
+    fn possible_bug_represents_an_unknown_run() {
+        assert_eq!(
+            rule(&["undecided", "doubted", "untested", "unfired"]),
+            (Validity::Unknown, "doubted undecided unfired".to_owned())
+        );
+    }
+
+    #[test]
+    fn expected_exit_does_not_hide_that_nothing_was_tested() {
+        assert_eq!(rule(&["expected"]), (Validity::Valid, String::new()));
+        assert_eq!(
+            rule(&["expected", "untested"]),
+            (Validity::Unknown, "untested".to_owned())
+        );
+    }
+}
