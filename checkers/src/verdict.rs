@@ -66,11 +66,19 @@ pub struct Anomaly {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub excuse: Option<CircumstanceKind>,
     /// The class, which decides what can excuse the anomaly.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub class: Class,
+    /// `true` if the user's checker reported the anomaly. Its kind is then only a name, which may
+    /// equal that of a built-in kind.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub from_checker: bool,
     /// The nodes and the period that an excuse must concern.
     #[serde(skip)]
     pub scope: Scope,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl Anomaly {
@@ -92,6 +100,7 @@ impl Anomaly {
             inconclusive: false,
             excuse: None,
             class: Class::Safety,
+            from_checker: false,
             scope: Scope::default(),
         }
     }

@@ -23,7 +23,7 @@ use table::TABLE;
 pub const WHOLE_RUN: RangeInclusive<Nanos> = 0..=Nanos::MAX;
 
 /// A group of anomalies that have the same excuses.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Class {
     /// What no circumstance explains, such as a duplicate id, a protocol violation or a segfault.

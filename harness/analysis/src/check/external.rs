@@ -43,10 +43,10 @@ pub(super) fn finding(output: &CheckerOutput, nodes: &[NodeId]) -> Option<(Valid
         }
         _ => Finding::cut_short(&output.end, "finish"),
     };
-    Some((
-        finding.validity,
-        finding.into_anomaly(&subject(output), output),
-    ))
+    let validity = finding.validity;
+    let mut anomaly = finding.into_anomaly(&subject(output), output);
+    anomaly.from_checker = true;
+    Some((validity, anomaly))
 }
 
 /// Returns the verdict of a model, which is unknown if the program failed.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::FaultKind;
 use swelkie_analysis::propagation::{Propagation, Selection};
-use swelkie_checkers::excuses::{Class, Scope};
+use swelkie_checkers::excuses::Scope;
 use swelkie_protocol::Time;
 use swelkie_store::archive::*;
 use swelkie_store::report::Report;
@@ -167,7 +167,6 @@ fn report_round_trips() {
         let mut report = report.clone();
         for anomaly in &mut report.anomalies {
             anomaly.node = None;
-            anomaly.class = Class::default();
             anomaly.scope = Scope::default();
         }
         for fault in &mut report.faults {

@@ -15,15 +15,16 @@ use swelkie_store::report::{Cause, Reason, Report};
 
 use super::hazard::Hazard;
 
-/// The kinds of anomaly that say that the cluster did too little, rather than something wrong. They
-/// often follow from another failure of the same run. The most specific kind is first.
-const LIVENESS_KINDS: [AnomalyKind; 5] = [
-    AnomalyKind::Unresponsive,
-    AnomalyKind::NoProgress,
-    AnomalyKind::Unavailable,
-    AnomalyKind::Assertion,
-    AnomalyKind::NeverSucceeded,
-];
+/// How bad a failure is, from worst to mildest. It follows from the [`Class`] of the failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Severity {
+    Safety,
+    /// The final state is wrong. That is a failure of liveness, but may mean that data is lost.
+    Divergence,
+    Crash,
+    /// Any other failure of liveness. It often follows from another failure of the same run.
+    Unavailability,
+}
 
 /// A group of anomalies among which the kind rarely tells two bugs apart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +53,9 @@ pub(super) struct Failure {
     pub may_be_late: bool,
     /// The longer recovery time that did not resolve the failure, if one was tried.
     pub outlasted_recovery: Option<Duration>,
+    class: Class,
+    /// `true` if the user's checker reported the failure.
+    from_checker: bool,
     reason: Option<Reason>,
     family: Family,
     /// The name of the node assertion that failed.
@@ -61,35 +65,39 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    /// Returns the safety violations of a run or, if it has none, one violation of liveness. A
-    /// partial failure may be harmless, so it hides neither.
+    /// Returns the failures of a run, but only one of unavailability, and only if nothing worse has
+    /// happened. A partial failure may be harmless, so it hides nothing.
     pub(super) fn reportable(report: &Report) -> Vec<Failure> {
-        let (liveness, mut failures): (Vec<_>, Vec<_>) =
-            Failure::all(report).partition(Failure::is_liveness);
+        let (outages, mut failures): (Vec<_>, Vec<_>) = Failure::all(report)
+            .partition(|failure| failure.is_unavailability() && !failure.is_partial());
         if failures.iter().all(Failure::is_partial) {
-            failures.extend(liveness.into_iter().min_by_key(Failure::liveness_rank));
+            failures.extend(outages.into_iter().min_by_key(Failure::vagueness));
         }
         failures
     }
 
     /// Returns `true` for a [partial failure](ViolationKind::is_partial_failure).
     pub(super) fn is_partial(&self) -> bool {
-        self.is_dead_thread() || self.family == Family::Kind(ViolationKind::NotServing.into())
+        self.is_dead_thread() || self.is_violation(ViolationKind::NotServing)
     }
 
     fn is_dead_thread(&self) -> bool {
-        self.family == Family::Kind(ViolationKind::DeadThread.into())
+        self.is_violation(ViolationKind::DeadThread)
+    }
+
+    fn is_violation(&self, kind: ViolationKind) -> bool {
+        !self.from_checker && self.family == Family::Kind(kind.into())
     }
 
     /// Returns `true` if a process or one of its threads has died.
     pub(super) fn is_crash(&self) -> bool {
         self.is_process_crash()
-            || (self.crash.is_some() && !self.is_liveness())
+            || (self.crash.is_some() && !self.class.is_liveness())
             || self.is_dead_thread()
     }
 
     pub(super) fn is_process_crash(&self) -> bool {
-        self.family == Family::Kind(ViolationKind::Crashed.into())
+        self.is_violation(ViolationKind::Crashed)
     }
 
     /// Returns `true` if the failure identifies a place in the node's code.
@@ -119,19 +127,26 @@ impl Failure {
     }
 
     fn is_graver_than(&self, other: &Failure) -> bool {
-        other.is_liveness() && !self.is_liveness()
+        other.is_unavailability() && !self.is_unavailability()
     }
 
     /// Creates the failure of a kind of anomaly without a proved cause.
     #[cfg(test)]
     pub(super) fn of_kind(kind: &str) -> Failure {
+        let class = match AnomalyKind::from(kind) {
+            AnomalyKind::Lost => Class::Convergence,
+            AnomalyKind::NoProgress => Class::Stall,
+            _ => Class::Safety,
+        };
         Failure {
             key: kind.to_owned(),
             rank: 0,
             is_explained: false,
             hazard: None,
-            may_be_late: false,
+            may_be_late: class == Class::Convergence,
             outlasted_recovery: None,
+            class,
+            from_checker: false,
             reason: None,
             family: Family::Kind(kind.into()),
             assertion: None,
@@ -148,6 +163,8 @@ impl Failure {
             hazard: None,
             may_be_late: may_be_late(cause, report),
             outlasted_recovery: None,
+            class: class_of(cause, report),
+            from_checker: anomalies_of(cause, report).any(|anomaly| anomaly.from_checker),
             reason: cause.reason,
             family: Family::of(cause, report),
             assertion: anomalies_of(cause, report).find_map(|anomaly| anomaly.assertion.clone()),
@@ -155,12 +172,27 @@ impl Failure {
         })
     }
 
-    /// Returns the position of the failure's kind in [`LIVENESS_KINDS`].
-    fn liveness_rank(&self) -> Option<usize> {
-        let Family::Kind(kind) = &self.family else {
-            return None;
-        };
-        LIVENESS_KINDS.iter().position(|known| known == kind)
+    pub(super) fn severity(&self) -> Severity {
+        // A segfault has the class `Safety`, because nothing excuses it.
+        if self.is_crash() || matches!(self.class, Class::Exit | Class::Panic) {
+            Severity::Crash
+        } else if self.class == Class::Convergence {
+            Severity::Divergence
+        } else if self.class.is_liveness() {
+            Severity::Unavailability
+        } else {
+            Severity::Safety
+        }
+    }
+
+    /// Orders the failures of unavailability. One that names a node says more than a stall of the
+    /// cluster, which says more than a low number of successes.
+    fn vagueness(&self) -> u8 {
+        match self.class {
+            Class::Timeout | Class::Silence => 0,
+            Class::Stall => 1,
+            _ => 2,
+        }
     }
 
     /// Returns `true` if the failure only shows that a node which stores nothing restarts empty.
@@ -168,15 +200,15 @@ impl Failure {
         self.hazard == Some(Hazard::DisklessCrash)
     }
 
-    pub(super) fn is_liveness(&self) -> bool {
-        self.liveness_rank().is_some()
+    pub(super) fn is_unavailability(&self) -> bool {
+        self.severity() == Severity::Unavailability
     }
 
     /// Returns the hazard that the search avoids once it has seen this failure.
     pub(super) fn avoided_hazard(&self) -> Option<Hazard> {
         match self.hazard? {
             // Many nodes wait forever for a lost reply. That must not hide what late replies do.
-            Hazard::ServiceFault if self.is_liveness() => None,
+            Hazard::ServiceFault if self.is_unavailability() => None,
             hazard => Some(hazard),
         }
     }
@@ -226,10 +258,10 @@ impl Failure {
             // A node that restarts empty can show any anomaly, and all have this one cause.
             // Crashes at different places in its code are still told apart.
             Some(Hazard::DisklessCrash) => {
-                self.is_liveness() == other.is_liveness() && self.crash == other.crash
+                self.is_unavailability() == other.is_unavailability() && self.crash == other.crash
             }
             // A node that waits for a lost reply can show any violation of liveness.
-            Some(Hazard::ServiceFault) if self.is_liveness() => other.is_liveness(),
+            Some(Hazard::ServiceFault) if self.is_unavailability() => other.is_unavailability(),
             Some(Hazard::Duplication | Hazard::ServiceFault) | None => self.key == other.key,
         }
     }
@@ -257,7 +289,7 @@ impl Failure {
 
 /// Returns `true` if a run has a failure that no lack of time can explain.
 pub(in crate::search) fn violates_safety(report: &Report) -> bool {
-    Failure::all(report).any(|failure| !failure.may_be_late && !failure.is_liveness())
+    Failure::all(report).any(|failure| !failure.may_be_late && !failure.class.is_liveness())
 }
 
 fn anomalies_of<'a>(cause: &'a Cause, report: &'a Report) -> impl Iterator<Item = &'a Anomaly> {
@@ -267,22 +299,27 @@ fn anomalies_of<'a>(cause: &'a Cause, report: &'a Report) -> impl Iterator<Item 
         .filter_map(|&index| report.anomalies.get(index))
 }
 
+/// Returns the class of a cause. It is one of liveness only if all of its anomalies are.
+fn class_of(cause: &Cause, report: &Report) -> Class {
+    anomalies_of(cause, report)
+        .filter(|anomaly| !anomaly.inconclusive)
+        .map(|anomaly| anomaly.class)
+        .min_by_key(|&class| (class.is_liveness(), class != Class::Convergence))
+        // A cause without listed anomalies explains missing values beyond the first few.
+        .unwrap_or(Class::Convergence)
+}
+
 /// Returns `true` if all anomalies of `cause` may concern only the state at the end of the run.
 fn may_be_late(cause: &Cause, report: &Report) -> bool {
-    // The finding of the user's checker comes last. Only a fixed recovery waits on its behalf.
-    let spec = &report.spec;
-    let is_last = cause
-        .anomalies
-        .iter()
-        .any(|index| index + 1 == report.anomalies.len());
-    let may_be_from_checker = spec.checker.is_some() && is_last;
-
-    (may_be_from_checker && spec.recovery().fixed)
-        || anomalies_of(cause, report).all(|anomaly| {
-            // The recovery time is also the time that a majority gets to notice a fault.
-            matches!(anomaly.class, Class::Convergence | Class::Silence)
-                || anomaly.kind == AnomalyKind::Unavailable
-        })
+    anomalies_of(cause, report).all(|anomaly| {
+        // Only a fixed recovery waits on behalf of the user's checker.
+        if anomaly.from_checker {
+            return report.spec.recovery().fixed;
+        }
+        // The recovery time is also the time that a majority gets to notice a fault.
+        matches!(anomaly.class, Class::Convergence | Class::Silence)
+            || anomaly.kind == AnomalyKind::Unavailable
+    })
 }
 
 fn crash_of(cause: &Cause, report: &Report) -> Option<Crash> {
@@ -306,5 +343,61 @@ impl Family {
             }
             None => Family::Kind(anomaly.kind.clone()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_spec::RunSpec;
+    use swelkie_store::report::RunInfo;
+
+    use super::*;
+
+    /// Returns the reportable failures of a stored run with one cause for each of the `anomalies`.
+    fn stored_failures(anomalies: Vec<Anomaly>) -> Vec<Failure> {
+        let spec = RunSpec {
+            recovery_fixed: Some(true),
+            ..RunSpec::builder("g-set").build()
+        };
+        let mut report = Report::in_progress(spec, RunInfo::default());
+        report.exit_status = ExitStatus::Failure;
+        for (index, anomaly) in anomalies.iter().enumerate() {
+            let cause = Cause::unexplained(anomaly.kind.clone(), 1, vec![index]);
+            report.causes.push(cause);
+        }
+        report.anomalies = anomalies;
+
+        let stored = Report::from_json(report.to_json().unwrap().as_bytes()).unwrap();
+        Failure::reportable(&stored)
+    }
+
+    #[test]
+    fn checker_is_recognized_at_any_position_and_under_any_name() {
+        let mut rejection = Anomaly::new("crashed", "");
+        rejection.from_checker = true;
+        let duplicate = Anomaly::new("duplicate", "");
+
+        for anomalies in [
+            vec![rejection.clone(), duplicate.clone()],
+            vec![duplicate, rejection],
+        ] {
+            let failures = stored_failures(anomalies);
+            assert_eq!(failures.len(), 2);
+            for failure in failures {
+                assert_eq!(failure.may_be_late, failure.key == "crashed");
+                assert_eq!(failure.severity(), Severity::Safety);
+            }
+        }
+    }
+
+    #[test]
+    fn class_decides_what_is_liveness() {
+        let shortfall = Anomaly::new("too-few", "").with_class(Class::Shortfall);
+        let stall = Anomaly::new("stuck", "").with_class(Class::Stall);
+        let failures = stored_failures(vec![shortfall, stall.clone()]);
+        assert!(failures.iter().map(|failure| &failure.key).eq(["stuck"]));
+
+        let failures = stored_failures(vec![stall, Anomaly::new("wrong", "")]);
+        assert!(failures.iter().map(|failure| &failure.key).eq(["wrong"]));
     }
 }

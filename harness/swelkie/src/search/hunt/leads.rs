@@ -120,7 +120,7 @@ pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
         let failure = group.failure();
         (
             failure.hazard.is_some(),
-            failure.is_liveness(),
+            failure.is_unavailability(),
             !failure.is_explained,
             group.first_run(),
             failure.rank,
@@ -219,10 +219,7 @@ mod tests {
         let report = Report::in_progress(RunSpec::default(), RunInfo::default());
         let mut leads = Vec::new();
         for (stage, kinds) in runs.iter().enumerate() {
-            let mut failures = kinds.split_whitespace().map(Failure::of_kind).collect_vec();
-            for failure in &mut failures {
-                failure.may_be_late = failure.key == "lost";
-            }
+            let failures = kinds.split_whitespace().map(Failure::of_kind).collect_vec();
             record(
                 &mut leads,
                 failures,
