@@ -13,7 +13,6 @@ use swelkie_protocol::text::{alternatives, short};
 use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_percent};
 
 use crate::catalog::{MEDIAN, MetricCatalog, MetricKind, nearest};
-use crate::excuses::Class;
 use crate::kinds::AnomalyKind;
 use crate::metrics::{Metric, Metrics};
 use crate::verdict::{Anomaly, Validity};
@@ -347,7 +346,7 @@ impl Assertion {
         let text = format!("`{}` does not hold: measured {measured}", short(&self.text));
         Err((
             Validity::Invalid,
-            Anomaly::new(AnomalyKind::Assertion, text).with_class(Class::Shortfall),
+            Anomaly::new(AnomalyKind::Assertion, text),
         ))
     }
 
@@ -355,7 +354,7 @@ impl Assertion {
         let text = format!("`{}` cannot be evaluated: {reason}", short(&self.text));
         (
             Validity::Unknown,
-            Anomaly::new(AnomalyKind::Assertion, text).with_class(Class::Shortfall),
+            Anomaly::new(AnomalyKind::Assertion, text),
         )
     }
 

@@ -9,7 +9,6 @@ use swelkie_protocol::text::short;
 use swelkie_protocol::units::{UnitError, parse_fraction};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::excuses::Class;
 use crate::history::{History, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::metrics::Metric;
@@ -83,8 +82,7 @@ pub fn check(history: &History, required: &[Availability]) -> Verdict {
     if tally.completed() == 0 {
         if required.is_some() {
             let text = "no operation completed, so availability cannot be checked";
-            let anomaly =
-                Anomaly::new(AnomalyKind::NoOperations, text).with_class(Class::Shortfall);
+            let anomaly = Anomaly::new(AnomalyKind::NoOperations, text);
             verdict.add_anomaly(Validity::Unknown, anomaly);
         }
         return verdict;
@@ -160,7 +158,6 @@ fn unavailable(history: &History, tally: Tally, required: f64) -> Anomaly {
         history.when("at", first.invoked),
     );
     Anomaly::new(AnomalyKind::Unavailable, text)
-        .with_class(Class::Shortfall)
         .with_time(first.invoked)
         .with_operations(tally.failed.listed(MAX_EXAMPLES).iter().copied())
 }

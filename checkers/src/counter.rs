@@ -19,7 +19,6 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
@@ -282,7 +281,6 @@ fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -
         .with_node(history, read.node)
         .with_time(read.end_time())
         .with_operations([index])
-        .with_class(Class::Convergence)
 }
 
 /// Reports the reads that are out of bounds, unless they only repeat one of the `wrong_sums` of the
@@ -341,6 +339,40 @@ fn check_bounds(
                 .with_operations([index])
         },
     );
+}
+
+/// Returns `true` if a final read lacks an add that a read of any node had reflected before it began:
+/// no further adds lead from the earlier result to the final one.
+#[must_use]
+pub fn has_regressed(history: &History) -> bool {
+    let mut further = Interval { low: 0, high: 0 };
+    for add in &history.operations {
+        if let ("add", &Value::Int(delta)) = (add.f, &add.input)
+            && add.outcome != Outcome::Fail
+        {
+            further.low += i128::from(delta.min(0));
+            further.high += i128::from(delta.max(0));
+        }
+    }
+
+    // Each entry has the sums that can follow all reads in a prefix of the completions.
+    let mut possible = vec![Interval {
+        low: i128::MIN,
+        high: i128::MAX,
+    }];
+    for (rank, (_, read)) in history.completed().enumerate() {
+        let mut next = possible[rank];
+        if let ("read", &Value::Int(value)) = (read.f, &read.output) {
+            let is_checked = read.phase == Phase::Final && history.nodes[read.node].checked;
+            if is_checked && !possible[read.prior_completions].contains(value) {
+                return true;
+            }
+            next.low = next.low.max(i128::from(value) + further.low);
+            next.high = next.high.min(i128::from(value) + further.high);
+        }
+        possible.push(next);
+    }
+    false
 }
 
 /// Counts the reads that are lower than the previous read of the same incarnation of a node.
@@ -613,6 +645,25 @@ mod tests {
         register_metrics(&mut catalog, "g-counter");
         for (name, &metric) in &verdict.metrics.0 {
             assert_eq!(catalog.find(name), Some(metric.into()), "{name}");
+        }
+    }
+
+    #[test]
+    fn final_read_has_regressed_if_no_adds_lead_to_it_from_an_earlier_read() {
+        for (delta, earlier, last, expected) in [
+            (1, ok(3, 4), 3, false),
+            (1, ok(3, 4), 1, true),
+            (1, ok(3, 10), 1, false),
+            (-1, ok(3, 4), 2, false),
+            (-1, ok(3, 4), 0, true),
+        ] {
+            let mut builder = HistoryBuilder::new(2);
+            add(&mut builder, 3, pending(1));
+            add(&mut builder, delta, pending(1));
+            add(&mut builder, -5, fail(1, 2));
+            builder.read_counter(0, Phase::Main, earlier, 3);
+            builder.read_counter(1, Phase::Final, ok(9, 11), last);
+            assert_eq!(has_regressed(&builder.build()), expected, "{delta} {last}");
         }
     }
 

@@ -14,7 +14,6 @@ use std::collections::BTreeMap;
 
 use swelkie_protocol::text::{counted, short};
 
-use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::{Anomaly, Validity, Verdict};
@@ -211,7 +210,7 @@ fn tested_nothing(problem: &str, failed: usize, source: Source) -> Anomaly {
         _ => counted(failed as u64, "operation failed", "operations failed"),
     };
     let text = format!("{problem}, so the run tested nothing; {advice}");
-    Anomaly::new(AnomalyKind::NoOperations, text).with_class(Class::Shortfall)
+    Anomaly::new(AnomalyKind::NoOperations, text)
 }
 
 /// Checks that a write and a read succeeded. Unlike [`check`], tolerates a kind of operation that
@@ -308,7 +307,6 @@ fn describe_attempts(history: &History, count: usize, detail: &str, examples: &[
     );
 
     Anomaly::new(AnomalyKind::NeverSucceeded, text)
-        .with_class(Class::Shortfall)
         .with_time(example.invoked)
         .with_operations(examples.iter().copied().take(EXAMPLES))
 }

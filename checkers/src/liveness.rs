@@ -13,7 +13,7 @@
 
 use swelkie_protocol::text::{excerpt, short};
 
-use crate::excuses::{Class, Scope};
+use crate::excuses::Scope;
 use crate::history::{History, Nanos, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::verdict::{Anomaly, MAX_EXAMPLES, Validity, Verdict};
@@ -125,7 +125,7 @@ pub(crate) fn check_with_final_reads(history: &History, verdict: &mut Verdict) {
 
     if history.checked_nodes().next().is_none() {
         let text = "no node was left to read after recovery, so the final state cannot be checked";
-        let anomaly = Anomaly::new(AnomalyKind::NoFinalRead, text).with_class(Class::Silence);
+        let anomaly = Anomaly::new(AnomalyKind::NoFinalRead, text);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
 }
@@ -152,10 +152,7 @@ fn check_nodes(
             continue;
         };
         anomaly.scope = Scope::of_node(node, history.nodes[node].last_served..=Nanos::MAX);
-        verdict.add_anomaly(
-            validity,
-            anomaly.with_node(history, node).with_class(Class::Silence),
-        );
+        verdict.add_anomaly(validity, anomaly.with_node(history, node));
     }
 }
 

@@ -77,8 +77,10 @@ impl Anomaly {
     /// Creates an anomaly. Use the `with_*` methods to attach evidence.
     #[must_use]
     pub fn new(kind: impl Into<AnomalyKind>, text: impl Into<String>) -> Anomaly {
+        let kind = kind.into();
         Anomaly {
-            kind: kind.into(),
+            class: Class::of(&kind),
+            kind,
             text: text.into(),
             value: None,
             node: None,
@@ -91,7 +93,6 @@ impl Anomaly {
             omitted: None,
             inconclusive: false,
             excuse: None,
-            class: Class::Safety,
             scope: Scope::default(),
         }
     }
@@ -102,7 +103,7 @@ impl Anomaly {
         self.omitted.unwrap_or(1)
     }
 
-    /// Sets the class of an anomaly that is not a violation of safety.
+    /// Sets the class, if it does not follow from the anomaly's kind.
     #[must_use]
     pub fn with_class(mut self, class: Class) -> Anomaly {
         self.class = class;
@@ -319,10 +320,8 @@ impl Verdict {
 
         let text =
             format!("and {omitted} more of this kind; the metric {metric} counts all of them");
-        let class = self.anomalies.last().map(|last| last.class);
         let placeholder = Anomaly {
             omitted: Some(omitted as u64),
-            class: class.unwrap_or_default(),
             ..Anomaly::new(kind, text)
         };
         self.add_anomaly(Validity::Invalid, placeholder);
@@ -377,7 +376,7 @@ mod tests {
     #[test]
     fn placeholder_has_the_class_of_the_anomalies_that_it_represents() {
         let mut verdict = Verdict::valid();
-        let lost = Anomaly::new("lost", "").with_class(Class::Convergence);
+        let lost = Anomaly::new("lost", "");
         verdict.add_anomaly(Validity::Invalid, lost);
         verdict.add_omitted(AnomalyKind::Lost, 3, "broadcast.anomalies.lost");
         verdict.add_omitted_without_metric(3);

@@ -188,6 +188,10 @@ impl Workload for Counter {
         verdict
     }
 
+    fn has_regressed(&self, history: &History) -> bool {
+        counter::has_regressed(history)
+    }
+
     /// Checks the final reads or, if there are none, the last successful read after all adds. If no
     /// read may be stale, the history can do without both.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {

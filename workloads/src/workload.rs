@@ -209,6 +209,13 @@ pub trait Workload: Send {
     /// Checks the history for anomalies. The caller checks that it exercised the workload.
     fn check(&self, history: &History) -> Verdict;
 
+    /// Returns `true` if a final read provably lacks a write that an earlier read reflected, although
+    /// [`check`](Workload::check) would accept that for a write that was never acknowledged.
+    fn has_regressed(&self, history: &History) -> bool {
+        let _ = history;
+        false
+    }
+
     /// Checks a history that was read from a file, and may lack facts that a run knows.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
         self.check(imported.history)

@@ -8,7 +8,6 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, excerpt, list};
 
 use super::{BALANCES_CHARS, Balances, FinalReads, Read, Rules, TRANSFER, Transfer};
-use crate::excuses::Class;
 use crate::history::{History, Outcome, Phase};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
@@ -101,7 +100,6 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
 
 fn anomaly(history: &History, read: &Read, problem: &str) -> Anomaly {
     read.anomaly(history, AnomalyKind::WrongBalances, problem)
-        .with_class(Class::Convergence)
 }
 
 /// Names the checked nodes without a final read. Followers may refuse, so one read is enough.
@@ -119,7 +117,7 @@ fn report_unread_nodes(history: &History, final_reads: &[&Read], verdict: &mut V
                 liveness::describe_error(last)
             );
         }
-        let anomaly = Anomaly::new(AnomalyKind::NoFinalRead, text).with_class(Class::Silence);
+        let anomaly = Anomaly::new(AnomalyKind::NoFinalRead, text);
         verdict.add_anomaly(Validity::Unknown, anomaly);
         return;
     }

@@ -27,7 +27,6 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{excerpt, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::index::Index;
 use crate::kinds::AnomalyKind;
@@ -462,7 +461,7 @@ fn check_exercised(history: &History, rules: &Rules, reads: &[Read], verdict: &m
         .map(Balances::amounts);
     if states.all_equal() {
         let text = "all reads returned the same balances, so no transfer was seen to take effect";
-        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).with_class(Class::Shortfall);
+        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     } else if concurrent == 0 {
         verdict.warn(

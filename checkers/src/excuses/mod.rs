@@ -16,6 +16,7 @@ use std::ops::RangeInclusive;
 use serde::{Deserialize, Serialize};
 
 use crate::history::Nanos;
+use crate::kinds::AnomalyKind;
 use crate::verdict::{Anomaly, Validity, Verdict};
 use table::TABLE;
 
@@ -46,6 +47,14 @@ pub enum Class {
 }
 
 impl Class {
+    /// Returns the class that the anomalies of a `kind` have, unless they are given another.
+    pub(crate) fn of(kind: &AnomalyKind) -> Class {
+        let row = table::CLASSES
+            .iter()
+            .find(|(_, kinds)| kinds.contains(kind));
+        row.map_or(Class::Safety, |&(class, _)| class)
+    }
+
     /// Returns `true` if the nodes did too little, rather than something wrong.
     #[must_use]
     pub fn is_liveness(self) -> bool {
@@ -94,10 +103,13 @@ pub enum CircumstanceKind {
     Corrupted,
     /// The other nodes may need the corrupted node, because no undamaged majority has to suffice.
     CorruptedPeer,
-    /// The node is corrupted, and its cluster is too small to have a minority.
+    /// The node is corrupted, and its cluster cannot spare it.
     CorruptedQuorum,
-    /// Nothing is missing but what was acknowledged by corrupted nodes that have stopped working.
+    /// Nothing is missing but what only corrupted nodes that have stopped working are known to have had.
     OnlyCopy,
+    /// Like `OnlyCopy`, but some values are also missing because the topology has no path around those
+    /// nodes.
+    NoPath,
     /// A fault has recently made a write or a sync of the node fail.
     DiskError,
     /// The removal of the node has been requested.
@@ -122,6 +134,8 @@ pub enum CircumstanceKind {
     SharedHost,
     /// The node tried to reach an address that the simulation lacks, and no fault had any effect.
     UnreachableAddress,
+    /// Like `UnreachableAddress`, and the nodes are not known to agree on their final state.
+    UnreachableState,
     /// The node's adapter is failing, and has attempted no connection since its server restarted.
     NoReconnect,
     /// The node's adapter does not reply, and may have hung instead of its server.

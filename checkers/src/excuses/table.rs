@@ -2,18 +2,66 @@
 
 use super::CircumstanceKind::{
     self, AllAdaptersSilent, Corrupted, CorruptedPeer, CorruptedQuorum, DiskError, EarlierOutage,
-    EndedEarly, Joining, Leaving, LineDiscarded, Live, MessageLoss, NoReconnect, NodeDown,
+    EndedEarly, Joining, Leaving, LineDiscarded, Live, MessageLoss, NoPath, NoReconnect, NodeDown,
     OnlyCopy, PeerDown, RespondsToPeers, SharedHost, SilentAdapter, StoresNothing, Supervised,
-    Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress, Wiped,
+    Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress, UnreachableState, Wiped,
 };
 use super::Class::{self, Convergence, Exit, Panic, Shortfall, Silence, Stall, Timeout};
 use super::Effect::{self, Doubt, Expected, Premature};
 use super::{Circumstance, Scope};
+use crate::kinds::AnomalyKind::{self, Violation};
+use crate::violation_kind::ViolationKind;
 use Nodes::{Any, Own};
 use Timing::{AtEnd, During};
 
 pub(super) const LIVENESS: &[Class] = &[Convergence, Silence, Stall, Shortfall, Timeout];
 const UNAVAILABILITY: &[Class] = &[Silence, Stall, Shortfall, Timeout];
+
+/// The kinds of anomaly in each class. All others are violations of safety.
+pub(super) const CLASSES: &[(Class, &[AnomalyKind])] = &[
+    (
+        Convergence,
+        &[
+            AnomalyKind::Lost,
+            AnomalyKind::Partial,
+            AnomalyKind::WrongSum,
+            AnomalyKind::WrongBalances,
+            AnomalyKind::Unseen,
+            AnomalyKind::NotPolled,
+            AnomalyKind::IncompleteDrain,
+        ],
+    ),
+    (
+        Silence,
+        &[AnomalyKind::Unresponsive, AnomalyKind::NoFinalRead],
+    ),
+    (Stall, &[AnomalyKind::NoProgress]),
+    (
+        Shortfall,
+        &[
+            AnomalyKind::Assertion,
+            AnomalyKind::NoOperations,
+            AnomalyKind::NeverSucceeded,
+            AnomalyKind::Unavailable,
+            Violation(ViolationKind::NotServing),
+        ],
+    ),
+    (
+        Timeout,
+        &[
+            Violation(ViolationKind::InitTimeout),
+            Violation(ViolationKind::TopologyTimeout),
+        ],
+    ),
+    (
+        Exit,
+        &[
+            Violation(ViolationKind::InitRejected),
+            Violation(ViolationKind::TopologyRejected),
+        ],
+    ),
+    (Panic, &[Violation(ViolationKind::DeadThread)]),
+];
 
 /// If several rows apply, the first one counts.
 #[rustfmt::skip]
@@ -27,13 +75,15 @@ pub(super) const TABLE: &[Row] = &[
     row(CorruptedPeer,      UNAVAILABILITY,                     Any, AtEnd,  Doubt),
     row(CorruptedQuorum,    &[Exit, Panic],                     Any, AtEnd,  Doubt),
     row(OnlyCopy,           &[Convergence],                     Any, AtEnd,  Doubt),
+    row(NoPath,             &[Convergence],                     Any, AtEnd,  Doubt),
     row(NodeDown,           &[Stall],                           Own, AtEnd,  Doubt),
     row(UncertainMember,    &[Stall],                           Any, AtEnd,  Doubt),
     row(LineDiscarded,      LIVENESS,                           Any, During, Doubt),
     row(PeerDown,           &[Silence],                         Own, During, Doubt),
     row(PeerDown,           &[Timeout, Exit],                   Own, AtEnd,  Doubt),
-    row(UnreachableAddress, LIVENESS,                           Any, During, Doubt),
+    row(UnreachableAddress, UNAVAILABILITY,                     Any, During, Doubt),
     row(UnreachableAddress, &[Exit, Panic],                     Own, During, Doubt),
+    row(UnreachableState,   &[Convergence],                     Any, During, Doubt),
     row(NoReconnect,        &[Silence, Stall, Shortfall],       Own, AtEnd,  Doubt),
     row(SilentAdapter,      &[Silence],                         Own, During, Doubt),
     row(AllAdaptersSilent,  &[Stall],                           Any, AtEnd,  Doubt),

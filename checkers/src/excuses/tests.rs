@@ -1,5 +1,7 @@
 //! Tests the table as a whole, against its copy in the guide.
 
+use std::collections::BTreeSet;
+
 use itertools::{Itertools as _, iproduct};
 
 use super::*;
@@ -44,15 +46,18 @@ struct GuideRow {
     verdict: String,
 }
 
-fn guide_rows() -> Vec<GuideRow> {
+/// Returns the lines of the guide's table that starts with `heading`, without its header.
+fn guide_table(heading: &str) -> Vec<String> {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../harness/guide/results.md");
     let guide = std::fs::read_to_string(path).unwrap();
-    let lines = guide
-        .lines()
-        .skip_while(|line| !line.starts_with("| Circumstance |"));
+    let lines = guide.lines().skip_while(|line| !line.starts_with(heading));
+    let body = lines.skip(2).take_while(|line| line.starts_with('|'));
+    body.map(str::to_owned).collect()
+}
 
+fn guide_rows() -> Vec<GuideRow> {
     let mut rows = Vec::new();
-    for line in lines.skip(2).take_while(|line| line.starts_with('|')) {
+    for line in guide_table("| Circumstance |") {
         let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
         let [circumstance, classes, nodes, time, verdict] = cells[..] else {
             panic!("expected five cells: {line}");
@@ -131,6 +136,36 @@ fn judge(anomalies: &[(Validity, Class)], circumstances: &[Circumstance]) -> Ver
     let kept = verdict.anomalies.len() + verdict.excused.len();
     assert_eq!(kept, anomalies.len(), "{verdict:?}");
     verdict
+}
+
+#[test]
+fn each_kind_has_the_class_that_the_guide_says() {
+    let mut in_guide = BTreeSet::new();
+    for line in guide_table("| Class |") {
+        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
+        for quoted in cells[2].split('`').skip(1).step_by(2) {
+            // The table also quotes options and signals.
+            if !matches!(AnomalyKind::from(quoted), AnomalyKind::Other(_)) {
+                in_guide.insert((cells[1].to_owned(), quoted.to_owned()));
+            }
+        }
+    }
+
+    // The class of these depends on more than their kind.
+    let mut in_code = BTreeSet::new();
+    for (class, kind) in [
+        (Class::Stall, "unavailable"),
+        (Class::Exit, "crashed"),
+        (Class::Panic, "crashed"),
+        (Class::Safety, "crashed"),
+    ] {
+        in_code.insert((name(class), kind.to_owned()));
+    }
+    for kind in table::CLASSES.iter().flat_map(|&(_, kinds)| kinds) {
+        let class = Anomaly::new(kind.clone(), "").class;
+        in_code.insert((name(class), kind.to_string()));
+    }
+    assert_eq!(in_guide, in_code);
 }
 
 #[test]

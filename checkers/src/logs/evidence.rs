@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::parse::{Key, LogEntry, LogParser, ParseError, Record};
-use crate::excuses::Class;
 use crate::history::History;
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
@@ -196,11 +195,6 @@ impl EvidenceWriter<'_> {
             .with_operations([first]);
         if last != first {
             anomaly.operations.push(last);
-        }
-
-        // A later poll might still return the value.
-        if matches!(finding, Finding::Unseen(_) | Finding::NotPolled(_)) {
-            anomaly.class = Class::Convergence;
         }
         anomaly
     }

@@ -25,7 +25,6 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
@@ -115,7 +114,7 @@ pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
     }
     liveness::check(history, &mut verdict);
     if let Some(anomaly) = incomplete {
-        verdict.add_anomaly(Validity::Unknown, anomaly.with_class(Class::Convergence));
+        verdict.add_anomaly(Validity::Unknown, anomaly);
     }
 
     if verdict.validity == Validity::Valid
@@ -123,7 +122,7 @@ pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
         && missing.len() == acknowledged_count
     {
         let text = "no acknowledged item was dequeued, but indeterminate dequeues may have removed them all";
-        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text).with_class(Class::Shortfall);
+        let anomaly = Anomaly::new(AnomalyKind::NoOperations, text);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
     if verdict.validity == Validity::Valid && !missing.is_empty() {
@@ -303,7 +302,7 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
         );
         verdict.add_anomaly(
             Validity::Unknown,
-            Anomaly::new(AnomalyKind::IncompleteDrain, text).with_class(Class::Convergence),
+            Anomaly::new(AnomalyKind::IncompleteDrain, text),
         );
     }
 
@@ -330,7 +329,7 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
             "was acknowledged by {}, but no dequeue returned it by the end of the drain{context}",
             history.describe_origin(enqueue),
         );
-        item.anomaly(history, AnomalyKind::Lost, enqueue, &predicate).with_class(Class::Convergence)
+        item.anomaly(history, AnomalyKind::Lost, enqueue, &predicate)
     });
 }
 

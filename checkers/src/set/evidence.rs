@@ -10,7 +10,6 @@ use super::findings::{SetFindings, Sighting};
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::Rules;
 use super::scan::Vanished;
-use crate::excuses::Class;
 use crate::history::{History, Operation};
 use crate::index::Index;
 use crate::kinds::{AnomalyKind, CauseKind};
@@ -253,8 +252,7 @@ impl EvidenceWriter<'_> {
         let anomaly = Anomaly::new(kind, text)
             .with_value(self.history.values.text(value))
             .with_time(self.operation(known_by).end_time())
-            .with_operations(operations.map(Index::get))
-            .with_class(Class::Convergence);
+            .with_operations(operations.map(Index::get));
         match missing_nodes.first() {
             Some(&node) => anomaly.with_node(self.history, node),
             None => anomaly,

@@ -2,7 +2,7 @@
 //!
 //! The engine only reports them. [`swelkie_checkers::excuses`] decides what they excuse.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use crate::config::Config;
 use crate::context::Context;
 use crate::lifecycle::Fleet;
 use crate::process::{ProcessId, ProcessKind};
+use crate::quorum::Redundancy;
 
 /// Repetitions of a circumstance within this time become one period, which bounds their number.
 const MAX_GAP: Duration = Duration::from_secs(1);
@@ -148,10 +149,12 @@ pub(crate) fn note_damage(
     let corrupted = Circumstance::new(CircumstanceKind::Corrupted, nanos(period.clone()), &text);
     cx.circumstances.add(corrupted.with_node(node));
 
-    let is_small = fleet.membership().members().count() < 3;
-    let help = if is_small {
-        "use at least three nodes"
-    } else if !fleet.has_reliable_majority() {
+    // The advice is about what would be left if the user required a majority.
+    let alone = BTreeSet::from([node]);
+    let by_role = fleet.quorum_with(Redundancy::EachRole);
+    let help = if !by_role.can_spare(&alone) {
+        "use at least three nodes of its kind"
+    } else if !by_role.can_spare(&fleet.unreliable_members()) {
         "leave a majority of the nodes undamaged"
     } else if !cx.circumstances.majority_must_suffice {
         "pass --availability majority if the undamaged nodes must suffice"
@@ -159,7 +162,7 @@ pub(crate) fn note_damage(
         return;
     };
     let text = format!("{text}, and the cluster may need it");
-    if is_small {
+    if !fleet.quorum().can_spare(&alone) {
         let kind = CircumstanceKind::CorruptedQuorum;
         note(cx, kind, node, period.clone(), text.clone(), help);
     }
@@ -204,7 +207,7 @@ pub(crate) fn survey_silent_node(
     cx: &mut Context,
 ) {
     if let Some(peer) = fleet.lost_members().next()
-        && (fleet.has_lost_majority() || cx.talks_to_peers(node))
+        && (fleet.has_lost_quorum() || cx.talks_to_peers(node))
     {
         note_lost_peer(period.clone(), node, peer, cx);
     }

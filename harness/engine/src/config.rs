@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use swelkie_faults::Schedule;
 use swelkie_network::{Latency, LinkFault, Links};
-use swelkie_protocol::{Body, NodeId, Seed};
+use swelkie_protocol::{NodeId, Seed};
 use swelkie_workloads::Workload;
+use swelkie_workloads::topology::Topology;
 
 use crate::services::Service;
 
@@ -16,8 +17,8 @@ pub struct Config {
     pub nodes: Vec<NodeConfig>,
     /// The workload, which generates operations and interprets replies.
     pub workload: Box<dyn Workload>,
-    /// The body of the `topology` request, for workloads that send one.
-    pub topology: Option<Body>,
+    /// The neighbors that the `topology` request assigns, for workloads that send one.
+    pub topology: Option<Topology>,
     /// The services that nodes can send requests to.
     pub services: Vec<Box<dyn Service>>,
     /// The seed from which all random streams are derived.
@@ -112,6 +113,8 @@ pub struct NodeConfig {
     pub interface: Interface,
     /// `true` if the node receives client operations, and so also final reads and probes.
     pub is_frontend: bool,
+    /// The names of the node's roles.
+    pub roles: Vec<String>,
 }
 
 /// Configures a frontend that speaks the protocol itself.
@@ -121,6 +124,7 @@ impl From<NodeId> for NodeConfig {
             name,
             interface: Interface::Stdio,
             is_frontend: true,
+            roles: Vec::new(),
         }
     }
 }

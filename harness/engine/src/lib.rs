@@ -77,6 +77,7 @@
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
 //! | `circumstances` | records what may excuse an anomaly |
+//! | `quorum` | defines how many nodes are enough |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
 //! | `config`, `io`, `process`, `stage`, `outcome` | define the types that a driver passes in and receives |
 
@@ -96,6 +97,7 @@ mod messaging;
 mod nemesis;
 mod outcome;
 mod process;
+mod quorum;
 mod schema;
 pub mod services;
 mod sockets;
@@ -115,6 +117,7 @@ pub use messaging::{Directory, DropReason, Traffic, Volume};
 pub use nemesis::{Answer, FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{Downtime, FinishedRun, Progress, Suspension};
 pub use process::{IncarnationId, ProcessId, ProcessKind};
+pub use quorum::{Quorum, Redundancy};
 pub use sockets::{ClosedPort, Destination, FailedAttempt, SocketUsage};
 pub use stage::{EndReason, Milestones, Stage};
 pub use swelkie_checkers::Crash;

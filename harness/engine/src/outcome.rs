@@ -7,12 +7,14 @@ use swelkie_checkers::excuses::Circumstance;
 use swelkie_checkers::node_assertions::NodeAssertions;
 use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
+use swelkie_workloads::topology::Topology;
 
 use crate::clients::{LateConvergence, ProgressRecord};
 use crate::engine::MajorityRecord;
 use crate::lifecycle::{Membership, NodeExit, WriteOff};
 use crate::messaging::{Directory, Traffic};
 use crate::nemesis::{FaultRecord, MessageTypes, UnfiredFault};
+use crate::quorum::Quorum;
 use crate::sockets::SocketUsage;
 use crate::stage::{EndReason, Milestones, Stage};
 use crate::violations::ViolationLog;
@@ -47,6 +49,10 @@ pub struct FinishedRun {
     pub frontends: Vec<usize>,
     /// The membership at the end of the run.
     pub membership: Membership,
+    /// The members at the end of the run, which tell how many of them are enough.
+    pub quorum: Quorum,
+    /// The neighbors that the nodes were assigned, if the workload has a topology.
+    pub topology: Option<Topology>,
     /// `true` if the operations came from client programs instead of the workload.
     pub client_programs: bool,
     /// The client operations that the workload checks.

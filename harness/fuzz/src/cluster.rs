@@ -17,6 +17,7 @@ use swelkie_faults::{Participants, Plan};
 use swelkie_network::{Latency, node_names};
 use swelkie_protocol::{Body, NodeId, Seed, Time};
 use swelkie_workloads::Workload;
+use swelkie_workloads::topology::Shape;
 
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -110,7 +111,6 @@ pub(crate) fn participants(nodes: usize) -> Participants {
 
 /// Returns the configuration of a short simulated run under the faults of `plan`.
 fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
-    let topology = r#"{"type":"topology","topology":{}}"#;
     let permanent_faults = plan
         .network
         .permanent
@@ -124,10 +124,11 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
             .into_iter()
             .map(Into::into)
             .collect(),
-        topology: workload
-            .properties()
-            .uses_topology
-            .then(|| Body::concat(&[topology])),
+        topology: workload.properties().uses_topology.then(|| {
+            Shape::Line
+                .build(nodes, &mut Seed(1).fork("topology"))
+                .expect("a line has any size")
+        }),
         client_programs: !workload.schema().is_checked(),
         workload,
         services: services::all(),

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use swelkie_engine::{Interface, NodeConfig};
+use swelkie_engine::{Interface, NodeConfig, Quorum, Redundancy};
 
 use crate::options::RunSpec;
 use crate::values::{NodePath, Role};
@@ -81,15 +81,27 @@ impl RunSpec {
         }
     }
 
-    /// Returns the engine's configuration of each node.
+    /// Returns the engine's configuration of each of `nodes`.
     #[must_use]
-    pub fn node_configs(&self) -> Vec<NodeConfig> {
-        let configure = |node: String| NodeConfig {
-            interface: self.interface(&node),
-            is_frontend: self.is_frontend(&node),
-            name: node.into(),
+    pub fn node_configs(&self, nodes: &[String]) -> Vec<NodeConfig> {
+        let configure = |node: &String| {
+            let roles = self.roles().iter().filter(|role| role.nodes.contains(node));
+            NodeConfig {
+                name: node.as_str().into(),
+                interface: self.interface(node),
+                is_frontend: self.is_frontend(node),
+                roles: roles.map(|role| role.name.clone()).collect(),
+            }
         };
-        self.nodes().into_iter().map(configure).collect()
+        nodes.iter().map(configure).collect()
+    }
+
+    /// Returns the quorum of all `nodes` that `--availability majority` would require, whether or not
+    /// it is set. A search for failures must try what a cluster may survive, not only what it must.
+    #[must_use]
+    pub fn quorum(&self, nodes: &[String]) -> Quorum {
+        let configs = self.node_configs(nodes);
+        Quorum::new(&configs, 0..nodes.len(), Redundancy::EachRole)
     }
 
     /// Splits `nodes` into the groups that no role, program or choice of frontends tells apart.

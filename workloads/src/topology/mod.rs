@@ -10,6 +10,8 @@ mod lattice;
 mod random;
 mod shape;
 
+use std::collections::BTreeSet;
+
 use petgraph::Directed;
 use petgraph::csr::Csr;
 use petgraph::visit::Bfs;
@@ -94,6 +96,24 @@ impl Topology {
             frontier = next;
             hops += 1;
         }
+    }
+
+    /// Returns `start` and the nodes to which it has a path that enters no node of `blocked`.
+    ///
+    /// # Panics
+    /// Panics if `start` is out of range.
+    #[must_use]
+    pub fn reachable(&self, start: usize, blocked: &BTreeSet<usize>) -> BTreeSet<usize> {
+        let mut reached = BTreeSet::from([start]);
+        let mut pending = vec![start];
+        while let Some(node) = pending.pop() {
+            for &neighbor in self.neighbors(node) {
+                if !blocked.contains(&neighbor) && reached.insert(neighbor) {
+                    pending.push(neighbor);
+                }
+            }
+        }
+        reached
     }
 
     /// Returns `true` if there are no nodes.

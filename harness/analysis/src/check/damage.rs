@@ -1,51 +1,110 @@
 //! Reports the files that `corrupt` faults have damaged, and what became of their nodes.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
-use swelkie_checkers::{Anomaly, Class, Crash, Outcome, Validity, Value, Verdict};
+use swelkie_checkers::{Anomaly, Class, Crash, History, Nanos, Outcome, Validity, Value, Verdict};
 use swelkie_engine::{FaultNote, FinishedRun};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{excerpt, list, short, strip_colors};
 use swelkie_store::report::{Cause, Warning, WarningKind};
+use swelkie_workloads::Invocation;
+
+use super::final_state;
 
 /// The maximum number of damaged places in a list.
 const MAX_LISTED: usize = 3;
 /// The number of characters that are shown of a log line.
 const MAX_LINE: usize = 300;
 
-/// Returns a circumstance if the final state lacks only what the nodes that were written off had
-/// acknowledged. They may have had the only copy.
+/// Returns a circumstance if the nodes that were written off account for all that the final state lacks.
+/// They may have had the only copy, or have been on the only path.
+///
+/// The workload's checker decides that, from a history in which the other nodes are not held to it.
 pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
-    let lost: Vec<usize> = run.write_offs.iter().map(|each| each.node).collect();
+    let lost = write_offs(run);
     if lost.is_empty() {
         return None;
     }
+    let names: Vec<&str> = lost.keys().map(|&node| run.nodes[node].as_str()).collect();
+    let names = list(&names, MAX_LISTED);
 
-    // The checker decides what it requires of the other nodes without those acknowledgments.
+    let mut history = without_answers(run, &lost);
+    if run.workload.has_regressed(&history) {
+        return None;
+    }
+    if has_converged(run, &history) {
+        let text = format!(
+            "the only copy may have been on {names}, which stopped working after a corruption"
+        );
+        return Some(Circumstance::new(
+            CircumstanceKind::OnlyCopy,
+            WHOLE_RUN,
+            text,
+        ));
+    }
+
+    // Nodes of which a majority must suffice have to route around the others.
+    let topology = run.topology.as_ref().filter(|_| run.majority.is_none())?;
+    let stopped = lost
+        .iter()
+        .filter_map(|(&node, &until)| (until == Nanos::MAX).then_some(node))
+        .collect();
+    final_state::add_cut_off_values(&mut history, topology, &stopped);
+    if !has_converged(run, &history) {
+        return None;
+    }
+
+    let text = format!(
+        "{names} stopped working after a corruption, and what is missing had no other copy, or no \
+         other path in the topology"
+    );
+    let help = "pass --availability majority if the undamaged nodes must suffice";
+    Some(Circumstance::new(CircumstanceKind::NoPath, WHOLE_RUN, text).with_help(help))
+}
+
+/// Returns the nodes that were written off, each with the time until which it was corrupted.
+fn write_offs(run: &FinishedRun) -> BTreeMap<usize, Nanos> {
+    let mut lost = BTreeMap::new();
+    // The periods of one node are in order.
+    for circumstance in &run.circumstances {
+        if circumstance.kind == CircumstanceKind::Corrupted
+            && let Some(node) = circumstance.node
+            && run.write_offs.iter().any(|each| each.node == node)
+        {
+            lost.insert(node, *circumstance.period.end());
+        }
+    }
+    lost
+}
+
+/// Returns the history without the acknowledgments and the reads of the `lost` nodes.
+fn without_answers(run: &FinishedRun, lost: &BTreeMap<usize, Nanos>) -> History {
     let mut history = run.history.clone();
     for operation in &mut history.operations {
-        if operation.outcome == Outcome::Ok && lost.contains(&operation.node) {
+        let until = lost.get(&operation.node);
+        if operation.outcome != Outcome::Ok || until.is_none_or(|&end| operation.invoked > end) {
+            continue;
+        }
+
+        // A read that consumes stays. An indeterminate dequeue would explain the loss of any item.
+        let invocation = Invocation {
+            f: operation.f,
+            input: operation.input.clone(),
+        };
+        if run.workload.role(operation).writes() || run.workload.is_read_only(&invocation) {
             operation.outcome = Outcome::Info;
             operation.output = Value::Nothing;
         }
     }
-    let anomalies = run.workload.check(&history).anomalies;
-    let is_wrong = |anomaly: &Anomaly| anomaly.class == Class::Convergence && !anomaly.inconclusive;
-    if anomalies.iter().any(is_wrong) {
-        return None;
-    }
+    history
+}
 
-    let names: Vec<&str> = lost.iter().map(|&node| run.nodes[node].as_str()).collect();
-    let text = format!(
-        "the only copy may have been on {}, which stopped working after a corruption",
-        list(&names, MAX_LISTED)
-    );
-    Some(Circumstance::new(
-        CircumstanceKind::OnlyCopy,
-        WHOLE_RUN,
-        text,
-    ))
+fn has_converged(run: &FinishedRun, history: &History) -> bool {
+    let anomalies = run.workload.check(history).anomalies;
+    let is_wrong = |anomaly: &Anomaly| anomaly.class == Class::Convergence && !anomaly.inconclusive;
+    !anomalies.iter().any(is_wrong)
 }
 
 /// Adds the damage to the evidence for the cause that represents an invalid run.

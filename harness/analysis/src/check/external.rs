@@ -9,7 +9,7 @@
 //! | exit 2 | unknown | named by the first line, or `checker-undecided` |
 //! | anything else | unknown | `checker-failed` |
 
-use swelkie_checkers::{Anomaly, AnomalyKind, Validity, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity, Verdict};
 use swelkie_engine::Exit;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::{excerpt, strip_colors};
@@ -123,7 +123,8 @@ impl Finding {
         let mut text = format!("{subject} {}", self.action);
         let tail = stderr::expand_tabs(output.stderr_tail.trim());
         stderr::append(&mut text, "\nits stderr ends with:", &tail);
-        Anomaly::new(self.kind, text)
+        // The program may reuse the name of a built-in kind, whose excuses do not apply.
+        Anomaly::new(self.kind, text).with_class(Class::Safety)
     }
 
     /// Refines the finding with the checker's `stdout`, which has the form `title: details`.

@@ -2,18 +2,17 @@
 //!
 //! The same majority must last for the whole outage, because even a correct cluster cannot follow one
 //! that keeps changing. No fault of any kind may be active on its nodes, on the links among them, or
-//! on their links to services and clients. It must include all nodes that are not frontends, because
-//! any of them may be the only one of its kind.
+//! on their links to services and clients. The run's [`Quorum`] defines what a majority is.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{Nanos, Operation, Phase};
-use swelkie_engine::FinishedRun;
+use swelkie_engine::{FinishedRun, Quorum};
 use swelkie_protocol::text::list;
 use swelkie_protocol::units::{short_duration, timestamp};
 use swelkie_protocol::{NodeId, Time};
@@ -26,18 +25,19 @@ const MAX_CANDIDATES: usize = 35;
 /// The maximum number of nodes that the warning lists.
 const MAX_LISTED: usize = 5;
 
-type Names<'a> = BTreeSet<&'a str>;
+/// Indices of nodes.
+type Nodes = BTreeSet<usize>;
 
 /// A period during which a majority must leave out all nodes of one of the `alternatives`.
-struct Impairment<'a> {
+struct Impairment {
     period: Range<Nanos>,
-    alternatives: Vec<Names<'a>>,
+    alternatives: Vec<Nodes>,
 }
 
 /// A period during which the nodes of `majority` were up and connected.
-struct Window<'a> {
+struct Window {
     period: Range<Nanos>,
-    majority: Names<'a>,
+    majority: Nodes,
 }
 
 /// Returns the length of the longest outage, or `None` if the main phase had no requests or
@@ -74,7 +74,10 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
         .filter(|(outage, majority)| was_tried_throughout(run, outage, majority))
         .max_by_key(|(outage, _)| length(outage))?;
 
-    let names: Vec<&str> = majority.iter().copied().collect();
+    let names: Vec<&str> = majority
+        .iter()
+        .map(|&node| run.nodes[node].as_str())
+        .collect();
     let mut text = format!(
         "no operation succeeded for {}, from {} to {}, although a majority ({}) was up and connected",
         short_duration(Duration::from_nanos(length(&outage))),
@@ -90,14 +93,14 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
 
 /// Returns `true` if each frontend of `majority`, any of which may be the leader, was asked in each
 /// third of `outage`.
-fn was_tried_throughout(run: &FinishedRun, outage: &Range<Nanos>, majority: &Names) -> bool {
-    let frontends = majority - &backends(run);
+fn was_tried_throughout(run: &FinishedRun, outage: &Range<Nanos>, majority: &Nodes) -> bool {
+    let frontends = majority & &run.frontends.iter().copied().collect();
     let third = length(outage) / 3;
     (0..3).all(|part| {
         let start = outage.start + part * third;
-        let asked: Names = requests(run)
+        let asked: Nodes = requests(run)
             .filter(|request| request.invoked <= start + third && request.end_time() > start)
-            .map(|request| run.nodes[request.node].as_str())
+            .map(|request| request.node)
             .collect();
         asked.is_superset(&frontends)
     })
@@ -137,15 +140,15 @@ fn length(period: &Range<Nanos>) -> Nanos {
 }
 
 /// Returns the windows of the main phase of `run`.
-fn windows_of(run: &FinishedRun) -> Vec<Window<'_>> {
-    let nodes: Names = run.nodes.iter().map(NodeId::as_str).collect();
+fn windows_of(run: &FinishedRun) -> Vec<Window> {
+    let indices: BTreeMap<&str, usize> = run.nodes.iter().map(NodeId::as_str).zip(0..).collect();
 
     // A node is down for longer than its fault lasts, because it must be initialized again.
     let mut impairments = Vec::new();
     for downtime in &run.downtimes {
         impairments.push(Impairment {
             period: downtime.start.nanos()..downtime.end.nanos(),
-            alternatives: vec![Names::from([run.nodes[downtime.node].as_str()])],
+            alternatives: vec![Nodes::from([downtime.node])],
         });
     }
 
@@ -163,9 +166,17 @@ fn windows_of(run: &FinishedRun) -> Vec<Window<'_>> {
             ]);
         }
 
-        for mut alternatives in choices {
+        for choice in choices {
             // Services and clients cannot be left out.
-            alternatives.retain(|names| names.is_subset(&nodes));
+            let alternatives = choice
+                .iter()
+                .filter_map(|names| {
+                    names
+                        .iter()
+                        .map(|name| indices.get(name).copied())
+                        .collect()
+                })
+                .collect();
             impairments.push(Impairment {
                 period: start.nanos()..fault.end.unwrap_or(Time::MAX).nanos(),
                 alternatives,
@@ -176,31 +187,15 @@ fn windows_of(run: &FinishedRun) -> Vec<Window<'_>> {
     let milestones = &run.milestones;
     let start = milestones.zero.unwrap_or(Time::MAX).nanos();
     let end = milestones.limit.min(milestones.end).nanos();
-    let backends = backends(run);
-    let mut windows = windows(&nodes, impairments, start..end);
-    windows.retain(|window| window.majority.is_superset(&backends));
-    windows
+    windows(&run.quorum, impairments, start..end)
 }
 
-/// Returns the nodes that receive no client operations.
-fn backends(run: &FinishedRun) -> Names<'_> {
-    let nodes = run.nodes.iter().enumerate();
-    nodes
-        .filter(|(node, _)| !run.frontends.contains(node))
-        .map(|(_, name)| name.as_str())
-        .collect()
-}
-
-fn names<'a>(owned: impl IntoIterator<Item = &'a String>) -> Names<'a> {
+fn names<'a>(owned: impl IntoIterator<Item = &'a String>) -> Vec<&'a str> {
     owned.into_iter().map(String::as_str).collect()
 }
 
 /// Returns the windows within `period` that cannot be extended. They may overlap.
-fn windows<'a>(
-    nodes: &Names<'a>,
-    mut impairments: Vec<Impairment<'a>>,
-    period: Range<Nanos>,
-) -> Vec<Window<'a>> {
+fn windows(all: &Quorum, mut impairments: Vec<Impairment>, period: Range<Nanos>) -> Vec<Window> {
     impairments.sort_by_key(|impairment| impairment.period.start);
     let ends = impairments.iter().map(|impairment| impairment.period.end);
     let starts: BTreeSet<Nanos> = ends.chain([period.start]).collect();
@@ -215,57 +210,56 @@ fn windows<'a>(
         let ended = remaining.iter().take_while(|each| each.period.end <= start);
         remaining = &remaining[ended.count()..];
 
-        let mut candidates = vec![nodes.clone()];
+        let mut candidates = vec![all.clone()];
         let mut end = period.end;
         for impairment in remaining.iter().filter(|each| each.period.end > start) {
-            if impairment.period.start >= end || !impairment.spares_any(&candidates, nodes.len()) {
+            if impairment.period.start >= end || !impairment.spares_any(&candidates) {
                 end = end.min(impairment.period.start);
                 break;
             }
-            candidates = impairment.survivors(candidates, nodes.len());
+            candidates = impairment.survivors(candidates);
         }
 
         if end > start.max(covered_until) {
             covered_until = end;
             windows.push(Window {
                 period: start..end,
-                majority: candidates.swap_remove(0),
+                majority: candidates[0].nodes().clone(),
             });
         }
     }
     windows
 }
 
-impl<'a> Impairment<'a> {
-    /// Returns `true` if a majority of `node_count` nodes remains of any of `candidates`.
-    fn spares_any(&self, candidates: &[Names], node_count: usize) -> bool {
+impl Impairment {
+    /// Returns `true` if a majority remains of any of `candidates`.
+    fn spares_any(&self, candidates: &[Quorum]) -> bool {
         candidates.iter().any(|candidate| {
-            self.alternatives.iter().any(|left_out| {
-                2 * (candidate.len() - candidate.intersection(left_out).count()) > node_count
-            })
+            let mut alternatives = self.alternatives.iter();
+            alternatives.any(|left_out| candidate.can_spare(left_out))
         })
     }
 
-    /// Returns the majorities of `node_count` nodes that remain of `candidates`, largest first.
-    fn survivors(&self, candidates: Vec<Names<'a>>, node_count: usize) -> Vec<Names<'a>> {
+    /// Returns the majorities that remain of `candidates`, largest first.
+    fn survivors(&self, candidates: Vec<Quorum>) -> Vec<Quorum> {
         let mut reduced = Vec::new();
         for candidate in candidates {
             // A large cluster has many downtimes, which must not each copy the candidate.
             let copies = std::iter::repeat_n(candidate, self.alternatives.len());
-            for (mut nodes, left_out) in copies.zip(&self.alternatives) {
-                for node in left_out {
-                    nodes.remove(node);
-                }
-                reduced.push(nodes);
+            for (copy, left_out) in copies.zip(&self.alternatives) {
+                reduced.extend(copy.without(left_out));
             }
         }
-        reduced.retain(|nodes| 2 * nodes.len() > node_count);
-        reduced.sort_by_key(|nodes| Reverse(nodes.len()));
+        reduced.sort_by_key(|quorum| Reverse(quorum.nodes().len()));
 
-        let mut survivors: Vec<Names> = Vec::new();
-        for nodes in reduced {
-            if !survivors.iter().any(|larger| nodes.is_subset(larger)) {
-                survivors.push(nodes);
+        let mut survivors: Vec<Quorum> = Vec::new();
+        for quorum in reduced {
+            let nodes = quorum.nodes();
+            if !survivors
+                .iter()
+                .any(|larger| nodes.is_subset(larger.nodes()))
+            {
+                survivors.push(quorum);
             }
         }
         survivors.truncate(MAX_CANDIDATES);
@@ -276,20 +270,39 @@ impl<'a> Impairment<'a> {
 #[cfg(test)]
 mod tests {
     use rand::RngExt as _;
+    use swelkie_engine::{NodeConfig, Redundancy};
     use swelkie_protocol::Seed;
 
     use super::*;
 
-    const NODES: [&str; 5] = ["n0", "n1", "n2", "n3", "n4"];
     const END: Nanos = 12;
 
-    fn subset(mask: u32) -> Names<'static> {
-        let members = (0..NODES.len()).filter(|node| mask >> node & 1 == 1);
-        members.map(|node| NODES[node]).collect()
+    fn subset(mask: u32) -> Nodes {
+        (0..5).filter(|node| mask >> node & 1 == 1).collect()
     }
 
     #[test]
     fn windows_cover_exactly_the_periods_with_one_connected_majority() {
+        check_windows(0, Redundancy::Frontends, |mask| mask.count_ones() >= 3);
+    }
+
+    #[test]
+    fn window_needs_a_frontend_and_enough_backends() {
+        check_windows(3, Redundancy::Frontends, |mask| mask & 7 == 7 && mask > 7);
+        check_windows(3, Redundancy::EachRole, |mask| {
+            (mask & 7).count_ones() >= 2 && mask > 7
+        });
+    }
+
+    /// Checks five nodes, of which the first are `backends`. `is_enough` takes a bit for each node.
+    fn check_windows(backends: usize, redundancy: Redundancy, is_enough: fn(u32) -> bool) {
+        let configure = |node| NodeConfig {
+            is_frontend: node >= backends,
+            ..NodeId::from(format!("n{node}")).into()
+        };
+        let nodes: Vec<NodeConfig> = (0..5).map(configure).collect();
+        let all = Quorum::new(&nodes, 0..5, redundancy);
+
         let mut rng = Seed(1).fork("cuts");
         for _ in 0..300 {
             // Each cut separates two sets of nodes for a period.
@@ -304,10 +317,10 @@ mod tests {
                 period: period.clone(),
                 alternatives: vec![subset(*left), subset(*right)],
             });
-            let windows = windows(&Names::from(NODES), impairments.collect(), 0..END);
+            let windows = windows(&all, impairments.collect(), 0..END);
 
             for (start, end) in (0..=END).flat_map(|end| (0..end).map(move |start| (start, end))) {
-                let mut majorities = (0..32_u32).filter(|mask| mask.count_ones() >= 3);
+                let mut majorities = (0..32_u32).filter(|&mask| is_enough(mask));
                 let expected = majorities.any(|mask| {
                     !cuts.iter().any(|(period, left, right)| {
                         period.start < end

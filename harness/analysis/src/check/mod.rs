@@ -8,6 +8,7 @@ mod circumstances;
 mod damage;
 mod exits;
 pub(crate) mod external;
+mod final_state;
 pub(crate) mod headline;
 mod majorities;
 mod membership;

@@ -20,10 +20,10 @@ pub(super) fn omission(run: &FinishedRun) -> Option<Anomaly> {
             run.nodes[node]
         ),
         MajorityObstacle::NoMajority => {
-            "too many members are down for good or corrupted".to_owned()
+            "the cluster needs members that are down for good or corrupted".to_owned()
         }
         MajorityObstacle::TooFewMembers => {
-            "a cluster needs three members, two of them with clients, to spare one".to_owned()
+            "it takes three members of one kind, or two --frontends, to spare one".to_owned()
         }
         MajorityObstacle::NoRecovery => "not all members worked again after it\n\
                                          help: raise --recovery to wait longer"

@@ -9,6 +9,8 @@ use swelkie_engine::{ClosedPort, Destination, DropReason, FailedAttempt, Finishe
 use swelkie_protocol::text::{list, short};
 use swelkie_store::report::{Warning, WarningKind};
 
+use super::final_state;
+
 /// The maximum number of nodes or addresses in a list.
 const MAX_LISTED: usize = 3;
 
@@ -32,8 +34,12 @@ pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
     let mut warnings = Vec::new();
 
     let mut anomalies = verdict.anomalies.iter();
-    let is_reported =
-        anomalies.any(|anomaly| anomaly.excuse == Some(CircumstanceKind::UnreachableAddress));
+    let is_reported = anomalies.any(|anomaly| {
+        matches!(
+            anomaly.excuse,
+            Some(CircumstanceKind::UnreachableAddress | CircumstanceKind::UnreachableState)
+        )
+    });
     if !is_reported && let Some(attempts) = describe_attempts(run) {
         let text = format!("{attempts}: {}", advice(run));
         warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
@@ -79,7 +85,7 @@ pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
 
     let attempts: Vec<&FailedAttempt> = run.sockets.failed_attempts().collect();
     let by_process = attempts.chunk_by(|one, other| one.process == other.process);
-    by_process
+    let mut circumstances: Vec<Circumstance> = by_process
         .map(|attempts| {
             let text = describe_process(attempts);
             let process = attempts[0].process;
@@ -89,7 +95,20 @@ pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
                 ..Circumstance::new(CircumstanceKind::UnreachableAddress, WHOLE_RUN, text)
             }
         })
-        .collect()
+        .collect();
+
+    // An address may keep nodes apart, but does not explain a state that they share. Backends have no
+    // final reads, so several of them are never known to share one.
+    let has_hidden_replicas = run.nodes.len() - run.frontends.len() > 1;
+    if let Some(first) = circumstances.first()
+        && (has_hidden_replicas || !final_state::is_unanimous(&run.history, &*run.workload))
+    {
+        circumstances.push(Circumstance {
+            kind: CircumstanceKind::UnreachableState,
+            ..first.clone()
+        });
+    }
+    circumstances
 }
 
 /// Returns advice on the addresses that nodes could not reach.

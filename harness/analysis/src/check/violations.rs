@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::Scope;
-use swelkie_checkers::{Anomaly, Class, Validity, Verdict};
+use swelkie_checkers::{Anomaly, Validity, Verdict};
 use swelkie_engine::{FinishedRun, Violation, ViolationKind};
 use swelkie_store::report::ViolationReport;
 
@@ -46,7 +46,11 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
             anomaly.node = Some(violation.node);
             anomaly.time = Some(violation.first_time.nanos());
             anomaly.crash.clone_from(&violation.crash);
-            anomaly.class = class(run, violation);
+            if violation.kind == ViolationKind::Crashed
+                && let Some(exit) = run.exits.iter().rfind(|exit| exit.node == violation.node)
+            {
+                anomaly.class = exit.report.class();
+            }
             // Other violations happen in an instant, but this one lasts.
             let end = match violation.kind {
                 ViolationKind::NotServing => run.milestones.end,
@@ -57,20 +61,6 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
         }
     }
     verdict
-}
-
-fn class(run: &FinishedRun, violation: &Violation) -> Class {
-    match violation.kind {
-        ViolationKind::InitTimeout | ViolationKind::TopologyTimeout => Class::Timeout,
-        ViolationKind::Crashed => {
-            let exit = run.exits.iter().rfind(|exit| exit.node == violation.node);
-            exit.map_or(Class::Safety, |exit| exit.report.class())
-        }
-        ViolationKind::InitRejected | ViolationKind::TopologyRejected => Class::Exit,
-        ViolationKind::DeadThread => Class::Panic,
-        ViolationKind::NotServing => Class::Shortfall,
-        _ => Class::Safety,
-    }
 }
 
 /// Formats a violation with the end of the node's stderr, which often shows the reason.

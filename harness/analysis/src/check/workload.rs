@@ -56,7 +56,7 @@ fn require_survivor(run: &FinishedRun, verdict: &mut Verdict) {
     let is_complete = run.end_reason == EndReason::Complete;
     if is_complete && !has_survivor && verdict.validity == Validity::Valid {
         let text = "no node was left to serve after the faults";
-        let anomaly = Anomaly::new(AnomalyKind::NoProgress, text).with_class(Class::Stall);
+        let anomaly = Anomaly::new(AnomalyKind::NoProgress, text);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
 }

@@ -166,6 +166,22 @@ fn unreachable_address_excuses_no_safety_violation() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn unreachable_address_excuses_no_state_on_which_all_nodes_agree() {
+    let report = |mode| {
+        let run = Run::script("g-set", "lonely_set.py", &[mode]).nodes(2);
+        let run = run.with(simulate);
+        run.with(|options| options.recovery = Some(Duration::from_secs(1)))
+            .report()
+    };
+    assert_invalid(&report("drop"), "lost");
+    assert_excused(&report("keep"), "lost", CircumstanceKind::UnreachableState);
+
+    // The node that exited may have had the missing element.
+    assert_eq!(report("exit").validity, Validity::Unknown);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn unreachable_address_excuses_no_exit_of_another_node() {
     let report = peers(&["telemetry_or_exit"]).nodes(2).report();
     assert_invalid(&report, "crashed");

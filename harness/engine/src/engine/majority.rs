@@ -1,4 +1,5 @@
-//! The majority phase: at the time limit, the cluster must work without each of its members.
+//! The majority phase: at the time limit, the cluster must work without each member that its
+//! [`Quorum`](crate::Quorum) can spare.
 //!
 //! ```text
 //!   Settling ─► Impairing ─► Probing ─ last round, or a stall ─► final heal
@@ -42,9 +43,9 @@ pub struct MajorityRound {
 pub enum MajorityObstacle {
     /// The node with this index may or may not be a member.
     UncertainMember(usize),
-    /// At least half of the members are down for good or damaged, or all that have clients.
+    /// The members that are neither down for good nor damaged are no [quorum](crate::Quorum).
     NoMajority,
-    /// The cluster is too small to spare a member that has clients.
+    /// The cluster cannot spare any member.
     TooFewMembers,
     /// The cluster, or one of its members, did not work again after a round.
     NoRecovery,
@@ -223,11 +224,12 @@ fn draw_minorities(cluster: &Cluster) -> Result<Vec<Vec<usize>>, MajorityObstacl
     if let Some(node) = fleet.membership().uncertain().next() {
         return Err(MajorityObstacle::UncertainMember(node));
     }
-    if fleet.has_lost_majority() || !fleet.has_reliable_majority() {
-        return Err(MajorityObstacle::NoMajority);
-    }
+    let reliable = match fleet.quorum().without(&fleet.unreliable_members()) {
+        Some(reliable) if !fleet.has_lost_quorum() => reliable,
+        _ => return Err(MajorityObstacle::NoMajority),
+    };
 
-    let minorities = cluster.nemesis.draw_minorities(fleet);
+    let minorities = cluster.nemesis.draw_minorities(&reliable, fleet);
     if minorities.is_empty() {
         return Err(MajorityObstacle::TooFewMembers);
     }

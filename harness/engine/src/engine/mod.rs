@@ -17,6 +17,7 @@ use swelkie_checkers::node_assertions::{LineKind, NodeAssertions, Origin};
 use swelkie_faults::Participants;
 use swelkie_network::NetworkSettings;
 use swelkie_protocol::Time;
+use swelkie_workloads::topology::Topology;
 
 use crate::circumstances::{self, Circumstances};
 use crate::clients::{ClientPrograms, Operations, Pacer, Script};
@@ -53,6 +54,7 @@ pub struct Engine {
     stages: Stages,
     assertions: NodeAssertions,
     socket_usage: SocketUsage,
+    topology: Option<Topology>,
     suspensions: Vec<Suspension>,
     downtimes: Vec<Downtime>,
     events: EventCount,
@@ -83,6 +85,7 @@ impl Engine {
         let script = Script::new(&config.schedule.operations);
         let stages = Stages::new(&config);
         let max_events = config.options.max_events;
+        let topology = config.topology.take();
         let programs = config
             .client_programs
             .then(|| ClientPrograms::new(program_count, config.recovery));
@@ -99,6 +102,7 @@ impl Engine {
             stages,
             assertions: NodeAssertions::default(),
             socket_usage: SocketUsage::default(),
+            topology,
             suspensions: Vec::new(),
             downtimes: Vec::new(),
             events: EventCount::default(),

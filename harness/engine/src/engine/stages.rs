@@ -554,6 +554,8 @@ impl Engine {
             nodes: cx.directory.nodes().to_vec(),
             frontends: cluster.fleet.frontends().to_vec(),
             membership: cluster.fleet.membership().clone(),
+            quorum: cluster.fleet.quorum(),
+            topology: self.topology,
             client_programs: self.programs.is_some(),
             history,
             majority,

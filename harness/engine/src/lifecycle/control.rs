@@ -37,7 +37,7 @@ impl ControlClient {
             members: (spares > 0).then(|| json!(nodes[..nodes.len() - spares]).to_string()),
             seed: config.seed,
             rpc_timeout: config.rpc_timeout,
-            topology: config.topology.clone(),
+            topology: config.topology.as_ref().map(|each| each.body(&nodes)),
             last_topology: None,
         }
     }

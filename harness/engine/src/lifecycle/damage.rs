@@ -3,6 +3,7 @@
 //! It is then *written off*: it counts as down for good, like the target of a permanent kill. If its
 //! process still runs, it is left running, because it must not harm the healthy nodes either.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use swelkie_faults::Termination;
@@ -69,15 +70,12 @@ impl Fleet {
         }
     }
 
-    /// Returns `true` if the cluster cannot count on the node, because it is lost or damaged.
-    pub(crate) fn is_unreliable(&self, node: usize) -> bool {
-        self.is_lost(node) || self.is_damaged(node)
-    }
-
-    /// Returns `true` if more than half of the members are not [unreliable](Fleet::is_unreliable).
-    pub(crate) fn has_reliable_majority(&self) -> bool {
-        let members = || self.membership.members();
-        2 * members().filter(|&node| self.is_unreliable(node)).count() < members().count()
+    /// Returns the members on which the cluster cannot count, because they are lost or damaged.
+    pub(crate) fn unreliable_members(&self) -> BTreeSet<usize> {
+        let members = self.membership.members();
+        members
+            .filter(|&node| self.is_lost(node) || self.is_damaged(node))
+            .collect()
     }
 
     /// Counts a damaged node as down for good, unless it already is.

@@ -31,11 +31,12 @@ use std::time::Duration;
 use swelkie_network::Role;
 use swelkie_protocol::Time;
 
-use crate::config::Config;
+use crate::config::{Config, NodeConfig};
 use crate::context::Context;
 use crate::io::Output;
 use crate::messaging::{Directory, Packet};
 use crate::process::{IncarnationId, ProcessId, ProcessKind};
+use crate::quorum::{Quorum, Redundancy};
 use control::ControlClient;
 use exits::FatalFailure;
 use state::{NodeState, ProcessState, Status};
@@ -64,6 +65,9 @@ pub(crate) struct Fleet {
     frontends: Vec<usize>,
     control: ControlClient,
     membership: Membership,
+    /// The configuration of each node, from which a [`Quorum`] takes its groups.
+    configs: Vec<NodeConfig>,
+    redundancy: Redundancy,
 
     /// The [deadline](ProcessState::deadline) of each process that has one.
     deadlines: BTreeSet<(Time, ProcessId)>,
@@ -117,6 +121,12 @@ impl Fleet {
             nodes,
             control: ControlClient::new(config),
             membership: Membership::new(config.nodes.len(), config.options.spares),
+            configs: config.nodes.clone(),
+            redundancy: if config.options.majority_phase {
+                Redundancy::EachRole
+            } else {
+                Redundancy::Frontends
+            },
             deadlines: BTreeSet::new(),
             init_timeout: config.init_timeout,
             boot_time: Duration::ZERO,
@@ -292,9 +302,21 @@ impl Fleet {
         self.processes[process].status == Status::Up
     }
 
-    /// Returns `true` if at least half of the members are [lost](Fleet::is_lost).
-    pub(crate) fn has_lost_majority(&self) -> bool {
-        2 * self.lost_members().count() >= self.membership.members().count()
+    /// Returns the quorum of all members, with the redundancy that the run requires.
+    pub(crate) fn quorum(&self) -> Quorum {
+        self.quorum_with(self.redundancy)
+    }
+
+    pub(crate) fn quorum_with(&self, redundancy: Redundancy) -> Quorum {
+        Quorum::new(&self.configs, self.membership.members(), redundancy)
+    }
+
+    /// Returns `true` if too few members remain without the [lost ones](Fleet::lost_members).
+    pub(crate) fn has_lost_quorum(&self) -> bool {
+        // At worst, an uncertain node is a member exactly if it is lost.
+        let lost: BTreeSet<usize> = self.lost_members().collect();
+        let members = self.membership.members().chain(lost.iter().copied());
+        !Quorum::new(&self.configs, members, self.redundancy).can_spare(&lost)
     }
 
     /// Iterates over the [lost](Fleet::is_lost) nodes on which the members may depend.

@@ -3,6 +3,8 @@
 //! The faults cannot be planned, because each minority must include the nodes that are down for good
 //! or damaged.
 
+use std::collections::BTreeSet;
+
 use rand::seq::SliceRandom as _;
 use swelkie_faults::Fault;
 use swelkie_protocol::Time;
@@ -10,39 +12,49 @@ use swelkie_protocol::Time;
 use super::Nemesis;
 use crate::context::Context;
 use crate::lifecycle::Fleet;
+use crate::quorum::Quorum;
 
 impl Nemesis {
-    /// Draws the fewest minorities that together contain each member with clients, as far as a
-    /// majority can spare them. Returns none if there is no minority at all.
-    pub(crate) fn draw_minorities(&self, fleet: &Fleet) -> Vec<Vec<usize>> {
-        let members: Vec<usize> = fleet.membership().members().collect();
-        let (lost, mut candidates): (Vec<usize>, Vec<usize>) =
-            members.iter().partition(|&&node| fleet.is_unreliable(node));
-        candidates.retain(|&node| fleet.has_clients(node));
-        candidates.shuffle(&mut self.seed.fork("majority"));
+    /// Draws minorities that together contain each node that the quorum of the `reliable` members can
+    /// spare. Each has the unreliable members, and as many nodes of one group as possible. Returns none
+    /// if there is no minority at all.
+    pub(crate) fn draw_minorities(&self, reliable: &Quorum, fleet: &Fleet) -> Vec<Vec<usize>> {
+        // A server that has never been ready has no clients yet, so it can neither be asked nor missed.
+        let frontends = fleet.frontends().iter().copied();
+        let (askable, idle): (BTreeSet<usize>, BTreeSet<usize>) = frontends
+            .filter(|node| reliable.nodes().contains(node))
+            .partition(|&node| fleet.has_clients(node));
+        let can_spare =
+            |nodes: &BTreeSet<usize>| reliable.can_spare(nodes) && !askable.is_subset(nodes);
 
-        // The members with clients may form a quorum of their own. Two of them cannot, and one must
-        // remain to be asked.
-        let lost_candidates = lost.iter().filter(|&&node| fleet.has_clients(node)).count();
-        let spare_candidates = largest_minority(candidates.len() + lost_candidates)
-            .max(1)
-            .saturating_sub(lost_candidates);
-        let size = largest_minority(members.len())
-            .saturating_sub(lost.len())
-            .min(spare_candidates)
-            .min(candidates.len().saturating_sub(1));
-        if size == 0 {
-            return Vec::from_iter((!lost.is_empty()).then_some(lost));
+        let lost = fleet.unreliable_members();
+        let mut rng = self.seed.fork("majority");
+        let mut minorities = Vec::new();
+        let mut impaired = BTreeSet::new();
+        for group in reliable.groups() {
+            let mut candidates: Vec<usize> = group.difference(&idle).copied().collect();
+            candidates.retain(|&node| can_spare(&BTreeSet::from([node])));
+            candidates.shuffle(&mut rng);
+
+            // Roles may overlap, so a node may have had its turn with an earlier group.
+            while let Some(first) = candidates.iter().position(|node| !impaired.contains(node)) {
+                // The last minority is filled up with nodes of the first.
+                candidates.rotate_left(first);
+                let mut minority = lost.clone();
+                for &node in &candidates {
+                    minority.insert(node);
+                    if !can_spare(&minority) {
+                        minority.remove(&node);
+                        break;
+                    }
+                }
+                impaired.extend(minority.iter().copied());
+                minorities.push(Vec::from_iter(minority));
+            }
         }
 
-        // The last minority is filled up with nodes of the first.
-        let mut turns = candidates.iter().cycle();
-        let mut minorities = Vec::new();
-        for _ in 0..candidates.len().div_ceil(size) {
-            let mut minority = lost.clone();
-            minority.extend(turns.by_ref().take(size));
-            minority.sort_unstable();
-            minorities.push(minority);
+        if minorities.is_empty() && !lost.is_empty() {
+            minorities.push(Vec::from_iter(lost));
         }
         minorities
     }
@@ -66,8 +78,4 @@ impl Nemesis {
         let fault = Fault::on_minority(round, minority, may_kill, &self.cluster, &mut rng);
         self.start_unplanned(now, fault);
     }
-}
-
-fn largest_minority(nodes: usize) -> usize {
-    nodes.saturating_sub(1) / 2
 }

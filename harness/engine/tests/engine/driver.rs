@@ -12,7 +12,7 @@ use swelkie_engine::{
 };
 use swelkie_faults::Participants;
 use swelkie_network::Latency;
-use swelkie_protocol::{NodeId, Seed, Time};
+use swelkie_protocol::{Damage, FileChange, NodeId, Seed, Time};
 use swelkie_workloads::registry;
 
 /// A message that a node receives.
@@ -207,6 +207,14 @@ impl<F: FnMut(&Delivery) -> Reaction> Driver<F> {
                 self.report(id.process, ProcessInput::Started);
             }
             Output::Kill { process, .. } => self.exit(process, Exit::Signal(9)),
+            Output::Corrupt { process, fault, .. } => {
+                let result = Ok(Damage {
+                    file: "log".to_owned(),
+                    offset: 0,
+                    change: FileChange::Truncate { bytes: 1 },
+                });
+                self.report(process, ProcessInput::Corrupted { fault, result });
+            }
             Output::Deliver {
                 process,
                 ref src,

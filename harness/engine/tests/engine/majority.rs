@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::json;
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::{Config, MajorityObstacle, MajorityRecord, Rate};
 use swelkie_protocol::{Seed, Time};
 
@@ -52,20 +53,73 @@ fn each_member_is_in_a_largest_minority() {
     }
 }
 
-#[test]
-fn only_frontends_are_left_out_and_asked() {
-    let mut config = with_majority_phase(5, "", 1);
-    for node in &mut config.nodes[..3] {
+/// Returns the configuration of two frontends, n0 and n1, and of a backend for each of `roles`.
+fn with_backends(roles: &[&[&str]], schedule: &str) -> Config {
+    let mut config = with_majority_phase(2 + roles.len(), schedule, 1);
+    for (node, roles) in config.nodes[2..].iter_mut().zip(roles) {
         node.is_frontend = false;
+        node.roles = roles.iter().map(ToString::to_string).collect();
     }
-    let rounds = record(config, echo).rounds;
+    config
+}
 
-    let mut found: Vec<_> = rounds
-        .into_iter()
-        .map(|round| (round.minority, round.progress.nodes))
-        .collect();
-    found.sort();
-    assert_eq!(found, [(vec![3], vec![4]), (vec![4], vec![3])]);
+#[test]
+fn each_group_that_can_spare_a_node_has_its_own_rounds() {
+    let none: &[&str] = &[];
+    for (roles, spared) in [
+        (&[none][..], &[0, 1][..]),
+        (&[none, none], &[0, 1]),
+        (&[none, none, none], &[0, 1, 2, 3, 4]),
+        (&[none, &["db"], &["db"], &["db"]], &[0, 1, 3, 4, 5]),
+        (&[&["db", "first"], &["db"], &["db"]], &[0, 1, 3, 4]),
+    ] {
+        let record = record(with_backends(roles, ""), echo);
+        assert_eq!(record.obstacle, None);
+
+        let mut minorities = Vec::new();
+        for round in record.rounds {
+            let mut frontends = vec![0, 1];
+            frontends.retain(|node| !round.minority.contains(node));
+            assert_eq!(round.progress.nodes, frontends);
+            minorities.push(round.minority);
+        }
+        minorities.sort();
+        assert_eq!(minorities, Vec::from_iter(spared.chunks(1)), "{roles:?}");
+    }
+}
+
+#[test]
+fn lost_backend_counts_against_its_own_group() {
+    let schedule = kill_forever(r#"["n2"]"#);
+    let alone = record(with_backends(&[&[]], &schedule), echo);
+    assert_eq!(alone.obstacle, Some(MajorityObstacle::NoMajority));
+
+    let rounds = record(with_backends(&[&[], &[], &[]], &schedule), echo).rounds;
+    let minorities: BTreeSet<_> = rounds.into_iter().map(|round| round.minority).collect();
+    assert_eq!(minorities, BTreeSet::from([vec![0, 2], vec![1, 2]]));
+}
+
+#[test]
+fn corrupted_node_excuses_the_others_only_if_its_group_needs_it() {
+    use CircumstanceKind::{CorruptedPeer, CorruptedQuorum};
+
+    for (victim, backends, requires_majority, expected) in [
+        (2, 1, true, &[CorruptedPeer, CorruptedQuorum][..]),
+        (2, 3, true, &[]),
+        (2, 3, false, &[CorruptedPeer, CorruptedQuorum]),
+        (0, 1, true, &[]),
+        (0, 1, false, &[CorruptedPeer]),
+    ] {
+        let schedule =
+            format!("fault = [{{ kind = 'corrupt', targets = 'n{victim}', at = '2s' }}]");
+        let mut config = with_backends(&vec![&[][..]; backends], &schedule);
+        config.options.majority_phase = requires_majority;
+
+        let circumstances = run(config, echo).outcome.circumstances;
+        let mut kinds: Vec<_> = circumstances.iter().map(|each| each.kind).collect();
+        kinds.retain(|kind| matches!(kind, CorruptedPeer | CorruptedQuorum));
+        assert_eq!(kinds, expected, "n{victim} with {backends} backends");
+    }
 }
 
 #[test]

@@ -221,12 +221,11 @@ impl Resolved {
 
     fn engine_config(&self, workload: Box<dyn Workload>, timeouts: &Timeouts) -> Config {
         let spec = &self.spec;
-        let nodes = &self.faults.cluster.nodes;
         Config {
-            nodes: spec.node_configs(),
+            nodes: spec.node_configs(&spec.nodes()),
             concurrency: spec.clients(),
             client_programs: spec.client.is_some(),
-            topology: self.topology.as_ref().map(|topology| topology.body(nodes)),
+            topology: self.topology.clone(),
             services: services::all(),
             seed: spec.seed(),
             simulated: spec.sim(),

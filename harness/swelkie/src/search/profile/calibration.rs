@@ -255,7 +255,7 @@ impl<'a> Calibration<'a> {
         let lengths = lengths.into_iter().map(|length| length.min(limit));
 
         let all_nodes = self.fault_free.nodes();
-        let tiers = self.fault_free.tiers(&all_nodes);
+        let quorum = self.fault_free.quorum(&all_nodes);
         let mut nodes = all_nodes.clone();
         nodes.truncate(MAX_PAUSED_NODES);
 
@@ -284,9 +284,9 @@ impl<'a> Calibration<'a> {
                 losses.failover = typical_outage(&outages, baseline);
                 break;
             };
-            // No time is long enough to replace the only backend of its kind.
-            let is_alone = tiers.iter().any(|tier| *tier == [node.as_str()]);
-            if is_alone && !self.fault_free.is_frontend(&node) {
+            // No time is long enough to replace a backend that the cluster needs.
+            let paused = all_nodes.iter().positions(|name| *name == node).collect();
+            if !quorum.can_spare(&paused) && !self.fault_free.is_frontend(&node) {
                 break;
             }
             nodes = vec![node];

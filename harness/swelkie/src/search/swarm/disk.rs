@@ -48,6 +48,8 @@ const ALL_NODES: &str = "nodes";
 pub(super) struct DiskFaults<'a> {
     pub rng: &'a mut Rng,
     pub nodes: &'a [String],
+    /// The groups of nodes that have majorities of their own.
+    pub groups: &'a [Vec<String>],
     /// The time scale.
     pub scale: f64,
     /// The time from which no fault is armed.
@@ -108,7 +110,13 @@ impl DiskFaults<'_> {
             let Some(kind) = outage else {
                 continue;
             };
+            // The other groups must keep working, or no quorum would use the victim.
+            let group = self.groups.iter().find(|group| group.contains(victim));
             let mut others = others.to_vec();
+            others.retain(|node| group.is_some_and(|group| group.contains(node)));
+            if others.len() < 2 {
+                continue;
+            }
             others.shuffle(self.rng);
             let (lagging, current) = others.split_at(others.len() / 2);
             let lag = (at - start) * self.rng.random_range(0.2..0.8);
@@ -256,6 +264,7 @@ mod tests {
             let disk = DiskFaults {
                 rng: &mut Seed(seed).rng(),
                 nodes: &["n0".to_owned()],
+                groups: &[],
                 scale: 0.2,
                 end: 10.0,
                 has_disk,
@@ -263,6 +272,28 @@ mod tests {
             faults.extend(disk.draw(mix));
         }
         faults
+    }
+
+    #[test]
+    fn outages_around_a_corruption_stay_within_the_group_of_its_victim() {
+        let nodes = ["db1", "db2", "db3", "web"].map(String::from);
+        let mut outages = Vec::new();
+        for seed in 0..20 {
+            let mut disk = DiskFaults {
+                rng: &mut Seed(seed).rng(),
+                nodes: &nodes,
+                groups: &[nodes[3..].to_vec(), nodes[..3].to_vec()],
+                scale: 0.2,
+                end: 10.0,
+                has_disk: true,
+            };
+            outages.extend(disk.corruptions(Some(FaultKind::Kill)));
+        }
+        outages.retain(|fault| *fault.kind.get_ref() == FaultKind::Kill);
+
+        let databases = [0, 1, 2].map(|db| Some(NameList::from(nodes[db..=db].to_vec()).into()));
+        assert!(!outages.is_empty());
+        assert!(outages.iter().all(|each| databases.contains(&each.targets)));
     }
 
     #[test]

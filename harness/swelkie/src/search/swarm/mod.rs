@@ -409,9 +409,14 @@ impl Swarm<'_> {
     }
 
     fn setting<'s>(&'s self, nodes: &'s [String], load: &Load) -> Setting<'s> {
+        let quorum = self.given.quorum(nodes);
+        let groups = quorum.groups();
         Setting {
             profile: self.profile,
             nodes,
+            groups: groups
+                .map(|group| group.iter().map(|&node| nodes[node].clone()).collect())
+                .collect(),
             shape: load.shape,
             scale: load.fault_scale,
             time_limit: load.time_limit,

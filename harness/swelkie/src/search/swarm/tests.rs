@@ -529,6 +529,28 @@ fn scenarios_inject_exactly_the_kinds_that_they_declare() {
 }
 
 #[test]
+fn bridge_splits_only_one_group() {
+    let mut given = program("lin-kv").build();
+    let nodes = ["db1", "db2", "db3", "web1", "web2"].map(String::from);
+    given.set_nodes(nodes.to_vec());
+    given.frontends = Some(nodes[3..].to_vec());
+
+    let databases = [0, 1, 2].map(|db| NameList::from(nodes[db..=db].to_vec()));
+    let mut sides = Vec::new();
+    for (scenario, draw) in scenarios(&given, &profile(200)) {
+        if matches!(scenario, Scenario::Bridge { .. }) {
+            // The faults between the roles come first, and have triggers.
+            let faults = fault_tables(&draw);
+            let bridge = faults.iter().find(|fault| fault.on.is_none()).unwrap();
+            let between = bridge.between.as_ref().unwrap();
+            sides.extend(between.get_ref().clone());
+        }
+    }
+    assert!(!sides.is_empty());
+    assert!(sides.iter().all(|side| databases.contains(side.get_ref())));
+}
+
+#[test]
 fn bridge_crashes_only_the_node_that_both_sides_reach() {
     let mut crashes = 0;
     for (scenario, draw) in scenarios(&program("lin-kv").build(), &profile(200)) {

@@ -146,6 +146,8 @@ struct Series {
 pub(super) struct Setting<'a> {
     pub profile: &'a Profile,
     pub nodes: &'a [String],
+    /// The groups of a [`Quorum`](swelkie_engine::Quorum), each of which has majorities of its own.
+    pub groups: Vec<Vec<String>>,
     pub shape: Shape,
     /// The unit of the durations of faults, which is at most the time scale.
     pub scale: f64,
@@ -235,6 +237,7 @@ impl<'a> ScheduleBuilder<'a> {
         let disk = DiskFaults {
             rng: self.rng,
             nodes: self.run.nodes,
+            groups: &self.run.groups,
             scale: self.run.scale,
             end: self.end,
             has_disk: self.run.has_disk,

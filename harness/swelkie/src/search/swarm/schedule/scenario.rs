@@ -15,6 +15,7 @@ use swelkie_protocol::units::Percentage;
 use super::reaction::CRASH_SCALES;
 use super::{ALL_NODES, MAX_REPETITIONS, ScheduleBuilder, Start};
 use crate::search::profile::{MessageKind, MessageRole};
+use crate::search::swarm::SMALL_CLUSTER;
 use crate::search::swarm::random::{log_uniform, pick, pick_weighted, round_time};
 use crate::search::swarm::scenario::Scenario;
 
@@ -81,6 +82,14 @@ impl ScheduleBuilder<'_> {
     fn add_bridge(&mut self, crash: Option<FaultKind>) {
         let mut nodes = self.run.nodes.to_vec();
         nodes.shuffle(self.rng);
+
+        // Only one group is split, because both halves need the others.
+        let groups = &self.run.groups;
+        let group = nodes.iter().find_map(|node| {
+            let mut groups = groups.iter();
+            groups.find(|group| group.len() >= SMALL_CLUSTER && group.contains(node))
+        });
+        nodes.retain(|node| group.is_none_or(|group| group.contains(node)));
         let (middle, others) = nodes.split_first().expect("a bridge has three nodes");
         let (left, right) = others.split_at(others.len() / 2);
 
