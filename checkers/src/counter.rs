@@ -342,25 +342,37 @@ fn check_bounds(
 }
 
 /// Returns `true` if a final read lacks an add that a read of any node had reflected before it began:
-/// no further adds lead from the earlier result to the final one.
+/// the adds that the earlier read may have missed do not lead from its result to the final one.
 #[must_use]
 pub fn has_regressed(history: &History) -> bool {
-    let mut further = Interval { low: 0, high: 0 };
-    for add in &history.operations {
-        if let ("add", &Value::Int(delta)) = (add.f, &add.input)
-            && add.outcome != Outcome::Fail
-        {
-            further.low += i128::from(delta.min(0));
-            further.high += i128::from(delta.max(0));
-        }
-    }
+    let adds = history.operations.iter().filter_map(|add| match add.input {
+        Value::Int(delta) if add.outcome != Outcome::Fail => Some((add, i128::from(delta))),
+        _ => None,
+    });
 
-    // Each entry has the sums that can follow all reads in a prefix of the completions.
+    // The bounds of what a final read has beyond the current read. That includes each acknowledged
+    // add that has yet to be invoked, and may include any other.
+    let mut further = Interval { low: 0, high: 0 };
+    for (add, delta) in adds.clone() {
+        let is_certain = add.outcome == Outcome::Ok;
+        further.low += if is_certain { delta } else { delta.min(0) };
+        further.high += if is_certain { delta } else { delta.max(0) };
+    }
+    let mut certain = adds
+        .filter(|(add, _)| add.outcome == Outcome::Ok)
+        .peekable();
+
+    // Each entry has the final sums that can follow all reads in a prefix of the completions.
     let mut possible = vec![Interval {
         low: i128::MIN,
         high: i128::MAX,
     }];
     for (rank, (_, read)) in history.completed().enumerate() {
+        while let Some((_, delta)) = certain.next_if(|(add, _)| add.prior_completions <= rank) {
+            further.low -= delta.max(0);
+            further.high -= delta.min(0);
+        }
+
         let mut next = possible[rank];
         if let ("read", &Value::Int(value)) = (read.f, &read.output) {
             let is_checked = read.phase == Phase::Final && history.nodes[read.node].checked;
@@ -650,16 +662,20 @@ mod tests {
 
     #[test]
     fn final_read_has_regressed_if_no_adds_lead_to_it_from_an_earlier_read() {
-        for (delta, earlier, last, expected) in [
-            (1, ok(3, 4), 3, false),
-            (1, ok(3, 4), 1, true),
-            (1, ok(3, 10), 1, false),
-            (-1, ok(3, 4), 2, false),
-            (-1, ok(3, 4), 0, true),
+        for (delta, second, earlier, last, expected) in [
+            (1, pending(1), ok(3, 4), 3, false),
+            (1, pending(1), ok(3, 4), 1, true),
+            (1, pending(1), ok(3, 10), 1, false),
+            (-1, pending(1), ok(3, 4), 2, false),
+            (-1, pending(1), ok(3, 4), 0, true),
+            // A later add does not make up for the loss, but the read may reflect a concurrent one.
+            (3, ok(5, 6), ok(3, 4), 3, true),
+            (3, ok(5, 6), ok(3, 4), 6, false),
+            (3, ok(5, 7), ok(3, 6), 3, false),
         ] {
             let mut builder = HistoryBuilder::new(2);
             add(&mut builder, 3, pending(1));
-            add(&mut builder, delta, pending(1));
+            add(&mut builder, delta, second);
             add(&mut builder, -5, fail(1, 2));
             builder.read_counter(0, Phase::Main, earlier, 3);
             builder.read_counter(1, Phase::Final, ok(9, 11), last);
