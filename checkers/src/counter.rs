@@ -19,7 +19,6 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::excuses::Class;
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
@@ -282,7 +281,6 @@ fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -
         .with_node(history, read.node)
         .with_time(read.end_time())
         .with_operations([index])
-        .with_class(Class::Convergence)
 }
 
 /// Reports the reads that are out of bounds, unless they only repeat one of the `wrong_sums` of the
@@ -341,6 +339,52 @@ fn check_bounds(
                 .with_operations([index])
         },
     );
+}
+
+/// Returns `true` if a final read lacks an add that a read of any node had reflected before it began:
+/// the adds that the earlier read may have missed do not lead from its result to the final one.
+#[must_use]
+pub fn has_regressed(history: &History) -> bool {
+    let adds = history.operations.iter().filter_map(|add| match add.input {
+        Value::Int(delta) if add.outcome != Outcome::Fail => Some((add, i128::from(delta))),
+        _ => None,
+    });
+
+    // The bounds of what a final read has beyond the current read. That includes each acknowledged
+    // add that has yet to be invoked, and may include any other.
+    let mut further = Interval { low: 0, high: 0 };
+    for (add, delta) in adds.clone() {
+        let is_certain = add.outcome == Outcome::Ok;
+        further.low += if is_certain { delta } else { delta.min(0) };
+        further.high += if is_certain { delta } else { delta.max(0) };
+    }
+    let mut certain = adds
+        .filter(|(add, _)| add.outcome == Outcome::Ok)
+        .peekable();
+
+    // Each entry has the final sums that can follow all reads in a prefix of the completions.
+    let mut possible = vec![Interval {
+        low: i128::MIN,
+        high: i128::MAX,
+    }];
+    for (rank, (_, read)) in history.completed().enumerate() {
+        while let Some((_, delta)) = certain.next_if(|(add, _)| add.prior_completions <= rank) {
+            further.low -= delta.max(0);
+            further.high -= delta.min(0);
+        }
+
+        let mut next = possible[rank];
+        if let ("read", &Value::Int(value)) = (read.f, &read.output) {
+            let is_checked = read.phase == Phase::Final && history.nodes[read.node].checked;
+            if is_checked && !possible[read.prior_completions].contains(value) {
+                return true;
+            }
+            next.low = next.low.max(i128::from(value) + further.low);
+            next.high = next.high.min(i128::from(value) + further.high);
+        }
+        possible.push(next);
+    }
+    false
 }
 
 /// Counts the reads that are lower than the previous read of the same incarnation of a node.
@@ -613,6 +657,29 @@ mod tests {
         register_metrics(&mut catalog, "g-counter");
         for (name, &metric) in &verdict.metrics.0 {
             assert_eq!(catalog.find(name), Some(metric.into()), "{name}");
+        }
+    }
+
+    #[test]
+    fn final_read_has_regressed_if_no_adds_lead_to_it_from_an_earlier_read() {
+        for (delta, second, earlier, last, expected) in [
+            (1, pending(1), ok(3, 4), 3, false),
+            (1, pending(1), ok(3, 4), 1, true),
+            (1, pending(1), ok(3, 10), 1, false),
+            (-1, pending(1), ok(3, 4), 2, false),
+            (-1, pending(1), ok(3, 4), 0, true),
+            // A later add does not make up for the loss, but the read may reflect a concurrent one.
+            (3, ok(5, 6), ok(3, 4), 3, true),
+            (3, ok(5, 6), ok(3, 4), 6, false),
+            (3, ok(5, 7), ok(3, 6), 3, false),
+        ] {
+            let mut builder = HistoryBuilder::new(2);
+            add(&mut builder, 3, pending(1));
+            add(&mut builder, delta, second);
+            add(&mut builder, -5, fail(1, 2));
+            builder.read_counter(0, Phase::Main, earlier, 3);
+            builder.read_counter(1, Phase::Final, ok(9, 11), last);
+            assert_eq!(has_regressed(&builder.build()), expected, "{delta} {last}");
         }
     }
 

@@ -14,6 +14,7 @@ mod damage;
 mod exits;
 mod explanation;
 pub(crate) mod external;
+mod final_state;
 pub(crate) mod headline;
 mod limits;
 mod majorities;

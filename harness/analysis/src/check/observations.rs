@@ -126,7 +126,7 @@ fn no_survivor(run: &FinishedRun) -> Option<Anomaly> {
         return None;
     }
     let text = "no node was left to serve after the faults";
-    Some(Anomaly::new(AnomalyKind::NoProgress, text).with_class(Class::Stall))
+    Some(Anomaly::new(AnomalyKind::NoProgress, text))
 }
 
 /// Returns a gap if neither the workload, nor the nodes, nor the user have checked anything.
