@@ -320,6 +320,13 @@ impl AnomalyKind {
         )
     }
 
+    /// Returns `true` if the kind violates safety, but later operations can still refute it. A poll
+    /// may return a write that earlier polls have passed over.
+    #[must_use]
+    pub fn is_provisional(&self) -> bool {
+        matches!(self, Self::LostWrite)
+    }
+
     /// Returns `true` if a lost update in a service can produce the kind. The anomalies of
     /// registers are excluded, because their clients overwrite values on purpose.
     #[must_use]

@@ -83,8 +83,11 @@ pub struct EngineOptions {
     /// The number of [events](crate::EventCount) after which the run is cut short.
     pub max_events: Option<u64>,
     /// A limit on the retries of the progress phase, and on its load. With it, a lack of progress is
-    /// only a suspicion, which a run without the limit must confirm.
+    /// only a suspicion, which a run without the limit must confirm. See
+    /// [`FinishedRun::was_hasty`](crate::FinishedRun::was_hasty).
     pub max_progress_wait: Duration,
+    /// `true` to end a run that has violated safety, instead of waiting for its nodes to recover.
+    pub ends_at_violation: bool,
     /// `true` to send most requests to the nodes that did not refuse their last one.
     pub sticky_clients: bool,
     /// `true` to empty a node's data directory when it restarts.
@@ -142,6 +145,7 @@ impl Default for EngineOptions {
             max_operations: 10_000_000,
             max_events: None,
             max_progress_wait: Duration::MAX,
+            ends_at_violation: false,
             sticky_clients: false,
             wipe: false,
             storm_limit: crate::storm::DEFAULT_LIMIT,

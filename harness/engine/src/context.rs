@@ -65,6 +65,8 @@ pub(crate) struct Context {
     pub circumstances: Circumstances,
     /// The client that sends `init`, `topology` and `final`. Its messages bypass the network.
     pub control: Endpoint,
+    /// See [`FinishedRun::was_hasty`](crate::FinishedRun::was_hasty).
+    pub was_hasty: bool,
     effects: Vec<Effect>,
 }
 
@@ -81,6 +83,7 @@ impl Context {
             journal,
             violations: ViolationLog::default(),
             circumstances,
+            was_hasty: false,
             effects: Vec::new(),
         }
     }

@@ -83,6 +83,9 @@ pub struct FinishedRun {
     pub downtimes: Vec<Downtime>,
     /// The reason that the run ended.
     pub end_reason: EndReason,
+    /// `true` if [`max_progress_wait`](crate::EngineOptions::max_progress_wait) has ended a wait.
+    /// Otherwise, the run is the same as without that limit.
+    pub was_hasty: bool,
     /// The times of the run's stages.
     pub milestones: Milestones,
     /// The periods during which the harness was suspended. Always empty in a simulation.

@@ -78,6 +78,9 @@ pub enum EndReason {
     },
     /// The run exceeded its [limit](crate::EngineOptions::max_events) of events.
     EventLimit,
+    /// The run had violated safety, and was [not to wait](crate::EngineOptions::ends_at_violation)
+    /// for its nodes.
+    SafetyViolated,
     /// A client program or an adapter crashed, broke the protocol or missed a deadline.
     ClientFailed {
         /// A description of the failure, which starts with the name of the process.
@@ -111,6 +114,7 @@ impl EndReason {
                 | EndReason::ReaperExited { .. }
                 | EndReason::SimulatorLimit { .. }
                 | EndReason::EventLimit
+                | EndReason::SafetyViolated
                 | EndReason::ClientFailed { .. }
                 | EndReason::Storm(_)
                 | EndReason::Overload { .. }

@@ -301,6 +301,13 @@ pub struct RunInfo {
     /// The cost of the run in events. It is not stored.
     #[serde(skip)]
     pub events: EventCount,
+    /// See [`swelkie_engine::FinishedRun::was_hasty`]. A search stores no such run.
+    #[serde(skip)]
+    pub was_hasty: bool,
+    /// `true` if a search ended the run because it had violated safety. The reproduce command
+    /// repeats the run up to there, and continues.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ended_at_violation: bool,
     /// The run's directory, or `None` if the run was not stored.
     pub directory: Option<PathBuf>,
     /// The absolute path of the directory in which Swelkie was started, if it is known.

@@ -1,12 +1,36 @@
-//! Removes directory trees that belong to nodes.
+//! Copies and removes directory trees that belong to nodes.
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
+
+use crate::sparse;
 
 /// The permission bits for the owner to read, write and search a directory.
 const OWNER_ACCESS: u32 = 0o700;
+
+/// Copies the directories, regular files and symbolic links in `source` into the directory `target`.
+/// Leaves out the files that a node has made unreadable.
+pub(crate) fn copy_tree(source: &Path, target: &Path) -> io::Result<()> {
+    let mut pending = vec![(source.to_owned(), target.to_owned())];
+    while let Some((source, target)) = pending.pop() {
+        let metadata = source.symlink_metadata()?;
+        if restore_access(&source) {
+            fs::create_dir_all(&target)?;
+            for entry in fs::read_dir(&source)? {
+                let name = entry?.file_name();
+                pending.push((source.join(&name), target.join(&name)));
+            }
+        } else if metadata.is_symlink() {
+            symlink(source.read_link()?, &target)?;
+        } else if metadata.is_file() && fs::File::open(&source).is_ok() {
+            sparse::copy(&source, &target)?;
+            fs::set_permissions(&target, metadata.permissions())?;
+        }
+    }
+    Ok(())
+}
 
 /// Removes a directory tree in which a node may have write-protected directories.
 ///

@@ -47,6 +47,11 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
             let anomaly = Anomaly::new(AnomalyKind::Interrupted, text);
             verdict.add_anomaly(Validity::Unknown, anomaly);
         }
+        EndReason::SafetyViolated => {
+            let text = format!("the search ended the run at {end}, because it had already failed");
+            let anomaly = Anomaly::new(AnomalyKind::Interrupted, text);
+            verdict.add_anomaly(Validity::Unknown, anomaly);
+        }
         EndReason::ClientFailed {
             description,
             stderr_tail,

@@ -14,6 +14,7 @@ use swelkie_protocol::units::short_duration;
 use swelkie_report::ci;
 use swelkie_report::hunt::{HuntFinding, HuntSummary};
 use swelkie_report::shell::quote;
+use swelkie_report::summary::safe;
 
 use crate::search::{headline, regression_command};
 
@@ -30,8 +31,7 @@ const NEEDS_REORDERING: &str = "this run does not fail unless messages are reord
 may assume that links keep their order, as with TCP, pass --fifo";
 
 /// The note on a finding that may be harmless.
-const NEEDS_STRICT: &str = "the process survived this error, so it fails a single run only with \
---strict";
+const NEEDS_STRICT: &str = "this may be harmless, so it fails a single run only with --strict";
 
 /// The note on a finding that only shows that a node stores nothing.
 const OMIT_CRASHES: &str = "if the node need not survive crashes, name the faults that it must \
@@ -51,6 +51,12 @@ pub(super) fn summary(
         && spec.server.is_none();
 
     let mut warnings: Vec<String> = shard_problems.iter().map(ToString::to_string).collect();
+    for key in &report.unconfirmed {
+        warnings.push(format!(
+            "a run showed {}, but the hunt had no time to confirm it; raise --budget",
+            safe(key)
+        ));
+    }
     warnings.extend(coverage.warnings.lines());
 
     // Drawn faults are optional, so no single run warns that they had no effect.
@@ -91,6 +97,8 @@ fn caveat(report: &HuntReport, shard_problems: &[ShardProblem]) -> &'static str 
         " (interrupted)"
     } else if !shard_problems.is_empty() {
         "; the shards are incomplete, see the warnings"
+    } else if report.findings.is_empty() && !report.unconfirmed.is_empty() {
+        "; a suspected failure is unconfirmed"
     } else if report.is_budget_too_short {
         "; too few runs with faults finished, so raise --budget"
     } else if report.findings.is_empty() && lacks_verdicts {

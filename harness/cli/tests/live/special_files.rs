@@ -52,7 +52,7 @@ fn checker_cannot_block_a_run() {
         let flags = "-w broadcast --builtin flood --sim --time-limit 1 --seed 1 --checker ./check";
 
         assert_status(directory, &format!("test {flags} --keep none"), &[1]);
-        assert_status(directory, &format!("hunt {flags} --budget 1us"), &[1]);
+        assert_status(directory, &format!("hunt {flags} --fail-fast"), &[1]);
 
         let maelstrom = directory.join("maelstrom");
         symlink(env!("CARGO_BIN_EXE_swelkie"), &maelstrom).unwrap();

@@ -199,7 +199,7 @@ fn suite_lists_what_no_test_covered() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn hunt_finds_each_name() {
     let directory = tempfile::tempdir().unwrap();
-    let arguments = "hunt --json --node-count 1 --budget 1ms";
+    let arguments = "hunt --json --node-count 1 --fail-fast";
     let (status, stdout) = run_command(directory.path(), arguments, "two");
     assert_eq!(status, Some(1), "{stdout}");
     let json: Value = serde_json::from_str(&stdout).unwrap();

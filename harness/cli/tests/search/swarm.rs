@@ -107,9 +107,17 @@ fn fail_fast_ends_the_search_at_the_same_run_with_any_jobs() {
 #[test]
 fn unfinished_shrinking_is_labeled() {
     let directory = tempfile::tempdir().unwrap();
-    let flags = "-w broadcast --builtin broken-never-gossip --budget 1us --jobs 1";
+    // The checker rejects the first run, and outlasts the budget in all others.
+    write_checker(
+        directory.path(),
+        "[ -e seen ] && sleep 600; touch seen; echo bad; exit 1",
+    );
+    let flags = "-w echo --builtin echo --node-count 1 --rate 5 --time-limit 1 --fail-fast \
+                 --budget 3 --jobs 1 --checker ./check";
     let results = hunt(directory.path(), flags);
     let command = only_finding(&results)["shrink_command"].as_str().unwrap();
+
+    write_checker(directory.path(), "echo bad; exit 1");
     let arguments = Vec::from_iter(command.split(' ').skip(1));
     assert_eq!(swelkie(directory.path(), &arguments).status.code(), Some(1));
 }
@@ -148,15 +156,15 @@ fn hunt_needs_verdicts_for_half_of_the_runs_with_faults() {
 fn permanent_failure_hides_no_safety_violation() {
     let directory = tempfile::tempdir().unwrap();
     write_checker(directory.path(), "echo rejected; exit 1");
-    for (flags, permanent) in [
-        ("--assert ops.count<0", "assertion"),
-        ("--checker ./check", "rejected"),
+    for (flags, expected) in [
+        ("--assert ops.count<0", ["lost/not-retried", "assertion"]),
+        ("--checker ./check", ["rejected", "lost/not-retried"]),
     ] {
         let flags = format!(
             "-w broadcast --builtin flood --nemesis partition --node-count 2 --stress-count 1 {flags}"
         );
         let results = hunt(directory.path(), &flags);
-        assert_eq!(causes(&results), [permanent, "lost/not-retried"]);
+        assert_eq!(causes(&results), expected);
     }
 }
 

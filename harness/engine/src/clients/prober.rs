@@ -105,6 +105,11 @@ impl Prober {
         self.nodes[0]
     }
 
+    /// Returns the time at which the timeout expires, unless a probe succeeds before.
+    pub(super) fn deadline(&self) -> Time {
+        self.last_success + self.timeout
+    }
+
     /// Records that the current attempt has succeeded.
     pub(super) fn on_success(&mut self, now: Time) -> Step {
         self.pending.pop_front();
@@ -135,7 +140,7 @@ impl Prober {
     /// Records that the current attempt has failed, and returns when to try again, or the probes to
     /// report if the prober gives up.
     pub(super) fn on_failure(&mut self, now: Time) -> Step {
-        let deadline = self.last_success + self.timeout;
+        let deadline = self.deadline();
         if self.persistence == Persistence::UntilTimeout && now >= deadline {
             return Step::GiveUp(vec![self.probe()]);
         }

@@ -335,7 +335,12 @@ impl ProgressPhase {
             && matches!(self.trial.goal, Goal::Progress | Goal::Service)
             && !matches!(self.status, Status::UnderLoad { .. });
         match (step, self.trial.goal) {
-            (Step::AttemptAt(time), _) => {
+            (Step::AttemptAt(time), goal) => {
+                // The other goals have no timeout.
+                let must_pass = matches!(goal, Goal::Progress | Goal::Service | Goal::Reply);
+                cx.was_hasty |= must_pass
+                    && time >= self.prober.deadline()
+                    && self.config.timeout(cluster) == self.config.max_timeout;
                 self.status = Status::Waiting(time);
                 return false;
             }

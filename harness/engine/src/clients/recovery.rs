@@ -151,6 +151,12 @@ impl RecoveryPhase {
         self.rounds
     }
 
+    /// Returns `true` during the pause after a round that has not satisfied the workload.
+    pub(crate) fn awaits_convergence(&self) -> bool {
+        let is_between_rounds = self.next_reads.is_some() && self.round.rejected.is_empty();
+        self.rounds > 0 && is_between_rounds && self.recovered.is_none()
+    }
+
     /// Returns the time from which the final reads have continuously satisfied the workload.
     pub(crate) fn recovered(&self) -> Option<Time> {
         self.recovered

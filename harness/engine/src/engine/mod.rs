@@ -2,12 +2,14 @@
 //!
 //! The engine only connects its parts. [`routing`] carries messages between them, [`segments`] does
 //! the same for sockets, [`disk`] passes on the events of simulated disks, and [`stages`] decides
-//! which part runs the clients. [`majority`] is the stage that also injects faults.
+//! which part runs the clients. [`majority`] is the stage that also injects faults. [`safety`]
+//! ends a run of a search that has already failed.
 
 mod disk;
 mod events;
 mod majority;
 mod routing;
+mod safety;
 mod segments;
 mod stages;
 
@@ -34,6 +36,7 @@ use crate::process::{IncarnationId, ProcessId};
 use crate::sockets::{SocketUsage, Transport};
 use crate::stage::{EndReason, Stage};
 use routing::Router;
+use safety::SafetyChecks;
 use stages::Stages;
 
 pub use events::EventCount;
@@ -57,6 +60,8 @@ pub struct Engine {
     downtimes: Vec<Downtime>,
     events: EventCount,
     max_events: Option<u64>,
+    /// `None` unless the run ends at a violation.
+    safety_checks: Option<SafetyChecks>,
     outputs: VecDeque<Output>,
 }
 
@@ -83,6 +88,7 @@ impl Engine {
         let script = Script::new(&config.schedule.operations);
         let stages = Stages::new(&config);
         let max_events = config.options.max_events;
+        let safety_checks = config.options.ends_at_violation.then(SafetyChecks::default);
         let programs = config
             .client_programs
             .then(|| ClientPrograms::new(program_count, config.recovery));
@@ -103,6 +109,7 @@ impl Engine {
             downtimes: Vec::new(),
             events: EventCount::default(),
             max_events,
+            safety_checks,
             outputs: VecDeque::new(),
         }
     }

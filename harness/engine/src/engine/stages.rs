@@ -186,6 +186,7 @@ impl Engine {
         if self.stages.current != Stage::Starting && self.cluster.fleet.all_crashed() {
             self.finish(now, EndReason::AllCrashed);
         }
+        self.end_if_unsafe(now);
     }
 
     /// Starts the main phase once all processes are up.
@@ -574,6 +575,7 @@ impl Engine {
             end_reason: stages
                 .end_reason
                 .unwrap_or(EndReason::Interrupted { signal: 0 }),
+            was_hasty: cx.was_hasty,
             milestones: Milestones {
                 recovered: recovery.recovered,
                 ..stages.milestones

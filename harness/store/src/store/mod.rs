@@ -37,7 +37,7 @@ use swelkie_protocol::{NodeId, Time};
 
 use crate::layout::{EVENTS, HISTORY, MESSAGES, READ_BUFFER_SIZE, RESULTS};
 use crate::report::Report;
-use crate::{regular_file, sparse};
+use crate::{regular_file, sparse, tree};
 use files::{create_dirs, create_file, path_error};
 use run_path::replace_symlink;
 use streams::Streams;
@@ -196,6 +196,30 @@ impl Store {
                 }
             }
             Files::Bare(_) | Files::Disabled => {}
+        }
+        Ok(())
+    }
+
+    /// Ends a run that was executed elsewhere, and copies its files from the directory `source`.
+    /// Its results must be [written](Store::write_results) anew.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be copied.
+    pub fn finish_as_copy(&mut self, source: &Path) -> io::Result<()> {
+        self.finish(true)?;
+        let Some(directory) = self.directory() else {
+            return Ok(());
+        };
+
+        for entry in fs::read_dir(source).map_err(|error| path_error("read", source, &error))? {
+            let name = entry?.file_name();
+            let target = directory.join(&name);
+            // A checker may have put a link in the place of a file that this store has created.
+            let is_link = source.join(&name).is_symlink();
+            if name != RESULTS && !is_link {
+                tree::copy_tree(&source.join(&name), &target)
+                    .map_err(|error| path_error("write", &target, &error))?;
+            }
         }
         Ok(())
     }

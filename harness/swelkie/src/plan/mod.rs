@@ -69,6 +69,9 @@ pub(crate) struct Resolved {
     pub debugged: Option<DebuggedNode>,
     /// The path at which the nodes saw the directory of the run that this one repeats.
     pub earlier_run_dir: Option<PathBuf>,
+    /// `true` to leave the records of an invalid run in its directory even with `--keep none`, so
+    /// that another run can [adopt](Plan::adopt) them.
+    pub leaves_evidence: bool,
     topology: Option<Topology>,
     labels: Option<ValueLabels>,
 }
@@ -146,6 +149,7 @@ impl Plan {
             logged_node: None,
             debugged: None,
             earlier_run_dir: None,
+            leaves_evidence: false,
             topology,
             labels: labels.as_ref().map(ValueLabels::new),
         };
@@ -397,8 +401,7 @@ fn journal_config(spec: &RunSpec) -> JournalConfig {
     // A checker or model reads the records even if the run is not stored.
     let has_records = !spec.no_store() || spec.has_own_checks();
     let logs_messages = spec.log_net_send() || spec.log_net_recv();
-    // The trials of a search keep no records. They skip the event log, so that heavy logging does
-    // not slow them down. A finding is run again to store it.
+    // A run that keeps no records skips the event log, so that heavy logging does not slow it down.
     let may_keep_records = !spec.no_store() && spec.keep() != Keep::None;
     JournalConfig {
         messages: (has_records && !spec.no_messages()) || logs_messages,

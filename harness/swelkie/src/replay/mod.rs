@@ -60,6 +60,7 @@ impl Replay {
 
         let (harness, _) = stored_harness(&stored.report, harness);
         let mut plan = Plan::with_harness(&spec, &harness)?;
+        plan.config.options.ends_at_violation = stored.report.run.ended_at_violation;
         if let Some(time) = &stored.report.run.virtual_time {
             plan.resolved.earlier_run_dir = Some(time.run_directory.clone());
         }

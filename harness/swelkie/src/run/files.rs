@@ -9,7 +9,7 @@ use swelkie_report::show::timeline;
 use swelkie_spec::{Keep, RunSpec};
 use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
-use swelkie_store::report::{Report, RunInfo};
+use swelkie_store::report::{MergedTrace, Report, RunInfo};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::{RunPath, Store};
 use tempfile::TempDir;
@@ -97,7 +97,10 @@ impl<'a> RunFiles<'a> {
             }
         }
 
-        self.store.finish(is_kept && !spec.no_store())?;
+        let is_evidence =
+            self.resolved.leaves_evidence && report.exit_status == ExitStatus::Failure;
+        self.store
+            .finish((is_kept || is_evidence) && !spec.no_store())?;
         if spec.no_store() {
             self.store = Store::disabled();
         }
@@ -114,6 +117,33 @@ impl<'a> RunFiles<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Copies the files of the run with the report `trial`. Returns that report with the
+    /// specification and the paths of this run, which `placeholder` has.
+    pub(super) fn adopt(&mut self, placeholder: Report, trial: &Report) -> io::Result<Report> {
+        let source = trial.run.directory.as_ref();
+        self.store
+            .finish_as_copy(source.ok_or(io::ErrorKind::NotFound)?)?;
+
+        let mut report = trial.clone();
+        report.spec = placeholder.spec;
+        let run = &mut report.run;
+        run.command = placeholder.run.command;
+        run.inputs = placeholder.run.inputs;
+        run.records_discarded = false;
+        if run.live_command.is_some() {
+            run.live_command = Some(self.resolved.harness.live_command(&report.spec));
+        }
+
+        run.directory = self.store.directory().map(ToOwned::to_owned);
+        if let Some(directory) = &run.directory {
+            run.report = (!self.resolved.spec.no_report()).then(|| directory.join(render::REPORT));
+            if let Some(trace) = &mut run.trace {
+                trace.file = directory.join(MergedTrace::FILE_NAME);
+            }
+        }
+        Ok(report)
     }
 
     /// Stores the final report, and renders the files that are derived from it. The wall time in

@@ -15,11 +15,12 @@ mod separate_files;
 mod verdict;
 mod warnings;
 
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use swelkie_analysis::check::{self, CheckResult};
 use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::excuses::CircumstanceKind;
+use swelkie_engine::EndReason;
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 use tracing::{debug, info, info_span};
@@ -89,6 +90,20 @@ impl Plan {
         info!(validity = ?report.validity, "run finished");
         Ok(report)
     }
+
+    /// Stores the run without executing it. `trial` is the report of the same run in another store,
+    /// which has [left its records](Resolved::leaves_evidence) there.
+    #[expect(clippy::disallowed_methods, reason = "records the wall time")]
+    pub(crate) fn adopt(self, trial: &Report) -> Result<Report, RunError> {
+        let now = Instant::now();
+        let wall_time = Duration::from_secs_f64(trial.run.wall_s);
+        let stopwatch = now.checked_sub(wall_time).unwrap_or(now);
+
+        let (mut files, placeholder) = RunFiles::create(&self.resolved, SystemTime::now())?;
+        let mut report = files.adopt(placeholder, trial)?;
+        files.publish(&mut report, stopwatch);
+        Ok(report)
+    }
 }
 
 /// Fills in the verdict, and the warnings from planning and checking.
@@ -140,6 +155,8 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
     report.milestones = outcome.milestones;
     report.faults = outcome.faults;
     report.run.events = execution.events;
+    report.run.was_hasty = outcome.was_hasty;
+    report.run.ended_at_violation = outcome.end_reason == EndReason::SafetyViolated;
     report.run.trace = execution.trace;
     report.run.virtual_time = execution.virtual_time;
 }

@@ -58,8 +58,14 @@ impl Coverage {
         }
     }
 
-    /// Adds a completed run.
-    pub(super) fn record(&mut self, report: &Report) {
+    /// Returns the coverage of one completed run.
+    pub(super) fn of(report: &Report) -> Coverage {
+        let mut coverage = Coverage::default();
+        coverage.record(report);
+        coverage
+    }
+
+    fn record(&mut self, report: &Report) {
         self.record_verdict(report);
         self.run_time += report.milestones.end - Time::ZERO;
         self.warnings.merge(&Warnings::from_report(report));

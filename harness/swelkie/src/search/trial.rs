@@ -1,12 +1,15 @@
-//! Trials, the runs of a search whose files are discarded, and the resources for them.
+//! Trials, the runs of a search that are not stored, and the resources for them.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use swelkie_analysis::check::Strictness;
 use swelkie_spec::{Keep, RunSpec};
+use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, WarningKind};
+use tempfile::TempDir;
 
 use crate::error::RunError;
 use crate::harness::Harness;
@@ -19,6 +22,13 @@ const LIVE_RUNS_PER_CORE: usize = 3;
 
 /// The number of runs that a search makes by default, even if they take longer than its usual time.
 pub const DEFAULT_RUNS: u64 = 50;
+
+/// The time by which a search may exceed its budget, or outlast an interrupt, to complete a run
+/// without which its work would be lost.
+pub(super) const GRACE: Duration = Duration::from_secs(1);
+
+/// The shortest time for which a hasty trial waits for progress, however short its recovery is.
+const MIN_PROGRESS_WAIT: Duration = Duration::from_secs(5);
 
 /// The resources of a hunt or of shrinking.
 #[derive(Clone, Copy, Debug, Default)]
@@ -89,15 +99,6 @@ impl Limit {
     }
 }
 
-/// Executes a run and keeps only its report.
-pub(super) fn run_trial(
-    spec: RunSpec,
-    harness: &Harness,
-    watcher: &mut dyn Watcher,
-) -> Result<Report, RunError> {
-    run_trial_with(spec, Rules::default(), harness, watcher)
-}
-
 /// The ways in which a trial differs from the run that its specification describes.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Rules {
@@ -105,8 +106,11 @@ pub(super) struct Rules {
     pub strictness: Strictness,
     /// See [`swelkie_engine::EngineOptions::max_events`].
     pub max_events: Option<u64>,
-    /// See [`swelkie_engine::EngineOptions::max_progress_wait`].
-    pub max_progress_wait: Option<Duration>,
+    /// `true` to wait only briefly for progress in a simulation, which would spend most of its time
+    /// on proving that a stuck cluster stays stuck. The report says if that has had an effect.
+    pub is_hasty: bool,
+    /// See [`swelkie_engine::EngineOptions::ends_at_violation`].
+    pub ends_at_violation: bool,
 }
 
 impl Rules {
@@ -118,28 +122,75 @@ impl Rules {
 
         let options = &mut plan.config.options;
         options.max_events = self.max_events;
-        options.max_progress_wait = self.max_progress_wait.unwrap_or(Duration::MAX);
+        if self.is_hasty && spec.sim() {
+            options.max_progress_wait = (spec.recovery().timeout / 2).max(MIN_PROGRESS_WAIT);
+        }
+        // The user's checker examines only complete runs, and may find another bug.
+        options.ends_at_violation = self.ends_at_violation && spec.checker.is_none();
         Ok(plan)
     }
 }
 
-/// Like [`run_trial`], but under other `rules`.
-pub(super) fn run_trial_with(
-    mut spec: RunSpec,
+/// An invalid trial with its files. Dropping it deletes them.
+#[derive(Debug)]
+pub(super) struct Evidence {
+    pub spec: RunSpec,
+    pub report: Report,
+    _store: TempDir,
+}
+
+/// Executes a run and keeps only its report.
+pub(super) fn run_trial(
+    spec: &RunSpec,
     rules: Rules,
     harness: &Harness,
     watcher: &mut dyn Watcher,
 ) -> Result<Report, RunError> {
+    let (plan, _store) = plan_trial(spec, rules, harness)?;
+    run_unimpeded(plan, watcher)
+}
+
+/// Like [`run_trial`], but also returns the files of a run that is invalid, unless it was hasty.
+pub(super) fn run_for_evidence(
+    spec: RunSpec,
+    rules: Rules,
+    harness: &Harness,
+    watcher: &mut dyn Watcher,
+) -> Result<(Report, Option<Arc<Evidence>>), RunError> {
+    let (mut plan, store) = plan_trial(&spec, rules, harness)?;
+    plan.resolved.leaves_evidence = true;
+    plan.config.journal.events = true;
+    let report = run_unimpeded(plan, watcher)?;
+
+    if report.exit_status != ExitStatus::Failure || report.run.was_hasty {
+        return Ok((report, None));
+    }
+    let evidence = Evidence {
+        spec,
+        report: report.clone(),
+        _store: store,
+    };
+    Ok((report, Some(Arc::new(evidence))))
+}
+
+/// Plans a run in a temporary store, which must outlive the run.
+fn plan_trial(
+    spec: &RunSpec,
+    rules: Rules,
+    harness: &Harness,
+) -> Result<(Plan, TempDir), RunError> {
     let store = if spec.sim() {
         scratch::create()?
     } else {
         tempfile::tempdir()?
     };
-    spec.store = Some(store.path().to_owned());
-    spec.keep = Some(Keep::None);
-    spec.no_report = Some(true);
-
-    run_unimpeded(rules.plan(&spec, harness)?, watcher)
+    let spec = RunSpec {
+        store: Some(store.path().to_owned()),
+        keep: Some(Keep::None),
+        no_report: Some(true),
+        ..spec.clone()
+    };
+    Ok((rules.plan(&spec, harness)?, store))
 }
 
 /// Executes a run, and returns an error if one of its files could not be written.

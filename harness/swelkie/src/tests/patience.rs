@@ -1,14 +1,16 @@
 //! Tests of how long hunts and shrinking wait for a node, and of what they report if time runs out.
 
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{ErrorCode, Message, NodeId, Time};
 
-use crate::search::{self, Event, HuntOptions, HuntReport, Observer, SearchOptions};
-use crate::{Archive, FaultKind, Harness, RunSpec, RunSpecBuilder};
+use crate::replay::{self, Replay};
+use crate::search::{self, Event, Hunt, HuntOptions, HuntReport, Observer, SearchOptions};
+use crate::{Archive, ExitStatus, FaultKind, Harness, RunSpec, RunSpecBuilder};
 
 /// A set that needs a minute to come back after one restart, and never does after two. Until
 /// then, it `REJECTS` adds, or else hides the new elements.
@@ -128,6 +130,234 @@ fn lost_is_not_shrunk_to_late() {
     assert_eq!(finding.report.faults.len(), 2);
     assert_ne!(finding.minimized_size, finding.original_size);
     assert!(finding.report.spec.recovery > Some(Duration::from_secs(60)));
+}
+
+/// Returns the hunt of a single node, in which every run has the faults of `spec`.
+fn hunt_of(spec: RunSpecBuilder, store: &tempfile::TempDir, options: HuntOptions) -> Hunt {
+    let spec = spec.nemesis([FaultKind::Partition]).store(store.path());
+    Hunt::new(&spec.build(), options).unwrap()
+}
+
+#[test]
+fn stall_is_waited_out_once_with_any_number_of_jobs() {
+    let results = [1, 4].map(|jobs| {
+        let mut options = options::<Sluggish<true>>();
+        options.search.jobs = Some(jobs);
+        options.stress.count = Some(5);
+        let store = tempfile::tempdir().unwrap();
+        let hunt = hunt_of(restarts(2), &store, options).run(&()).unwrap();
+
+        let [finding] = &hunt.findings[..] else {
+            panic!("expected one finding: {:?}", hunt.findings);
+        };
+        assert_eq!(finding.cause(), "no-progress");
+        assert_eq!(finding.run_count(), 6);
+        assert_eq!(hunt.coverage.undecided.runs, 0);
+        assert!(hunt.runs.iter().all(|run| !run.passed()));
+
+        let lengths = Vec::from_iter(hunt.runs.iter().map(|run| {
+            let report = run.report().unwrap();
+            report
+                .milestones
+                .end
+                .since(Time::ZERO)
+                .div_duration_f64(report.spec.recovery().timeout)
+        }));
+        assert!(lengths[0] > 10.0, "{lengths:?}");
+        assert!(
+            lengths[1..].iter().all(|&length| length < 2.0),
+            "{lengths:?}"
+        );
+
+        let test = std::fs::read_to_string(&finding.regression_test).unwrap();
+        (lengths, hunt.coverage.run_time, test)
+    });
+    assert_eq!(results[0], results[1]);
+}
+
+#[test]
+fn new_stall_gets_its_full_time() {
+    let store = tempfile::tempdir().unwrap();
+    let hunt = hunt_of(restarts(1), &store, options::<Sluggish<true>>());
+    hunt.run(&()).unwrap().assert_passed();
+}
+
+/// The number of times that a `Forgetful<true>` has started.
+static STARTS: AtomicU64 = AtomicU64::new(0);
+
+/// A set that drops its first element once it has five.
+#[derive(Default)]
+struct Forgetful<const IS_COUNTED: bool>(Vec<Value>);
+
+impl<const IS_COUNTED: bool> Node for Forgetful<IS_COUNTED> {
+    fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {
+        STARTS.fetch_add(u64::from(IS_COUNTED), Ordering::Relaxed);
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let body: Value = message.body.parse().unwrap();
+        if body["type"] == "read" {
+            let kept = &self.0[usize::from(self.0.len() >= 5)..];
+            cx.reply(message, &json!({"type": "read_ok", "value": kept}));
+        } else {
+            self.0.push(body["element"].clone());
+            cx.reply(message, &json!({"type": "add_ok"}));
+        }
+    }
+}
+
+/// Returns a run of one node without faults, which lasts for three seconds.
+fn fault_free(workload: &str) -> RunSpecBuilder {
+    RunSpec::builder(workload)
+        .builtin("tested")
+        .seed(1)
+        .node_count(1)
+        .rate(10.0)
+        .time_limit(Duration::from_secs(3))
+}
+
+#[test]
+fn violation_of_safety_gets_one_round_of_final_reads() {
+    let store = tempfile::tempdir().unwrap();
+    let mut options = options::<Forgetful<false>>();
+    options.fail_fast = true;
+    let harness = options.harness.clone();
+    let hunt = hunt_of(fault_free("g-set"), &store, options)
+        .run(&())
+        .unwrap();
+    assert!(hunt.coverage.run_time < Duration::from_millis(3100));
+
+    let [finding] = &hunt.findings[..] else {
+        panic!("expected one finding: {:?}", hunt.findings);
+    };
+    assert_eq!(finding.cause(), "vanished");
+    let drawn = &hunt.runs[0].report().unwrap().spec;
+    assert_eq!(finding.report.spec.recovery, drawn.recovery);
+
+    // The stored run is the shortened one, but its options fail in the same way.
+    let stored = Archive::open(finding.report.run.directory.as_ref().unwrap()).unwrap();
+    let replayed = Replay::new(&stored, &harness)
+        .unwrap()
+        .run(&mut ())
+        .unwrap();
+    let comparison = replay::compare(&stored, &replayed.run).unwrap();
+    assert_eq!(comparison.first, None);
+    let whole = harness.run(&finding.report.spec).unwrap();
+    assert!(
+        whole
+            .invalidating_causes()
+            .any(|cause| cause.key == "vanished")
+    );
+}
+
+/// An echo server whose first reply is wrong, and which refuses all requests after the tenth.
+#[derive(Default)]
+struct WrongAndStuck(u32);
+
+impl Node for WrongAndStuck {
+    fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let body: Value = message.body.parse().unwrap();
+        self.0 += 1;
+        match self.0 {
+            1 => cx.reply(message, &json!({"type": "echo_ok", "echo": "wrong"})),
+            2..=10 => cx.reply(message, &json!({"type": "echo_ok", "echo": body["echo"]})),
+            _ => cx.error(message, ErrorCode::TemporarilyUnavailable, "stuck"),
+        }
+    }
+}
+
+#[test]
+fn stall_after_a_violation_of_safety_is_not_waited_out() {
+    let store = tempfile::tempdir().unwrap();
+    let mut options = options::<WrongAndStuck>();
+    options.fail_fast = true;
+    let hunt = hunt_of(fault_free("echo"), &store, options)
+        .run(&())
+        .unwrap();
+    assert_eq!(hunt.findings[0].cause(), "mismatch");
+    assert!(hunt.coverage.run_time < Duration::from_secs(9));
+}
+
+/// An observer that interrupts a hunt at its first finding, and notes the [`STARTS`] until then.
+#[derive(Default)]
+struct FirstFinding(OnceLock<u64>);
+
+impl Observer for FirstFinding {
+    fn on_event(&self, event: Event) {
+        if matches!(event, Event::Found { .. }) {
+            self.0.get_or_init(|| STARTS.load(Ordering::Relaxed));
+        }
+    }
+
+    fn stop(&self) -> Option<i32> {
+        self.0.get().map(|_| libc::SIGINT)
+    }
+}
+
+#[test]
+fn interrupted_hunt_stores_its_finding_without_another_run() {
+    let store = tempfile::tempdir().unwrap();
+    let mut options = options::<Forgetful<true>>();
+    options.search.jobs = Some(1);
+    let harness = options.harness.clone();
+    let observer = FirstFinding::default();
+    let hunt = hunt_of(fault_free("g-set"), &store, options);
+    let hunt = hunt.run(&observer).unwrap();
+    assert_eq!(observer.0.get(), Some(&STARTS.load(Ordering::Relaxed)));
+
+    let finding = &hunt.findings[0];
+    assert!(!finding.is_minimized);
+    assert!(finding.report.run.report.as_ref().unwrap().is_file());
+
+    let stored = Archive::open(finding.report.run.directory.as_ref().unwrap()).unwrap();
+    assert!(stored.directory.starts_with(store.path()));
+    assert!(stored.operations().unwrap().all.len() > 10);
+    let replayed = Replay::new(&stored, &harness)
+        .unwrap()
+        .run(&mut ())
+        .unwrap();
+    let comparison = replay::compare(&stored, &replayed.run).unwrap();
+    assert_eq!(comparison.first, None);
+}
+
+/// A set that stays empty. It needs much real time for a read after half a minute.
+#[derive(Default)]
+struct Expensive(Time);
+
+impl Node for Expensive {
+    fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
+        self.0 = cx.now() + Duration::from_secs(30);
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        if cx.now() > self.0 {
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        let body: Value = message.body.parse().unwrap();
+        if body["type"] == "read" {
+            cx.reply(message, &json!({"type": "read_ok", "value": []}));
+        } else {
+            cx.reply(message, &json!({"type": "add_ok"}));
+        }
+    }
+}
+
+#[test]
+fn failure_that_the_budget_leaves_unconfirmed_is_named() {
+    let store = tempfile::tempdir().unwrap();
+    let mut options = options::<Expensive>();
+    options.search.budget = Some(Duration::from_secs(3));
+    let hunt = hunt_of(fault_free("g-set"), &store, options);
+    let mut hunt = hunt.run(&()).unwrap();
+    assert!(hunt.findings.is_empty());
+    assert!(hunt.unconfirmed.first().unwrap().starts_with("lost"));
+
+    // No number of other runs makes up for it.
+    hunt.coverage.runs = 100;
+    hunt.is_budget_too_short = false;
+    assert_eq!(hunt.exit_status(), ExitStatus::Inconclusive);
 }
 
 /// An echo server that fails in the same way for two reasons: after a restart, and without a peer.

@@ -9,7 +9,7 @@ use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 
 use crate::search::profile::Cost;
-use crate::search::trial::Limit;
+use crate::search::trial::{GRACE, Limit};
 
 // The range of the limit on the events of one run of programs, with a budget of up to a minute.
 const MIN_EVENTS: f64 = 100_000.0;
@@ -25,10 +25,12 @@ const RECOVERIES_PER_STALL: f64 = 12.0;
 const BASELINES_PER_RUN: u64 = 10;
 
 // The range of the factor by which a failure to converge gets more time to recover.
-pub(super) const MIN_RECOVERY_FACTOR: u64 = 3;
+const MIN_RECOVERY_FACTOR: u64 = 3;
 const MAX_RECOVERY_FACTOR: u64 = 10;
+/// The factor by which the limit on events grows for the run that confirms a failure.
+pub(super) const CONFIRMATION_GROWTH: u64 = MIN_RECOVERY_FACTOR + 1;
 
-/// The longest time for profiling, and for a search, unless the user allows more.
+/// The longest time for profiling, and for a search, unless the user has set a budget.
 pub(super) const MAX_SEARCH_TIME: Duration = Duration::from_secs(600);
 
 /// Returns the number of events after which a run is cut short. Live runs have no limit.
@@ -94,8 +96,6 @@ pub(super) struct SearchBudget {
 
 impl SearchBudget {
     /// Returns the limit of the search, once it has found a failure if `needs_shrinking` is set.
-    ///
-    /// The search gets at least half of the user's budget, even if profiling took more than that.
     pub(super) fn search_limit(self, needs_shrinking: bool) -> Limit {
         let Some(mut time) = self.available else {
             return self.limit;
@@ -103,7 +103,14 @@ impl SearchBudget {
         if needs_shrinking {
             time -= time / 3;
         }
-        Limit::exactly(time.max(self.limit.max / 2))
+        Limit::exactly(time)
+    }
+
+    /// Returns the time at which even the first run, or the confirmation of the first failure, is
+    /// canceled.
+    pub(super) fn hard_limit(self) -> Duration {
+        let limit = self.available.unwrap_or(self.limit.max);
+        limit.saturating_add(GRACE)
     }
 }
 
@@ -127,12 +134,12 @@ mod tests {
     }
 
     #[test]
-    fn search_gets_at_least_half_of_the_budget() {
+    fn search_gets_what_profiling_has_left_and_shares_it_with_shrinking() {
         for (available, needs_shrinking, seconds) in [
             (60, false, 60),
             (60, true, 40),
-            (36, true, 30),
-            (0, false, 30),
+            (36, true, 24),
+            (0, false, 0),
         ] {
             let budget = SearchBudget {
                 limit: Limit::exactly(Duration::from_secs(60)),

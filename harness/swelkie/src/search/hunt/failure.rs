@@ -65,15 +65,35 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    /// Returns the failures of a run, but only one of unavailability, and only if nothing worse has
-    /// happened. A partial failure may be harmless, so it hides nothing.
+    /// Returns the failures of a run, without those that may follow from a worse one.
+    ///
+    /// A violation of safety hides divergence, for whose end the hunt does not wait. Of the failures
+    /// of unavailability, one is returned if nothing worse has happened. A partial failure may be
+    /// harmless, so it hides nothing.
     pub(super) fn reportable(report: &Report) -> Vec<Failure> {
         let (outages, mut failures): (Vec<_>, Vec<_>) = Failure::all(report)
             .partition(|failure| failure.is_unavailability() && !failure.is_partial());
+        if failures.iter().any(Failure::is_proved_unsafe) {
+            failures.retain(|failure| !failure.class.is_liveness());
+        }
         if failures.iter().all(Failure::is_partial) {
             failures.extend(outages.into_iter().min_by_key(Failure::vagueness));
         }
         failures
+    }
+
+    /// Removes and returns those `failures` of a run that are to be expected after a crash in it.
+    pub(super) fn split_off_consequences(failures: &mut Vec<Failure>) -> Vec<Failure> {
+        if !failures.iter().any(Failure::is_process_crash) {
+            return Vec::new();
+        }
+        let consequences = failures.extract_if(.., |failure| failure.may_follow_crash());
+        consequences.collect()
+    }
+
+    /// Returns `true` for a violation of safety. The user's checker may also reject a final state.
+    pub(super) fn is_proved_unsafe(&self) -> bool {
+        self.severity() == Severity::Safety && !self.from_checker
     }
 
     /// Returns `true` for a [partial failure](ViolationKind::is_partial_failure).
@@ -106,7 +126,7 @@ impl Failure {
     }
 
     /// Returns `true` if the failure is to be expected in a run in which a node has crashed.
-    pub(super) fn may_follow_crash(&self) -> bool {
+    fn may_follow_crash(&self) -> bool {
         self.may_be_late
             && !self.is_reported_by_node()
             && matches!(
@@ -290,6 +310,18 @@ impl Failure {
 /// Returns `true` if a run has a failure that no lack of time can explain.
 pub(in crate::search) fn violates_safety(report: &Report) -> bool {
     Failure::all(report).any(|failure| !failure.may_be_late && !failure.class.is_liveness())
+}
+
+/// Returns `true` if the cause of a run with this `key` is a violation of safety.
+pub(in crate::search) fn is_safety_violation(report: &Report, key: &str) -> bool {
+    Failure::all(report).any(|failure| failure.key == key && failure.is_proved_unsafe())
+}
+
+/// Returns `true` if a run has a failure of its own that a longer recovery might resolve.
+pub(super) fn may_recover_later(report: &Report) -> bool {
+    let mut failures = Failure::reportable(report);
+    Failure::split_off_consequences(&mut failures);
+    failures.iter().any(|failure| failure.may_be_late)
 }
 
 fn anomalies_of<'a>(cause: &'a Cause, report: &'a Report) -> impl Iterator<Item = &'a Anomaly> {

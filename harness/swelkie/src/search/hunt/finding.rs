@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use swelkie_report::shell::quote;
-use swelkie_store::report::Report;
+use swelkie_spec::RunSpec;
+use swelkie_store::report::{Determinism, Report};
 
 use super::HuntReport;
 use super::failure::Failure;
@@ -22,13 +23,11 @@ use crate::plan::Plan;
 use crate::search::observer::{Event, Observer, StopWatcher};
 use crate::search::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
 use crate::search::swarm::{Stage, Swarm};
-use crate::search::trial::{Limit, Rules, run_parallel};
+use crate::search::trial::{Limit, Rules, run_parallel, run_trial};
 use crate::suite::lock;
 
 /// The number of times that an unreliable finding is repeated, to measure how often it reproduces.
 const REPETITIONS: usize = 5;
-/// The wall time that the test for reordering gets, even if shrinking has used up the budget.
-const MIN_ORDER_EXPERIMENT_TIME: Duration = Duration::from_secs(5);
 
 /// A cause of failure that a hunt found, with its minimized run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -59,8 +58,8 @@ pub struct Finding {
     pub needs_reordering: bool,
     /// The keys of related causes, which are similar or occurred in the same runs.
     pub symptoms: BTreeSet<String>,
-    /// How often the run failed again. `None` for a simulation that repeats itself, or after an
-    /// interrupt.
+    /// How often the run failed again. `None` for a simulation that repeats itself, or if the
+    /// repetitions were canceled.
     pub reproduction: Option<Reproduction>,
 }
 
@@ -129,12 +128,15 @@ impl Investigator<'_> {
     /// finding to `hunt` unless the lead turns out to repeat another one.
     ///
     /// Returns an error only if there is no regression test. Other errors are recorded in `hunt`.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub(super) fn investigate(
         &self,
         index: usize,
         limit: Limit,
         hunt: &mut HuntReport,
     ) -> Result<(), RunError> {
+        let start = Instant::now();
+        let remaining = || limit.max.saturating_sub(start.elapsed());
         let lead = &self.leads[index];
         let cause = &lead.failure.key;
         if self.observer.stop().is_none() && !limit.max.is_zero() {
@@ -160,13 +162,28 @@ impl Investigator<'_> {
         }
 
         shrunk.save(&std::env::current_dir()?)?;
-        let (report, reproduction) = self.store(&shrunk).unwrap_or_else(|error| {
+        let report = self.store(&shrunk).unwrap_or_else(|error| {
             hunt.record_error(&error);
-            (self.unstored_report(&shrunk), None)
+            self.unstored_report(&shrunk)
         });
 
+        let rules = Rules {
+            // A run that failed before the search cut it short might never end.
+            max_events: shrunk.minimized.report.run.events.exceeded_limit,
+            ends_at_violation: lead.failure.is_proved_unsafe(),
+            ..Rules::default()
+        };
+        let reproduction = self
+            .repeat(&shrunk, rules, remaining())
+            .unwrap_or_else(|error| {
+                hunt.record_error(&error);
+                None
+            });
+
+        // The note is worth less than shrinking the next lead.
+        let time = remaining().min(limit.min / 4);
         let needs_reordering = self
-            .needs_reordering(&lead.failure, &shrunk, limit.min.min(limit.max))
+            .needs_reordering(&lead.failure, &shrunk, rules, time)
             .unwrap_or_else(|error| {
                 hunt.record_error(&error);
                 false
@@ -192,25 +209,17 @@ impl Investigator<'_> {
         Ok(())
     }
 
-    /// Repeats and stores the minimized run. Unless that is certain to fail, also measures how often
-    /// it does.
-    fn store(&self, shrunk: &Shrunk) -> Result<(Report, Option<Reproduction>), RunError> {
-        if shrunk.spec.sim() {
-            let report = self.plan(shrunk)?.run(&mut ())?;
-            if shows_cause(&report, &shrunk.cause) {
-                return Ok((report, None));
-            }
-        }
-        self.repeat(shrunk)
-    }
+    /// Stores the trial that has confirmed the minimized run, and returns its report.
+    fn store(&self, shrunk: &Shrunk) -> Result<Report, RunError> {
+        let evidence = shrunk.minimized.evidence.as_ref();
+        let evidence = evidence.expect("a confirmed failure has evidence");
 
-    fn plan(&self, shrunk: &Shrunk) -> Result<Plan, RunError> {
-        // A run that failed before the search cut it short might never end.
-        let rules = Rules {
-            max_events: shrunk.minimized.report.run.events.exceeded_limit,
-            ..Rules::default()
+        // The search finds partial failures without `--strict`, but the reproduce command does not.
+        let spec = RunSpec {
+            strict: shrunk.spec.strict,
+            ..evidence.spec.clone()
         };
-        rules.plan(&shrunk.spec, self.harness)
+        Plan::with_harness(&spec, self.harness)?.adopt(&evidence.report)
     }
 
     /// Returns the report of the last failing trial, of which only the regression test remains.
@@ -238,6 +247,7 @@ impl Investigator<'_> {
         let original = FailingRun {
             setup: Setup::from_plan(&Plan::with_harness(&spec, self.harness)?),
             report: lead.report.clone(),
+            evidence: lead.evidence.clone(),
         };
         let mut trials = Trials::new(
             &lead.failure.key,
@@ -250,25 +260,27 @@ impl Investigator<'_> {
         Ok(Shrunk::find(original, trials, file))
     }
 
-    /// Tests whether a minimized run needs reordering, in a quarter of the `budget` for shrinking.
+    /// Tests whether a minimized run needs reordering, for at most this `time`.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     fn needs_reordering(
         &self,
         failure: &Failure,
         shrunk: &Shrunk,
-        budget: Duration,
+        rules: Rules,
+        time: Duration,
     ) -> Result<bool, RunError> {
         let start = Instant::now();
-        let limit = (budget / 4).max(MIN_ORDER_EXPERIMENT_TIME);
-        let mut watcher = StopWatcher(|| {
-            let is_over = self.observer.stop().is_some() || start.elapsed() >= limit;
-            is_over.then_some(libc::SIGTERM)
-        });
+        let is_over = || self.observer.stop().is_some() || start.elapsed() >= time;
+        if is_over() {
+            return Ok(false);
+        }
+        let mut watcher = StopWatcher(|| is_over().then_some(libc::SIGTERM));
 
         let experiment = OrderExperiment {
             failure,
             failing: &shrunk.minimized,
             original: &shrunk.original,
+            rules,
             harness: self.harness,
             watcher: &mut watcher,
         };
@@ -286,58 +298,43 @@ impl Investigator<'_> {
         lead.keys().all(|key| named.contains(key))
     }
 
-    /// Repeats and stores a minimized run that may pass. Returns the report to show, and how many
-    /// repetitions failed with the same cause. An interrupt makes that number unknown.
-    fn repeat(&self, shrunk: &Shrunk) -> Result<(Report, Option<Reproduction>), RunError> {
-        let reports = self.run_repetitions(shrunk)?;
-        let failed: Vec<&Report> = reports
-            .iter()
-            .filter(|report| shows_cause(report, &shrunk.cause))
-            .collect();
-
-        let is_interrupted = self.observer.stop().is_some();
-        let reproduction = if is_interrupted {
-            None
-        } else {
-            Some(Reproduction {
-                failed: failed.len(),
-                runs: REPETITIONS,
-            })
-        };
-        if let Some(&report) = failed.first() {
-            return Ok((report.clone(), reproduction));
+    /// Counts how many repetitions of a minimized run fail, unless it is certain to repeat itself.
+    /// Those of a simulation must fit into this `time`.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    fn repeat(
+        &self,
+        shrunk: &Shrunk,
+        rules: Rules,
+        time: Duration,
+    ) -> Result<Option<Reproduction>, RunError> {
+        let is_simulated = shrunk.spec.sim();
+        let mut programs = shrunk.minimized.report.run.virtual_time.iter();
+        if is_simulated && programs.all(|each| each.determinism != Determinism::BestEffort) {
+            return Ok(None);
         }
 
-        // No repetition failed, so show the evidence from the last failing run of shrinking. That
-        // run was not stored, so take the command from a repetition, but not its HTML report
-        // or its timeline.
-        let mut report = shrunk.minimized.report.clone();
-        let repetition = reports
-            .first()
-            .expect("every repetition has a report, even if it is interrupted");
-        report.run = repetition.run.clone();
-        report.run.report = None;
-        report.run.records_discarded = true;
-        Ok((report, reproduction))
-    }
-
-    /// Executes the minimized run [`REPETITIONS`] times in parallel, and returns the reports.
-    fn run_repetitions(&self, shrunk: &Shrunk) -> Result<Vec<Report>, RunError> {
+        let start = Instant::now();
+        let is_over =
+            || self.observer.stop().is_some() || (is_simulated && start.elapsed() >= time);
         let results = Mutex::new(Vec::new());
         run_parallel(self.jobs, &|index| {
-            if index >= REPETITIONS {
+            if index >= REPETITIONS || is_over() {
                 return false;
             }
-            let result = self.run_until_stopped(shrunk);
+            let mut watcher = StopWatcher(|| is_over().then_some(libc::SIGTERM));
+            let result = run_trial(&shrunk.spec, rules, self.harness, &mut watcher);
             lock(&results).push(result);
             true
         });
-        lock(&results).drain(..).collect()
-    }
 
-    fn run_until_stopped(&self, shrunk: &Shrunk) -> Result<Report, RunError> {
-        let plan = self.plan(shrunk)?;
-        plan.run(&mut StopWatcher(|| self.observer.stop()))
+        let reports = lock(&results).drain(..).collect::<Result<Vec<_>, _>>()?;
+        let failed = reports
+            .iter()
+            .filter(|report| shows_cause(report, &shrunk.cause));
+        Ok((!is_over()).then(|| Reproduction {
+            failed: failed.count(),
+            runs: REPETITIONS,
+        }))
     }
 }
 

@@ -2,10 +2,11 @@
 //!
 //! A failure can make the hunt omit later runs. Parallel jobs start those runs before that is known,
 //! so the results are tallied in start order, and those that one job would have omitted are dropped.
+//! Likewise, a run that one job would have [shortened](Suspicion) counts with its first trial only.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::sync::Mutex;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use swelkie_analysis::check::Strictness;
@@ -18,8 +19,9 @@ use tracing::info;
 use super::budget::{SearchBudget, event_limit};
 use super::failure::Failure;
 use super::hazard::Hazard;
-use super::leads::{self, Lead, RunId};
-use super::outcome::{self, Rerun, as_judged};
+use super::leads::{self, Lead, RunId, Sighting};
+use super::outcome::{self, as_judged, is_cut_short};
+use super::suspicion::{Signature, Suspicion};
 use crate::error::RunError;
 use crate::harness::Harness;
 use crate::plan::Plan;
@@ -28,8 +30,8 @@ use crate::search::coverage::Coverage;
 use crate::search::observer::{Event, Observer, StopWatcher};
 use crate::search::shrink::{FailingRun, Setup};
 use crate::search::swarm::{Draw, Stage, Swarm};
-use crate::search::trial::{Limit, Rules, run_trial_with};
-use crate::suite::{Executor, RunResult, TestCase, lock};
+use crate::search::trial::{Evidence, Limit, Rules, run_for_evidence, run_trial};
+use crate::suite::{Executor, RunOutcome, RunResult, RunSummary, TestCase, lock};
 
 /// The results of the runs so far.
 #[derive(Default)]
@@ -38,6 +40,8 @@ pub(super) struct Tally {
     pub single_runs: u64,
     pub coverage: Coverage,
     pub leads: Vec<Lead>,
+    /// The failures whose confirmation ran out of time or of events.
+    pub unconfirmed: BTreeSet<Signature>,
 }
 
 /// The state that the jobs share.
@@ -48,6 +52,8 @@ struct State {
     pending: VecDeque<(RunId, Option<CompletedRun>)>,
     /// The runs that were executed, but turned out to be omitted.
     dropped: BTreeSet<RunId>,
+    /// The first trial of each run that was settled, but turned out to be shortened.
+    shortened: BTreeMap<RunId, Report>,
     /// `true` once any run has failed, even if it is pending.
     has_failure: bool,
     /// The number of completed runs, even if they are pending.
@@ -58,12 +64,42 @@ struct State {
 
 /// What a run adds to the [`Tally`].
 struct CompletedRun {
-    /// The time from the start of the search to the end of the run.
-    after: Duration,
-    coverage: Coverage,
+    suspicion: Option<Suspicion>,
+    /// `None` if the suspicion was known in time to shorten the run.
+    settled: Option<SettledRun>,
+}
+
+/// The meaning of a run that has had all its reruns.
+struct SettledRun {
+    /// `None` if the run was interrupted.
+    coverage: Option<Coverage>,
     failures: Vec<Failure>,
-    /// The report, if there are failures.
-    report: Option<Report>,
+    /// The run, if there are failures.
+    sighting: Option<Sighting>,
+    unconfirmed: Vec<Signature>,
+}
+
+/// What the trials of one run have shown so far.
+#[derive(Default)]
+struct Observations {
+    evidence: Vec<Arc<Evidence>>,
+    /// The latest failures that no complete trial has refuted.
+    suspected: Vec<Signature>,
+    /// `true` if the latest trial was cut short.
+    is_cut_short: bool,
+}
+
+impl Observations {
+    /// Adds a trial, and returns its report.
+    fn add(&mut self, (report, evidence): (Report, Option<Arc<Evidence>>)) -> Report {
+        self.evidence.extend(evidence);
+        let failures = Signature::all(&report);
+        self.is_cut_short = is_cut_short(&report);
+        if !failures.is_empty() || !self.is_cut_short {
+            self.suspected = failures;
+        }
+        report
+    }
 }
 
 /// The [`Executor`] of a hunt, whose tests are its stages.
@@ -150,17 +186,25 @@ impl<'a> Hunter<'a> {
 
     /// Returns those of the executed `runs` that count, and their tally, with one lead per bug as
     /// far as that can be told.
-    pub(super) fn finish(self, mut runs: Vec<RunResult>) -> (Vec<RunResult>, Tally) {
-        // A run that was canceled or had an error still holds up the later ones.
+    pub(super) fn finish(
+        self,
+        mut runs: Vec<RunResult>,
+        tests: &[TestCase],
+    ) -> (Vec<RunResult>, Tally) {
+        // A run that had an error still holds up the later ones.
         let mut state = std::mem::take(&mut *lock(&self.state));
         state.pending.retain(|(_, completed)| completed.is_some());
         self.tally_pending(&mut state);
 
-        runs.retain(|run| {
+        runs.retain_mut(|run| {
             let id = RunId {
                 stage: run.test,
                 seed: run.seed,
             };
+            if let Some(report) = state.shortened.remove(&id) {
+                let summary = RunSummary::new(report, &tests[run.test], false);
+                run.outcome = RunOutcome::Completed(Box::new(summary));
+            }
             !state.dropped.contains(&id)
         });
         let tally = Tally {
@@ -207,60 +251,167 @@ impl<'a> Hunter<'a> {
         event_limit(spec, self.swarm.profile.cost, self.budget.limit.min)
     }
 
-    /// Executes a run, with the reruns that it takes to [settle](outcome::settle) it. Returns the
-    /// report that counts, and its failures.
+    /// Returns the index of the lead that has confirmed a failure with this `signature` before `run`.
+    fn confirming_lead(&self, leads: &[Lead], run: RunId, signature: &Signature) -> Option<usize> {
+        let draw = || self.swarm.draw(self.stages[run.stage], run.seed);
+        leads.iter().position(|lead| {
+            let mut confirmed = lead.signatures.iter();
+            confirmed.any(|known| known.explains(signature))
+                && lead
+                    .failure
+                    .hazard
+                    .is_none_or(|hazard| hazard.is_in(&draw()))
+        })
+    }
+
+    /// Returns `true` if earlier runs have been given the time to confirm all of a `suspicion`.
+    /// Later additions to the `tally` cannot change that.
+    fn is_known(&self, tally: &Tally, run: RunId, suspicion: &Suspicion) -> bool {
+        suspicion.signatures.iter().all(|signature| {
+            let mut attempted = tally.unconfirmed.iter();
+            self.confirming_lead(&tally.leads, run, signature).is_some()
+                || attempted.any(|known| known.explains(signature))
+        })
+    }
+
+    /// Executes the reruns that it takes to [settle](outcome::settle) a run after its `first` trial.
+    /// Returns the report that counts, and its failures.
     fn settle(
+        &self,
+        spec: &RunSpec,
+        first: Report,
+        max_events: Option<u64>,
+        mut execute: impl FnMut(RunSpec, Rules) -> Result<Report, RunError>,
+    ) -> Result<(Report, Vec<Failure>), RunError> {
+        let (mut report, outcome) =
+            outcome::settle(self.swarm, spec, first, max_events, |trial| {
+                execute(trial.spec, rules(trial.max_events))
+            })?;
+        let failures = outcome.annotate(&mut report, self.swarm.profile.cost);
+        Ok((report, failures))
+    }
+
+    /// Executes and settles a run without haste, and discards its files.
+    fn judge(
         &self,
         spec: &RunSpec,
         max_events: Option<u64>,
         watcher: &mut dyn Watcher,
     ) -> Result<(Report, Vec<Failure>), RunError> {
-        let (mut report, outcome) = outcome::settle(self.swarm, spec, max_events, |trial| {
-            let rules = Rules {
-                strictness: Strictness::PartialFailures,
-                max_events: trial.max_events,
-                ..Rules::default()
-            };
-            if !matches!(trial.rerun, Some(Rerun::LongerRecovery(_))) {
-                return run_trial_with(trial.spec, rules, self.harness, watcher);
-            }
-
-            // The budget must not cancel the only evidence of a bug.
-            let mut watcher = StopWatcher(|| {
-                let has_failure = lock(&self.state).has_failure;
-                if has_failure {
-                    watcher.stop()
-                } else {
-                    self.observer.stop()
-                }
-            });
-            run_trial_with(trial.spec, rules, self.harness, &mut watcher)
-        })?;
-        let failures = outcome.annotate(&mut report, self.swarm.profile.cost);
-        Ok((report, failures))
+        let first = run_trial(spec, rules(max_events), self.harness, watcher)?;
+        self.settle(spec, first, max_events, |spec, rules| {
+            run_trial(&spec, rules, self.harness, watcher)
+        })
     }
 
-    /// Executes a run. Returns its report and its failures.
+    /// Executes a run. Returns its report, and what it adds to the tally.
     fn run(
         &self,
         run: RunId,
         watcher: &mut dyn Watcher,
-    ) -> Result<(Report, Vec<Failure>), RunError> {
+    ) -> Result<(Report, CompletedRun), RunError> {
         let stage = self.stages[run.stage];
         let Draw { spec, pattern, .. } = self.swarm.draw(stage, run.seed);
-        let (mut report, failures) = self.settle(&spec, self.event_limit(&spec), watcher)?;
-        report
-            .warnings
-            .retain(|warning| self.concerns_user(warning.kind, stage));
-        info!(seed = run.seed, pattern, events = report.run.events.total, result = ?report.headline, "drawn run finished");
+        let max_events = self.event_limit(&spec);
+        let log = |report: &Report| info!(seed = run.seed, pattern, events = report.run.events.total, result = ?report.headline, "drawn run finished");
 
-        if failures.is_empty() {
-            return Ok((report, failures));
+        // The first trial is hasty whatever is known, so that it is the same with any number of jobs.
+        let hasty = Rules {
+            is_hasty: true,
+            ..rules(max_events)
+        };
+        let mut seen = Observations::default();
+        let mut first = seen.add(run_for_evidence(
+            spec.clone(),
+            hasty,
+            self.harness,
+            watcher,
+        )?);
+        self.filter_warnings(&mut first, stage);
+
+        let suspicion = Suspicion::of(&first);
+        let is_known =
+            |suspicion: &&Suspicion| self.is_known(&lock(&self.state).tally, run, suspicion);
+        let known = || suspicion.as_ref().filter(is_known);
+
+        let mut result = None;
+        if known().is_none() {
+            result = Some(self.settle(&spec, first, max_events, |spec, rules| {
+                let is_confirmation = !seen.suspected.is_empty();
+                let mut watcher = StopWatcher(|| match known() {
+                    Some(_) => Some(libc::SIGTERM),
+                    None if is_confirmation => self.stop_confirmation(watcher),
+                    None => watcher.stop(),
+                });
+                Ok(seen.add(run_for_evidence(spec, rules, self.harness, &mut watcher)?))
+            })?);
         }
 
-        let spec = as_judged(spec, &report);
-        let setup = Setup::from_plan(&Plan::with_harness(&spec, self.harness)?);
-        self.find_hazards(FailingRun { setup, report }, failures, watcher)
+        // Another job may have confirmed the suspicion in the meantime.
+        if let Some(known) = known() {
+            let report = known.report.clone();
+            log(&report);
+            let settled = None;
+            return Ok((report, CompletedRun { suspicion, settled }));
+        }
+
+        let (mut report, mut failures) = result.expect("what is known stays known");
+        self.filter_warnings(&mut report, stage);
+        log(&report);
+        if !failures.is_empty() {
+            let spec = as_judged(spec, &report);
+            let failing = FailingRun {
+                setup: Setup::from_plan(&Plan::with_harness(&spec, self.harness)?),
+                report,
+                evidence: None,
+            };
+            (report, failures) = self.find_hazards(failing, failures, watcher)?;
+        }
+
+        let settled = Some(self.summarize(run, &report, failures, seen));
+        Ok((report, CompletedRun { suspicion, settled }))
+    }
+
+    fn filter_warnings(&self, report: &mut Report, stage: Stage) {
+        let warnings = &mut report.warnings;
+        warnings.retain(|warning| self.concerns_user(warning.kind, stage));
+    }
+
+    /// Returns the signal that cancels the confirmation of a failure. Until the hunt has a finding,
+    /// that run may outlast the search, and use the time for shrinking.
+    fn stop_confirmation(&self, watcher: &mut dyn Watcher) -> Option<i32> {
+        let has_failure = lock(&self.state).has_failure;
+        if has_failure || self.start.elapsed() >= self.budget.hard_limit() {
+            watcher.stop()
+        } else {
+            self.observer.stop()
+        }
+    }
+
+    fn summarize(
+        &self,
+        run: RunId,
+        report: &Report,
+        failures: Vec<Failure>,
+        seen: Observations,
+    ) -> SettledRun {
+        let mut settled = SettledRun {
+            coverage: (!report.exit_status.is_interrupted()).then(|| Coverage::of(report)),
+            failures,
+            sighting: None,
+            unconfirmed: Vec::new(),
+        };
+        if !settled.failures.is_empty() {
+            settled.sighting = Some(Sighting {
+                run,
+                report: report.clone(),
+                after: self.start.elapsed(),
+                evidence: seen.evidence,
+            });
+        } else if seen.is_cut_short || report.exit_status.is_interrupted() {
+            settled.unconfirmed = seen.suspected;
+        }
+        settled
     }
 
     /// Repeats a `failing` run without each hazard, and marks the `failures` that disappear.
@@ -286,7 +437,7 @@ impl<'a> Hunter<'a> {
 
             let spec = harmless.trial_spec();
             let max_events = self.event_limit(&spec);
-            let (control, _) = self.settle(&spec, max_events, watcher)?;
+            let (control, _) = self.judge(&spec, max_events, watcher)?;
             match control.exit_status {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
                     attribute_to_hazard(&mut failures, hazard, &control);
@@ -304,56 +455,87 @@ impl<'a> Hunter<'a> {
         Ok((failing.report, failures))
     }
 
-    /// Records the results of a completed run.
-    fn record(&self, run: RunId, report: &Report, failures: Vec<Failure>) {
-        let mut coverage = Coverage::default();
-        coverage.record(report);
-
-        // The time for shrinking is reserved at once, because an earlier run may take long.
+    /// Records the results of a run.
+    fn record(&self, run: RunId, mut completed: CompletedRun) {
         let mut state = lock(&self.state);
-        state.has_failure |= !failures.is_empty();
-        state.completed += 1;
+        let settled = completed.settled.as_ref();
+        state.completed += u64::from(settled.is_none_or(|settled| settled.coverage.is_some()));
+
+        if let Some(SettledRun {
+            failures,
+            sighting: Some(sighting),
+            ..
+        }) = &mut completed.settled
+        {
+            // The time for shrinking is reserved at once, because an earlier run may take long.
+            state.has_failure = true;
+
+            // Many runs can be pending, and only the first of each lead needs its files.
+            let has_earlier_lead = |failure: &Failure| {
+                let mut leads = state.tally.leads.iter();
+                leads.any(|lead| lead.first_run < run && lead.failure.is_same_finding(failure))
+            };
+            if failures.iter().all(has_earlier_lead) {
+                sighting.evidence.clear();
+            }
+        }
 
         let entry = state.pending.iter_mut().rfind(|(id, _)| *id == run);
-        let (_, completed) = entry.expect("the run was admitted");
-        *completed = Some(CompletedRun {
-            after: self.start.elapsed(),
-            coverage,
-            report: (!failures.is_empty()).then(|| report.clone()),
-            failures,
-        });
+        let (_, slot) = entry.expect("the run was admitted");
+        *slot = Some(completed);
         self.tally_pending(&mut state);
     }
 
     /// Tallies or drops the pending runs up to the first one that has no results.
     fn tally_pending(&self, state: &mut State) {
         while let Some((run, completed)) = state.pending.front_mut()
-            && let Some(completed) = completed.take()
+            && let Some(CompletedRun { suspicion, settled }) = completed.take()
         {
             let run = *run;
             state.pending.pop_front();
             if self.is_avoided(run, &state.tally.leads) {
                 state.dropped.insert(run);
-            } else {
-                self.add_to_tally(&mut state.tally, run, completed);
-                self.report_progress(state);
+                continue;
+            }
+
+            if let Some(suspicion) = suspicion
+                && self.is_known(&state.tally, run, &suspicion)
+            {
+                self.add_shortened(&mut state.tally, run, &suspicion);
+                if settled.is_some() {
+                    state.shortened.insert(run, suspicion.report);
+                }
+            } else if let Some(settled) = settled {
+                self.add_settled(&mut state.tally, run, settled);
+            }
+            self.report_progress(state);
+        }
+    }
+
+    fn add_coverage(&self, tally: &mut Tally, run: RunId, coverage: &Coverage) {
+        tally.coverage.merge(coverage);
+        tally.single_runs += u64::from(matches!(self.stages[run.stage], Stage::Single(_)));
+    }
+
+    /// Adds a run to the `tally` as a repetition of earlier failures. It starts no lead.
+    fn add_shortened(&self, tally: &mut Tally, run: RunId, suspicion: &Suspicion) {
+        self.add_coverage(tally, run, &Coverage::of(&suspicion.report));
+        for signature in &suspicion.signatures {
+            if let Some(index) = self.confirming_lead(&tally.leads, run, signature) {
+                tally.leads[index].runs.insert(run);
             }
         }
     }
 
     /// Adds a run to the `tally`, and tells the observer about new leads.
-    fn add_to_tally(&self, tally: &mut Tally, run: RunId, completed: CompletedRun) {
+    fn add_settled(&self, tally: &mut Tally, run: RunId, settled: SettledRun) {
         let known_count = tally.leads.len();
-        tally.coverage.merge(&completed.coverage);
-        tally.single_runs += u64::from(matches!(self.stages[run.stage], Stage::Single(_)));
-        if let Some(report) = &completed.report {
-            leads::record(
-                &mut tally.leads,
-                completed.failures,
-                run,
-                report,
-                completed.after,
-            );
+        tally.unconfirmed.extend(settled.unconfirmed);
+        if let Some(coverage) = &settled.coverage {
+            self.add_coverage(tally, run, coverage);
+        }
+        if let Some(sighting) = &settled.sighting {
+            leads::record(&mut tally.leads, settled.failures, sighting);
         }
 
         // New leads are appended, so these are the causes that this run showed first.
@@ -403,6 +585,17 @@ impl<'a> Hunter<'a> {
     }
 }
 
+/// Returns the rules of a trial that waits for as long as its specification says, unless it has
+/// violated safety.
+fn rules(max_events: Option<u64>) -> Rules {
+    Rules {
+        strictness: Strictness::PartialFailures,
+        max_events,
+        is_hasty: false,
+        ends_at_violation: true,
+    }
+}
+
 /// Marks the `failures` that do not occur in `control`, the same run without `hazard`.
 fn attribute_to_hazard(failures: &mut [Failure], hazard: Hazard, control: &Report) {
     for failure in failures {
@@ -425,12 +618,10 @@ impl Executor for Hunter<'_> {
             lock(&self.early_runs).insert(run);
         }
 
-        let (report, failures) = self
+        let (report, completed) = self
             .run(run, watcher)
             .inspect_err(|_| self.has_error.store(true, Ordering::Relaxed))?;
-        if !report.exit_status.is_interrupted() {
-            self.record(run, &report, failures);
-        }
+        self.record(run, completed);
         Ok(report)
     }
 
@@ -454,11 +645,11 @@ impl Executor for Hunter<'_> {
     fn is_finished(&self) -> bool {
         let state = lock(&self.state);
         let has_failed_fast = self.fail_fast && !state.tally.leads.is_empty();
-        // One run must complete however small the budget is.
-        let is_expired = state.completed > 0
-            && self
-                .limit(&state)
-                .is_reached(self.start.elapsed(), state.completed);
+        let elapsed = self.start.elapsed();
+        let is_expired = match state.completed {
+            0 => elapsed >= self.budget.hard_limit(),
+            runs => self.limit(&state).is_reached(elapsed, runs),
+        };
         is_expired || has_failed_fast || self.has_error.load(Ordering::Relaxed)
     }
 }
@@ -500,7 +691,7 @@ mod tests {
             max_runs: None,
         };
         let hunter = Hunter::new(swarm, &[], &harness, budget, false, &());
-        hunter.settle(drawn, Some(max_events), &mut ()).unwrap()
+        hunter.judge(drawn, Some(max_events), &mut ()).unwrap()
     }
 
     #[test]

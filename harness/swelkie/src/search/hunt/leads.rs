@@ -1,6 +1,7 @@
 //! Groups the failures of a hunt's runs by cause.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use itertools::iproduct;
@@ -8,6 +9,9 @@ use serde::{Deserialize, Serialize};
 use swelkie_store::report::Report;
 
 use super::failure::Failure;
+use super::suspicion::Signature;
+use crate::search::shrink::shows_cause;
+use crate::search::trial::Evidence;
 
 /// The position of a run in a hunt. Runs are ordered by stage, then by seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -25,6 +29,10 @@ pub(super) struct Lead {
     pub first_run: RunId,
     /// The report of the first run.
     pub report: Report,
+    /// The trial that has confirmed the failure of the first run.
+    pub evidence: Option<Arc<Evidence>>,
+    /// The signatures of the confirmed failures.
+    pub signatures: BTreeSet<Signature>,
     /// The time until any run showed this cause.
     pub found_after: Duration,
     /// The runs with this cause.
@@ -33,20 +41,33 @@ pub(super) struct Lead {
     pub symptoms: BTreeSet<String>,
 }
 
-/// Adds the `failures` of `run` to the leads. A crashed node takes its values with it, so their loss
-/// is a symptom of the crash.
-pub(super) fn record(
-    leads: &mut Vec<Lead>,
-    mut failures: Vec<Failure>,
-    run: RunId,
-    report: &Report,
-    time: Duration,
-) {
-    let mut consequences = BTreeSet::new();
-    if failures.iter().any(Failure::is_process_crash) {
-        let losses = failures.extract_if(.., |failure| failure.may_follow_crash());
-        consequences.extend(losses.map(|failure| failure.key));
+/// A run of the search that has failed.
+pub(super) struct Sighting {
+    pub run: RunId,
+    pub report: Report,
+    /// The time from the start of the search to the end of the run.
+    pub after: Duration,
+    /// The trials of the run that have failed, in order.
+    pub evidence: Vec<Arc<Evidence>>,
+}
+
+impl Sighting {
+    /// Returns the last trial that shows `failure`, which is the one that has confirmed it.
+    fn evidence_of(&self, failure: &Failure) -> Option<Arc<Evidence>> {
+        let mut trials = self.evidence.iter();
+        let last = trials.rfind(|trial| shows_cause(&trial.report, &failure.key));
+        last.cloned()
     }
+}
+
+/// Adds the `failures` of a run to the leads. A crashed node takes its values with it, so their loss
+/// is a symptom of the crash.
+pub(super) fn record(leads: &mut Vec<Lead>, mut failures: Vec<Failure>, sighting: &Sighting) {
+    let run = sighting.run;
+    let consequences: BTreeSet<String> = Failure::split_off_consequences(&mut failures)
+        .into_iter()
+        .map(|failure| failure.key)
+        .collect();
 
     for mut failure in failures {
         // A coincidence must not make the rest of the search avoid the hazard.
@@ -62,28 +83,32 @@ pub(super) fn record(
         } else {
             BTreeSet::new()
         };
-        record_failure(leads, failure, symptoms, run, report, time);
+        record_failure(leads, failure, symptoms, sighting);
     }
 }
 
-/// Adds a `failure` of `run` to the lead with the same cause, or else appends a new lead.
+/// Adds a `failure` of a run to the lead with the same cause, or else appends a new lead.
 fn record_failure(
     leads: &mut Vec<Lead>,
     failure: Failure,
     symptoms: BTreeSet<String>,
-    run: RunId,
-    report: &Report,
-    time: Duration,
+    sighting: &Sighting,
 ) {
+    let Sighting {
+        run, ref report, ..
+    } = *sighting;
+    let signature = Signature::new(&failure.key, report);
     let known = leads
         .iter_mut()
         .find(|lead| lead.failure.is_same_finding(&failure));
     let Some(lead) = known else {
         leads.push(Lead {
+            evidence: sighting.evidence_of(&failure),
+            signatures: BTreeSet::from([signature]),
             failure,
             first_run: run,
             report: report.clone(),
-            found_after: time,
+            found_after: sighting.after,
             runs: BTreeSet::from([run]),
             symptoms,
         });
@@ -91,11 +116,13 @@ fn record_failure(
     };
 
     lead.runs.insert(run);
+    lead.signatures.insert(signature);
     lead.symptoms.extend(symptoms);
     lead.symptoms
         .extend([lead.failure.key.clone(), failure.key.clone()]);
     // A run that waited for the second pass can have an earlier id.
     if run < lead.first_run {
+        lead.evidence = sighting.evidence_of(&failure);
         lead.failure = failure;
         lead.first_run = run;
         lead.report = report.clone();
@@ -112,8 +139,8 @@ pub(super) trait Group {
     fn absorb(&mut self, other: Self);
 }
 
-/// Keeps one group per bug, as far as that can be told. Returns the groups in the order of their
-/// first runs, but with expected failures last.
+/// Keeps one group per bug, as far as that can be told. Returns the worst groups first, and
+/// otherwise in the order of their first runs. Expected failures come last.
 pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
     // The best description of a bug comes first, so that it absorbs the others.
     groups.sort_by_key(|group| {
@@ -148,7 +175,12 @@ pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
 
     merged.sort_by_key(|group| {
         let failure = group.failure();
-        (failure.is_expected(), group.first_run(), failure.rank)
+        (
+            failure.is_expected(),
+            failure.severity(),
+            group.first_run(),
+            failure.rank,
+        )
     });
     merged
 }
@@ -214,19 +246,21 @@ mod tests {
     use super::*;
     use crate::search::Hazard;
 
+    fn sighting(stage: usize, seed: u64) -> Sighting {
+        Sighting {
+            run: RunId { stage, seed },
+            report: Report::in_progress(RunSpec::default(), RunInfo::default()),
+            after: Duration::ZERO,
+            evidence: Vec::new(),
+        }
+    }
+
     /// Returns the kinds in each finding, given those in each run. The first run has no faults.
     fn findings(runs: &[&str]) -> Vec<String> {
-        let report = Report::in_progress(RunSpec::default(), RunInfo::default());
         let mut leads = Vec::new();
         for (stage, kinds) in runs.iter().enumerate() {
             let failures = kinds.split_whitespace().map(Failure::of_kind).collect_vec();
-            record(
-                &mut leads,
-                failures,
-                RunId { stage, seed: 0 },
-                &report,
-                Duration::ZERO,
-            );
+            record(&mut leads, failures, &sighting(stage, 0));
         }
         merge(leads)
             .iter()
@@ -259,13 +293,11 @@ mod tests {
 
     #[test]
     fn known_failure_is_no_reason_to_avoid_a_hazard() {
-        let report = Report::in_progress(RunSpec::default(), RunInfo::default());
         let mut leads = Vec::new();
         for (seed, hazard) in [(1, None), (2, Some(Hazard::Duplication))] {
             let mut failure = Failure::of_kind("lost");
             failure.hazard = hazard;
-            let run = RunId { stage: 1, seed };
-            record(&mut leads, vec![failure], run, &report, Duration::ZERO);
+            record(&mut leads, vec![failure], &sighting(1, seed));
         }
         assert!(leads.iter().map(|lead| lead.failure.hazard).eq([None]));
     }
@@ -288,7 +320,16 @@ mod tests {
     fn loss_is_filed_under_a_crash_only_in_the_runs_of_that_crash() {
         assert_eq!(
             findings(&["", "crashed lost", "lost"]),
-            ["crashed lost", "lost"]
+            ["lost", "crashed lost"]
+        );
+    }
+
+    #[test]
+    fn worst_finding_comes_first() {
+        let runs = ["", "no-progress", "crashed", "lost", "duplicate"];
+        assert_eq!(
+            findings(&runs),
+            ["duplicate", "lost", "crashed", "no-progress"]
         );
     }
 }

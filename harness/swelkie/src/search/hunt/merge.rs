@@ -16,12 +16,14 @@ impl HuntReport {
             merged.is_budget_too_short |= shard.is_budget_too_short;
             merged.error = merged.error.or(shard.error);
             merged.findings.extend(shard.findings);
+            merged.unconfirmed.extend(shard.unconfirmed);
             merged.runs.extend(shard.runs);
         }
 
         // The budget was long enough if the shards together finished enough runs.
         merged.is_budget_too_short &= merged.findings.is_empty() && !is_enough(&merged.coverage);
         merged.findings = leads::merge(merged.findings);
+        merged.remove_confirmed();
         merged.runs.sort_by_key(|run| (run.test, run.seed));
         merged
     }

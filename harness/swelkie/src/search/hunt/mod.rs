@@ -17,7 +17,9 @@ mod leads;
 mod merge;
 mod ordering;
 mod outcome;
+mod suspicion;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -35,7 +37,7 @@ use super::observer::{Event, Observer, StopWatcher};
 use super::profile::{MAX_LIVE_RECOVERY, Profile};
 use super::shrink::MAX_SHRINKING_TIME;
 use super::swarm::{Stage, Swarm};
-use super::trial::{Limit, SearchOptions};
+use super::trial::{GRACE, Limit, SearchOptions};
 use crate::error::{RunError, UsageError};
 use crate::harness::Harness;
 use crate::paths::create_numbered_directory;
@@ -43,7 +45,7 @@ use crate::plan::Plan;
 use crate::shards::Shard;
 use crate::suite::{self, RunOutcome, RunResult, Seeds, Stress, SuiteLimits, TestCase};
 
-pub(super) use failure::violates_safety;
+pub(super) use failure::{is_safety_violation, violates_safety};
 pub use finding::{Finding, Reproduction};
 pub use hazard::Hazard;
 
@@ -59,7 +61,7 @@ const MIN_RUNS: u64 = 10;
 /// The extent of a hunt.
 #[derive(Clone, Debug, Default)]
 pub struct HuntOptions {
-    /// The resources for searching and shrinking together. For live runs, profiling and the
+    /// The resources for the whole hunt. For live runs, profiling and the
     /// repetitions of findings add to the budget.
     pub search: SearchOptions,
     /// A limit on the number of drawn runs, or on their time. With a count that fits the budget,
@@ -181,6 +183,7 @@ impl Hunt {
         let is_budget_too_short = self.has_too_few_runs(swarm, &runs, &tally);
         let mut report = HuntReport {
             findings: Vec::new(),
+            unconfirmed: tally.unconfirmed.into_iter().map(|each| each.key).collect(),
             is_budget_too_short,
             coverage: tally.coverage,
             directory: None,
@@ -208,6 +211,7 @@ impl Hunt {
             investigate_all(&investigator, budget, patience, &mut report)?;
             report.directory = Some(directory);
         }
+        report.remove_confirmed();
         report.signal = observer.stop();
         Ok(report)
     }
@@ -239,7 +243,11 @@ impl Hunt {
         let needs_recovery_time = self.spec.recovery.is_none();
         let recovery_wait = (needs_recovery_time && !spec.sim()).then_some(MAX_LIVE_RECOVERY);
 
-        let limit = MAX_SEARCH_TIME.max(self.options.budget.unwrap_or_default());
+        let limit = self
+            .options
+            .budget
+            .unwrap_or(MAX_SEARCH_TIME)
+            .saturating_add(GRACE);
         let mut is_expired = false;
         let mut watcher = StopWatcher(|| {
             observer.on_event(Event::Profiling { recovery_wait });
@@ -280,7 +288,7 @@ impl Hunt {
 
         if !swarm.profile.stores_nothing() || self.spec.nemesis.is_some() {
             let runs = self.execute(&self.tests, &hunter, observer);
-            return hunter.finish(runs);
+            return hunter.finish(runs, &self.tests);
         }
 
         // A node that stores nothing is expected to lose data in a crash, and each such failure
@@ -299,7 +307,7 @@ impl Hunt {
             runs.extend(self.execute(&tests, &hunter, observer));
             runs.sort_by_key(|run| (run.test, run.seed));
         }
-        hunter.finish(runs)
+        hunter.finish(runs, &self.tests)
     }
 
     /// Returns the tests with another limit on the time in which drawn runs start.
@@ -412,7 +420,7 @@ fn stage_test(stage: Stage, first_run: &RunSpec, options: &HuntOptions) -> TestC
     test
 }
 
-/// Investigates the leads in order, and adds the findings to `report`. Each lead may use all of the
+/// Investigates the leads, worst first, and adds the findings to `report`. Each lead may use all of the
 /// time that remains, because one minimized run helps more than several large ones. It is given up
 /// if shrinking makes no progress for the `patience`.
 fn investigate_all(
@@ -463,9 +471,11 @@ impl suite::Watcher for LineForwarder<'_> {
 /// The results of a hunt.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct HuntReport {
-    /// The causes of failure, ordered by their first runs. Those that only show that a node stores
-    /// nothing come last.
+    /// The causes of failure: violations of safety, wrong final states, crashes, and then other
+    /// failures of liveness. Those that only show that a node stores nothing come last.
     pub findings: Vec<Finding>,
+    /// The keys of the other causes that a run showed, but that the hunt had no time to confirm.
+    pub unconfirmed: BTreeSet<String>,
     /// The statistics of the search.
     pub coverage: Coverage,
     /// `true` if the time ran out before enough runs had finished.
@@ -504,6 +514,14 @@ impl HuntReport {
         self.error.get_or_insert_with(|| error.into());
     }
 
+    /// Removes the unconfirmed causes that another run has confirmed.
+    fn remove_confirmed(&mut self) {
+        for finding in &self.findings {
+            self.unconfirmed
+                .retain(|key| key != finding.cause() && !finding.symptoms.contains(key));
+        }
+    }
+
     /// Returns the status with which `swelkie hunt` exits.
     ///
     /// Unlike a suite, a hunt tolerates [some](Coverage::is_mostly_undecided) undecided runs.
@@ -522,7 +540,7 @@ impl HuntReport {
             status
         } else if !self.findings.is_empty() {
             ExitStatus::Failure
-        } else if tested_too_little {
+        } else if tested_too_little || !self.unconfirmed.is_empty() {
             ExitStatus::Inconclusive
         } else {
             ExitStatus::Success
@@ -539,6 +557,9 @@ impl HuntReport {
             return;
         }
         if self.findings.is_empty() {
+            if let Some(key) = self.unconfirmed.first() {
+                panic!("the hunt is inconclusive: it had no time to confirm {key}");
+            }
             let first_problem = self.runs.iter().find(|run| !run.passed());
             let reason = first_problem.map_or("too few runs finished", RunResult::description);
             panic!("the hunt is inconclusive: {reason}");

@@ -16,7 +16,7 @@ use crate::error::RunError;
 use crate::harness::Harness;
 use crate::run::Watcher;
 use crate::search::shrink::{FailingRun, Setup};
-use crate::search::trial::run_trial;
+use crate::search::trial::{Rules, run_trial};
 
 /// The largest number of other seeds that are tried.
 const MAX_SEEDS: u64 = 12;
@@ -30,6 +30,7 @@ pub(super) struct OrderExperiment<'a> {
     pub failing: &'a FailingRun,
     /// The run from which `failing` was derived.
     pub original: &'a FailingRun,
+    pub rules: Rules,
     pub harness: &'a Harness,
     pub watcher: &'a mut dyn Watcher,
 }
@@ -101,7 +102,7 @@ impl OrderExperiment<'_> {
             seed: Some(seed),
             ..setup.trial_spec()
         };
-        let report = match run_trial(spec, self.harness, self.watcher) {
+        let report = match run_trial(&spec, self.rules, self.harness, self.watcher) {
             Ok(report) => report,
             Err(RunError::Usage(_)) => return Ok(None),
             Err(error) => return Err(error),

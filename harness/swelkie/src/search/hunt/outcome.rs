@@ -6,27 +6,30 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::{AnomalyKind, Validity};
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity};
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::short_duration;
 use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, Warning, WarningKind};
 
-use super::budget::{MIN_RECOVERY_FACTOR, is_storm, long_recovery};
-use super::failure::Failure;
+use super::budget::{CONFIRMATION_GROWTH, is_storm, long_recovery};
+use super::failure::{Failure, may_recover_later};
 use crate::error::RunError;
 use crate::search::profile::Cost;
 use crate::search::swarm::Swarm;
 
 /// A reason to repeat a run, with the option that changes.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Rerun {
+enum Rerun {
     /// The nodes have not converged, but may only be late.
     LongerRecovery(Duration),
     /// The faults have left too little time for some kind of operation to succeed. They end at the
     /// same times in a longer run.
     LongerRun(Duration),
+    /// The run is undecided, and the nodes may be unable to work at the drawn latency. They have
+    /// worked at this one.
+    LowerLatency(Duration),
     /// A storm has cut the run short. Messages that cause each other make fewer rounds on a slower
     /// network.
     HigherLatency(Duration),
@@ -56,22 +59,27 @@ pub(super) struct Trial {
     pub spec: RunSpec,
     /// The number of events after which the run is cut short, or `None` for a live run.
     pub max_events: Option<u64>,
-    /// The way in which the run differs from the previous one, if it is not the first.
-    pub rerun: Option<Rerun>,
 }
 
-/// Executes a `drawn` run and any reruns. Returns the report that counts, and its meaning.
+/// Executes any reruns of a `drawn` run, whose first trial has this `report`. Returns the report
+/// that counts, and its meaning.
 pub(super) fn settle(
     swarm: Swarm,
     drawn: &RunSpec,
+    mut report: Report,
     max_events: Option<u64>,
     mut execute: impl FnMut(Trial) -> Result<Report, RunError>,
 ) -> Result<(Report, Outcome), RunError> {
-    let mut report = execute(Trial {
-        spec: drawn.clone(),
-        max_events,
-        rerun: None,
-    })?;
+    // A hasty trial proves nothing. A stall gets more events, because it is waited out only once.
+    let has_failed = report.exit_status == ExitStatus::Failure;
+    if report.run.was_hasty && (has_failed || !is_cut_short(&report)) {
+        let factor = if has_failed { CONFIRMATION_GROWTH } else { 1 };
+        report = execute(Trial {
+            spec: drawn.clone(),
+            max_events: max_events.map(|limit| limit.saturating_mul(factor)),
+        })?;
+    }
+
     let mut reruns = Vec::new();
     let mut first_storm = None;
 
@@ -97,7 +105,7 @@ pub(super) fn settle(
                 }
                 report = repeated;
             }
-            Rerun::LongerRun(_) => report = repeated,
+            Rerun::LongerRun(_) | Rerun::LowerLatency(_) => report = repeated,
             Rerun::HigherLatency(_) => first_storm = Some(std::mem::replace(&mut report, repeated)),
             Rerun::ShorterRecovery { waited, .. } => {
                 let failures =
@@ -124,16 +132,26 @@ pub(super) fn settle(
 /// changes an option that the user has set.
 fn next_rerun(swarm: Swarm, report: &Report, max_events: u64, earlier: &[Rerun]) -> Option<Rerun> {
     let has_drawn_recovery = swarm.given.recovery.is_none();
-    let failures = Failure::reportable(report);
-    if !failures.is_empty() {
+    if !Failure::reportable(report).is_empty() {
         let may_be_late = has_drawn_recovery
-            && failures.iter().any(|failure| failure.may_be_late)
+            && may_recover_later(report)
             && !matches!(earlier.last(), Some(Rerun::LongerRecovery(_)));
         return may_be_late.then(|| Rerun::LongerRecovery(long_recovery(report, max_events)));
     }
 
+    if earlier.is_empty()
+        && swarm.given.latency.is_none()
+        && swarm.profile.is_valid
+        && let Some(latency) = swarm.profile.latency
+        && report.spec.latency > Some(latency)
+        && may_lack_speed(report)
+    {
+        return Some(Rerun::LowerLatency(latency));
+    }
+
     let has_drawn_length = swarm.given.time_limit.is_none() && swarm.given.faults.is_none();
-    if earlier.is_empty() && has_drawn_length && swarm.profile.is_valid && is_unexercised(report) {
+    let is_first_attempt = matches!(earlier, [] | [Rerun::LowerLatency(_)]);
+    if is_first_attempt && has_drawn_length && swarm.profile.is_valid && is_unexercised(report) {
         return Some(Rerun::LongerRun(report.spec.time_limit() * 2));
     }
 
@@ -159,6 +177,21 @@ fn next_rerun(swarm: Swarm, report: &Report, max_events: u64, earlier: &[Rerun])
     })
 }
 
+/// Returns `true` if a run was ended by its limit of events, by the budget or by an interrupt.
+pub(super) fn is_cut_short(report: &Report) -> bool {
+    report.run.events.exceeded_limit.is_some() || report.exit_status.is_interrupted()
+}
+
+/// Returns `true` if a run is undecided only because its nodes did too little. A stall does not
+/// count: it may be a bug that needs a high latency, which a faster run would hide.
+fn may_lack_speed(report: &Report) -> bool {
+    let did_too_little = |anomaly: &Anomaly| {
+        let is_plain = anomaly.class != Class::Stall && anomaly.excuse.is_none();
+        is_plain && (anomaly.class.is_liveness() || anomaly.kind.is_unexercised())
+    };
+    report.exit_status == ExitStatus::Inconclusive && report.anomalies.iter().all(did_too_little)
+}
+
 /// Returns `true` if a run with faults is undecided only because too few operations succeeded.
 fn is_unexercised(report: &Report) -> bool {
     let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
@@ -175,9 +208,10 @@ impl Rerun {
         match self {
             Rerun::LongerRecovery(recovery) => {
                 spec.recovery = Some(recovery);
-                max_events = max_events.saturating_mul(MIN_RECOVERY_FACTOR + 1);
+                max_events = max_events.saturating_mul(CONFIRMATION_GROWTH);
             }
             Rerun::LongerRun(time_limit) => spec.time_limit = Some(time_limit),
+            Rerun::LowerLatency(latency) => spec.latency = Some(latency),
             Rerun::HigherLatency(latency) => {
                 spec.latency = Some(latency);
                 spec.recovery = drawn.recovery;
@@ -190,7 +224,6 @@ impl Rerun {
         Trial {
             spec,
             max_events: Some(max_events),
-            rerun: Some(self),
         }
     }
 }
@@ -253,5 +286,73 @@ pub(super) fn as_judged(drawn: RunSpec, report: &Report) -> RunSpec {
         recovery: report.spec.recovery,
         latency: report.spec.latency,
         ..drawn
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_checkers::excuses::CircumstanceKind;
+    use swelkie_store::report::RunInfo;
+
+    use super::*;
+    use crate::search::profile::Profile;
+
+    const PROFILED: Duration = Duration::from_millis(10);
+    const DRAWN: Duration = Duration::from_millis(32);
+
+    /// Returns the latency and the length in seconds of each rerun of a run that has a fault, and
+    /// is always undecided because of `anomaly`.
+    fn reruns(given: &RunSpec, latency: Duration, anomaly: &Anomaly) -> Vec<(Duration, u64)> {
+        let schedule = "fault = [{ kind = 'pause', targets = 'n0', at = '0s', for = '1s' }]";
+        let mut drawn = RunSpec::builder("echo")
+            .builtin("echo")
+            .sim(true)
+            .time_limit(Duration::from_secs(1))
+            .faults(swelkie_faults::parse("faults", schedule).unwrap())
+            .build();
+        drawn.latency = Some(latency);
+        drawn.no_store = Some(true);
+        let faults = crate::run(&drawn).unwrap().faults;
+        let undecided = |spec: RunSpec| Report {
+            anomalies: vec![anomaly.clone()],
+            faults: faults.clone(),
+            ..Report::in_progress(spec, RunInfo::default())
+        };
+
+        let profile = &Profile {
+            is_valid: true,
+            latency: Some(PROFILED),
+            ..Profile::default()
+        };
+        let mut reruns = Vec::new();
+        let first = undecided(drawn.clone());
+        settle(Swarm { given, profile }, &drawn, first, Some(1), |trial| {
+            let spec = trial.spec;
+            reruns.push((spec.latency.unwrap(), spec.time_limit().as_secs()));
+            Ok(undecided(spec))
+        })
+        .unwrap();
+        reruns
+    }
+
+    #[test]
+    fn undecided_run_gets_the_latency_of_the_profile_and_then_more_time() {
+        let unexercised = Anomaly::new(AnomalyKind::NeverSucceeded, "");
+        let mut given = RunSpec::default();
+        let expected = [(PROFILED, 1), (PROFILED, 2)];
+        assert_eq!(reruns(&given, DRAWN, &unexercised), expected);
+        assert_eq!(reruns(&given, PROFILED, &unexercised), [(PROFILED, 2)]);
+
+        given.latency = Some(DRAWN);
+        assert_eq!(reruns(&given, DRAWN, &unexercised), [(DRAWN, 2)]);
+    }
+
+    #[test]
+    fn stall_keeps_its_latency() {
+        let mut stall = Anomaly::new(AnomalyKind::NoProgress, "").with_class(Class::Stall);
+        for excuse in [None, Some(CircumstanceKind::EarlierOutage)] {
+            stall.excuse = excuse;
+            assert_eq!(reruns(&RunSpec::default(), DRAWN, &stall), []);
+        }
     }
 }

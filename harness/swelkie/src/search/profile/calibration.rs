@@ -28,7 +28,7 @@ use crate::harness::Harness;
 
 use crate::run::Watcher;
 use crate::search::hunt::violates_safety;
-use crate::search::trial::{Rules, run_trial_with};
+use crate::search::trial::{Rules, run_trial};
 
 /// The factor by which the time limit grows when a run that showed too little is repeated.
 const RETRY_TIME_FACTOR: u32 = 6;
@@ -51,7 +51,7 @@ const CLIENTS_PER_NODE: usize = 16;
 pub(in crate::search) const BACKLOG_OPERATIONS: f64 = 400.0;
 /// The factor by which the run that measures recovery is shorter than the fault-free run.
 const RECOVERY_RUN_TIME_DIVISOR: u32 = 4;
-/// The longest recovery that a profile waits for, in message scales.
+/// The longest recovery that a profile waits for, in operation scales.
 const MAX_RECOVERY_SCALES: u32 = 600;
 /// The longest recovery that a profile waits for in a live run, whatever the time scale.
 pub(in crate::search) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
@@ -340,7 +340,7 @@ impl<'a> Calibration<'a> {
         // A fixed recovery phase would read only at its end, and hide when the nodes agreed.
         spec.recovery_fixed = None;
         if spec.sim() {
-            spec.recovery = Some(profile.message_scale * MAX_RECOVERY_SCALES);
+            spec.recovery = Some(profile.operation_scale() * MAX_RECOVERY_SCALES);
             let backlog_rate = self.rate(BACKLOG_OPERATIONS, time_limit);
             spec.rate = self.given.rate.or(Some(backlog_rate));
         } else {
@@ -349,7 +349,7 @@ impl<'a> Calibration<'a> {
         }
 
         let rules = self.rules(&spec);
-        let report = run_trial_with(spec.clone(), rules, self.harness, self.watcher)?;
+        let report = run_trial(&spec, rules, self.harness, self.watcher)?;
         self.record(&spec, &report);
 
         let milestones = report.milestones;

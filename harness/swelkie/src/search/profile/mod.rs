@@ -63,6 +63,10 @@ pub(super) struct Profile {
     /// The time within which nodes may expect to hear from each other. It is shorter than the time
     /// scale if a failover takes many heartbeats.
     pub message_scale: Duration,
+    /// The median time of an operation, but at most the time scale.
+    pub response_time: Duration,
+    /// The mean latency of the calibration runs, unless the user's schedule sets it.
+    pub latency: Option<Duration>,
     /// The period of the slowest timer that sends regularly, or zero. Timeouts may be multiples of it.
     pub longest_period: Duration,
     /// The mean latency of the slowest link in the user's schedule, or zero if it sets none.
@@ -134,6 +138,8 @@ impl Default for Profile {
         Profile {
             time_scale: Profile::DEFAULT_TIME_SCALE,
             message_scale: Profile::DEFAULT_TIME_SCALE,
+            response_time: Duration::ZERO,
+            latency: None,
             longest_period: Duration::ZERO,
             scheduled_latency: Duration::ZERO,
             overrides_latency: false,
@@ -164,6 +170,12 @@ impl Profile {
     /// Returns `true` if a crash loses all that a node knows, as it has no state in a service either.
     pub(super) fn stores_nothing(&self) -> bool {
         self.is_diskless && self.services.is_empty()
+    }
+
+    /// Returns the unit of the time that clients wait. Unlike the message scale, it grows with slow
+    /// operations, which say nothing about the latency that nodes tolerate.
+    pub(super) fn operation_scale(&self) -> Duration {
+        self.message_scale.max(self.response_time)
     }
 
     /// The time scale of a node that shows no timers and no failover.
@@ -203,6 +215,7 @@ impl Profile {
             is_diskless: baseline.is_diskless,
             rejects_requests: baseline.rejects_requests,
             cost: baseline.cost,
+            latency: first_run.latency,
             is_valid: baseline.exit_status == ExitStatus::Success,
             ..Profile::unmeasured(given)?
         };
@@ -239,6 +252,7 @@ impl Profile {
         profile.time_scale = whole_millis(timing.time_scale()).clamp(min_scale, MAX_TIME_SCALE);
         profile.message_scale =
             whole_millis(timing.message_scale()).clamp(min_scale, profile.time_scale);
+        profile.response_time = whole_millis(timing.response).min(profile.time_scale);
         profile.has_failover = timing.failover.is_some();
 
         let shares_state = profile.has_peer_traffic || !profile.peer_messages.is_empty();
@@ -393,7 +407,7 @@ impl Timing {
     /// Returns the message scale, before it is limited to the time scale.
     fn message_scale(&self) -> Duration {
         let timeout = self.period.unwrap_or_default() * PERIODS_PER_TIMEOUT;
-        timeout.max(Profile::DEFAULT_TIME_SCALE).max(self.response)
+        timeout.max(Profile::DEFAULT_TIME_SCALE)
     }
 }
 

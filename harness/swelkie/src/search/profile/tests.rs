@@ -109,6 +109,17 @@ fn failover_sets_the_time_scale_unless_a_timer_explains_it() {
 }
 
 #[test]
+fn slow_operations_do_not_raise_the_message_scale() {
+    let timing = Timing {
+        period: Some(millis(100)),
+        response: millis(4000),
+        ..Timing::default()
+    };
+    assert_eq!(timing.time_scale(), millis(4000));
+    assert_eq!(timing.message_scale(), millis(400));
+}
+
+#[test]
 fn timer_that_rarely_sends_is_measured_under_faults() {
     let mut timing = Timing {
         period: Some(millis(1200)),

@@ -12,7 +12,7 @@ use crate::error::RunError;
 use crate::harness::Harness;
 use crate::run::Watcher;
 use crate::scratch;
-use crate::search::trial::run_unimpeded;
+use crate::search::trial::{Rules, run_unimpeded};
 
 /// The maximum number of messages that are read from the journal.
 const MAX_MESSAGES: usize = 200_000;
@@ -29,6 +29,7 @@ impl Recording {
     /// Executes `setup` and reads its records.
     pub(super) fn of(
         setup: &Setup,
+        rules: Rules,
         harness: &Harness,
         watcher: &mut dyn Watcher,
     ) -> Result<Recording, RunError> {
@@ -40,7 +41,7 @@ impl Recording {
             no_messages: None,
             ..setup.trial_spec()
         };
-        let report = run_unimpeded(setup.hasty_rules().plan(&spec, harness)?, watcher)?;
+        let report = run_unimpeded(rules.plan(&spec, harness)?, watcher)?;
 
         // Nothing can be scheduled in a run whose nodes did not start.
         let zero = report.milestones.zero.unwrap_or(Time::MAX);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use swelkie_engine::{FaultRecord, Rate};
@@ -14,10 +15,7 @@ use swelkie_store::report::Report;
 
 use crate::plan::{Plan, ResolvedFaults};
 use crate::search::Hazard;
-use crate::search::trial::Rules;
-
-/// The shortest time for which a candidate waits for progress, however short its recovery is.
-const MIN_PROGRESS_WAIT: Duration = Duration::from_secs(5);
+use crate::search::trial::Evidence;
 
 /// A specification whose faults and latency are resolved.
 #[derive(Clone)]
@@ -63,16 +61,6 @@ impl Setup {
         RunSpec {
             faults: Some(file.into()),
             ..self.spec.clone()
-        }
-    }
-
-    /// Returns the rules for a candidate. A simulation would spend most of its time on proving that
-    /// a stuck cluster stays stuck, so it gives up early.
-    pub(super) fn hasty_rules(&self) -> Rules {
-        let wait = (self.spec.recovery().timeout / 2).max(MIN_PROGRESS_WAIT);
-        Rules {
-            max_progress_wait: self.spec.sim().then_some(wait),
-            ..Rules::default()
         }
     }
 
@@ -172,8 +160,10 @@ fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
 #[derive(Clone)]
 pub struct FailingRun {
     pub(in crate::search) setup: Setup,
-    /// The report of the run. Its files have been discarded.
+    /// The report of the run, which is not stored.
     pub report: Report,
+    /// The run that has confirmed the failure: this one, or the same with a longer wait.
+    pub(in crate::search) evidence: Option<Arc<Evidence>>,
 }
 
 impl FailingRun {

@@ -26,7 +26,7 @@ pub(super) const UNITS: [Duration; 4] = [
 ///
 /// Removing an early fault changes everything that follows, so a deep failure rarely survives it.
 /// Ending the run early changes nothing before the new end.
-pub(super) fn truncate(FailingRun { setup, report }: &FailingRun) -> Vec<Setup> {
+pub(super) fn truncate(FailingRun { setup, report, .. }: &FailingRun) -> Vec<Setup> {
     let limit = setup.spec.time_limit();
     let mut limits = vec![limit / 4, limit / 2, limit * 3 / 4];
 

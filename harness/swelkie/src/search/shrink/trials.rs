@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use swelkie_checkers::stats;
 use swelkie_protocol::{Seed, Time};
-use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
 
 use super::messages::is_drawn;
@@ -17,8 +16,9 @@ use crate::error::RunError;
 use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::run::Watcher;
+use crate::search::hunt::is_safety_violation;
 use crate::search::observer::{Event, Observer, StopWatcher};
-use crate::search::trial::{Limit, Rules, run_parallel, run_trial, run_trial_with};
+use crate::search::trial::{Evidence, GRACE, Limit, Rules, run_for_evidence, run_parallel};
 use crate::suite::lock;
 
 /// The number of attempts at a candidate whose failure may depend on luck.
@@ -44,6 +44,10 @@ pub(in crate::search) struct Trials<'a> {
     pub(super) is_hasty: bool,
     /// The number of events after which a candidate is rejected.
     max_events: Option<u64>,
+    /// `true` if the cause is a violation of safety, which needs no wait for recovery.
+    ends_at_violation: bool,
+    /// The part of the limit that is left for the confirmation of the result.
+    reserve: Duration,
     harness: &'a Harness,
     jobs: usize,
     /// The limit on the time without progress. Its maximum also applies to the whole search.
@@ -136,6 +140,8 @@ impl<'a> Trials<'a> {
             long_recovery: None,
             is_hasty: false,
             max_events: None,
+            ends_at_violation: false,
+            reserve: Duration::ZERO,
             harness,
             jobs,
             limit,
@@ -162,7 +168,7 @@ impl<'a> Trials<'a> {
     pub(super) fn should_stop(&self) -> bool {
         self.observer.stop().is_some()
             || lock(&self.error).is_some()
-            || self.start.elapsed() >= self.limit.max
+            || self.start.elapsed() + self.reserve >= self.limit.max
             || self.has_stalled()
     }
 
@@ -206,40 +212,63 @@ impl<'a> Trials<'a> {
             .spec
             .sim()
             .then_some(limit.max(MIN_EVENT_LIMIT));
+        self.ends_at_violation = is_safety_violation(&original.report, self.cause);
+
+        // Confirming a smaller run takes at most about as long as confirming the original did.
+        if let Some(evidence) = &original.evidence {
+            let time = Duration::from_secs_f64(evidence.report.run.wall_s);
+            self.reserve = time.min(self.limit.max / 2);
+        }
+    }
+
+    fn rules(&self) -> Rules {
+        Rules {
+            max_events: self.max_events,
+            is_hasty: self.is_hasty,
+            ends_at_violation: self.ends_at_violation,
+            ..Rules::default()
+        }
     }
 
     /// Returns the result of a hasty search, or `None` if more time lets its cluster recover.
     ///
-    /// Neither the budget nor an interrupt cancels these runs, because all of the search would be lost.
+    /// All of the search would be lost with this run, so it may outlast the limit or an interrupt
+    /// by the [`GRACE`].
     pub(super) fn confirm(&self, mut failing: FailingRun) -> Option<FailingRun> {
-        let watcher = &mut ();
-        if may_have_given_up_early(&failing) {
-            failing.report = self.rerun(failing.setup.trial_spec(), watcher)?;
+        if !failing.report.run.was_hasty && self.long_recovery.is_none() {
+            return Some(failing);
         }
-        self.outlasts_long_recovery(&failing.setup, watcher)
-            .then_some(failing)
-    }
 
-    fn outlasts_long_recovery(&self, setup: &Setup, watcher: &mut dyn Watcher) -> bool {
+        let mut limit = self.limit.max;
+        let mut watcher = StopWatcher(|| {
+            let elapsed = self.start.elapsed();
+            if self.observer.stop().is_some() {
+                limit = limit.min(elapsed);
+            }
+            (elapsed.saturating_sub(limit) >= GRACE).then_some(libc::SIGTERM)
+        });
+        let evidence = self.run_patiently(&failing.setup, &mut watcher)?;
         if self.long_recovery.is_none() {
-            return true;
+            failing.report = evidence.report.clone();
         }
-        let spec = RunSpec {
-            recovery: self.long_recovery,
-            ..setup.trial_spec()
-        };
-        self.rerun(spec, watcher).is_some()
+        failing.evidence = Some(evidence);
+        Some(failing)
     }
 
-    /// Returns the report of a run, if the run completes and shows the cause.
-    fn rerun(&self, spec: RunSpec, watcher: &mut dyn Watcher) -> Option<Report> {
+    /// Executes `setup` with all the time to recover. Returns the run if it shows the cause.
+    fn run_patiently(&self, setup: &Setup, watcher: &mut dyn Watcher) -> Option<Arc<Evidence>> {
+        let mut spec = setup.complete_spec();
+        spec.recovery = self.long_recovery.or(spec.recovery);
         let rules = Rules {
             max_events: self.max_events.map(|limit| limit * MAX_RERUN_GROWTH),
-            ..Rules::default()
+            is_hasty: false,
+            ..self.rules()
         };
-        let report = self.accept(run_trial_with(spec, rules, self.harness, watcher))?;
+
+        let (report, evidence) =
+            self.accept(run_for_evidence(spec, rules, self.harness, watcher))?;
         let is_complete = report.run.events.exceeded_limit.is_none();
-        (is_complete && shows_cause(&report, self.cause)).then_some(report)
+        evidence.filter(|_| is_complete && shows_cause(&report, self.cause))
     }
 
     /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
@@ -259,9 +288,15 @@ impl<'a> Trials<'a> {
 
         // `first_failing` skips an invalid specification, so run once directly to report that.
         self.count_run();
-        let report = run_trial(setup.trial_spec(), self.harness, &mut self.watcher())?;
+        let spec = setup.trial_spec();
+        let (report, evidence) =
+            run_for_evidence(spec, self.rules(), self.harness, &mut self.watcher())?;
         if shows_cause(&report, self.cause) {
-            return Ok(Some(FailingRun { setup, report }));
+            return Ok(Some(FailingRun {
+                setup,
+                report,
+                evidence,
+            }));
         }
         let retried = self.first_failing(&[setup], Goal::Fail, ATTEMPTS);
         match self.take_error() {
@@ -286,7 +321,11 @@ impl<'a> Trials<'a> {
         }
 
         self.count_run();
-        let recording = Recording::of(&failing.setup, self.harness, &mut self.watcher());
+        let rules = Rules {
+            is_hasty: true,
+            ..self.rules()
+        };
+        let recording = Recording::of(&failing.setup, rules, self.harness, &mut self.watcher());
         let recording = Arc::new(self.accept(recording)?);
         *latest = Some((key, Arc::clone(&recording)));
         Some(recording)
@@ -349,15 +388,14 @@ impl<'a> Trials<'a> {
             return Attempt::NotRun;
         }
 
-        let spec = setup.trial_spec();
-        let mut rules = if self.is_hasty {
-            setup.hasty_rules()
-        } else {
-            Rules::default()
-        };
-        rules.max_events = self.max_events;
-        let result = run_trial_with(spec.clone(), rules, self.harness, &mut self.watcher());
-        let Some(report) = self.accept(result) else {
+        let spec = setup.complete_spec();
+        let result = run_for_evidence(
+            spec.clone(),
+            self.rules(),
+            self.harness,
+            &mut self.watcher(),
+        );
+        let Some((report, mut evidence)) = self.accept(result) else {
             return Attempt::NotRun;
         };
         // A canceled run may already show the cause, but its report describes only a part of it.
@@ -374,8 +412,11 @@ impl<'a> Trials<'a> {
         if !(is_complete && is_useful && shows_cause(&report, self.cause)) {
             return Attempt::Rejected(key);
         }
-        if !self.is_hasty && !self.outlasts_long_recovery(setup, &mut self.watcher()) {
-            return Attempt::Rejected(key);
+        if !self.is_hasty && self.long_recovery.is_some() {
+            evidence = self.run_patiently(setup, &mut self.watcher());
+            if evidence.is_none() {
+                return Attempt::Rejected(key);
+            }
         }
 
         // Planning sorts the edited faults, and describes them anew.
@@ -383,7 +424,11 @@ impl<'a> Trials<'a> {
             return Attempt::NotRun;
         };
         let setup = Setup::from_plan(&plan);
-        Attempt::Failed(Box::new(FailingRun { setup, report }))
+        Attempt::Failed(Box::new(FailingRun {
+            setup,
+            report,
+            evidence,
+        }))
     }
 
     fn count_run(&self) {
@@ -409,16 +454,6 @@ fn setup_for_attempt(candidate: &Setup, attempt: usize) -> Setup {
 /// Returns `true` if a run is invalid, and has the cause with this `key`.
 pub(in crate::search) fn shows_cause(report: &Report, key: &str) -> bool {
     report.invalidating_causes().any(|cause| cause.matches(key))
-}
-
-/// Returns `true` if [haste](Setup::hasty_rules) may have changed the course of a run.
-fn may_have_given_up_early(FailingRun { setup, report }: &FailingRun) -> bool {
-    let Some(wait) = setup.hasty_rules().max_progress_wait else {
-        return false;
-    };
-    let milestones = &report.milestones;
-    setup.spec.engine_options().majority_phase
-        || milestones.end.since(milestones.end_of_recovery()) >= wait
 }
 
 fn fails_before_heal(report: &Report) -> bool {

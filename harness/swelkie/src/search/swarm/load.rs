@@ -150,10 +150,10 @@ impl Swarm<'_> {
         }
     }
 
-    /// Returns the load of a simple stage that lasts for a number of message scales.
+    /// Returns the load of a simple stage that lasts for a number of operation scales.
     pub(super) fn simple_load(self, scales: f64) -> Load {
         let extent = Extent {
-            length: scales * self.message_scale(),
+            length: scales * self.operation_scale(),
             operations: 60.0,
             latency: self.message_scale() / 20.0,
         };
@@ -352,7 +352,7 @@ impl Swarm<'_> {
     /// Returns the timeout for the requests of a slow node, or `None` to keep the default.
     pub(super) fn rpc_timeout(self) -> Option<Duration> {
         let default = self.default_timeout();
-        let slowdown = self.message_scale() / Profile::DEFAULT_TIME_SCALE.as_secs_f64();
+        let slowdown = self.operation_scale() / Profile::DEFAULT_TIME_SCALE.as_secs_f64();
         let timeout = (default * slowdown).max(MIN_TIMEOUT_SCALES * self.scale());
         (timeout > default).then(|| round_time(timeout))
     }

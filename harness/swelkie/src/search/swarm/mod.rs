@@ -347,6 +347,11 @@ impl Swarm<'_> {
         self.stretch(self.profile.message_scale)
     }
 
+    /// Returns the node's [operation scale](Profile::operation_scale).
+    fn operation_scale(self) -> f64 {
+        self.stretch(self.profile.operation_scale())
+    }
+
     /// Returns `scale` in seconds, or more if the user has set a high latency.
     fn stretch(self, scale: Duration) -> f64 {
         let latency = self.given.latency.unwrap_or_default();
@@ -359,7 +364,7 @@ impl Swarm<'_> {
     /// The number of faults that fit into a run follows the time scale, but the cost of a run follows
     /// the number of heartbeats. Where the two differ, their geometric mean is a compromise.
     fn pace(self) -> f64 {
-        (self.scale() * self.message_scale()).sqrt()
+        (self.scale() * self.operation_scale()).sqrt()
     }
 
     /// Returns the time between faults, if the user chose it.
