@@ -1,6 +1,7 @@
 //! `swelkie hunt`: searches for failures, and shrinks one run for each cause.
 
 mod output;
+mod suite;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -33,14 +34,18 @@ Examples:
   swelkie hunt -w broadcast --bin ./my-node
   swelkie hunt -w lin-kv --bin ./my_node.py --budget 5m --nemesis partition
   swelkie hunt -w broadcast --bin ./my-node --live
+  swelkie hunt suite.toml
 
 Runs a few simple cases, and then draws the faults, load and latency of each run from its seed
 until the budget is exhausted. All options in `swelkie test --help` apply to every run. --nemesis
 limits the kinds of fault, and --stress-count the number of seeds. Each finding is saved as a suite
 file, which you can commit as a regression test.
 
+From a suite file, a hunt takes the options of [defaults] or of the only test, except for their
+load, faults and times.
+
 Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
-verdict or too few runs fit the budget, 130 or 143 interrupted.";
+verdict or the budget was too short, 130 or 143 interrupted.";
 
 const NO_TRACER: &str = "programs cannot be simulated on this platform, so this hunt runs them \
 live; that is slower, and a finding may not reproduce every time\n\
@@ -61,7 +66,7 @@ help: pass --sim to see the command that simulates them in a container";
     mut_arg("shrink", |argument| argument.hide(true)),
 )]
 pub(crate) struct HuntArguments {
-    /// Limit the total time for searching and shrinking; a bare number means seconds [default:
+    /// Limit the total time of the hunt; a bare number means seconds [default:
     /// search for 1m (5m if live) or 50 runs, up to 10m, and then shrink for up to 5m]
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
     budget: Option<Duration>,
@@ -80,8 +85,7 @@ pub(crate) struct HuntArguments {
 
 impl HuntArguments {
     /// Returns `true` to simulate the runs. Without the tracer, programs run live by default.
-    fn should_simulate(&self) -> bool {
-        let spec = &self.flags.spec;
+    fn should_simulate(&self, spec: &RunSpec) -> bool {
         let has_programs = spec.has_programs() || spec.client.is_some();
         if self.live || spec.sim() || !has_programs || traced::is_available() {
             return !self.live;
@@ -106,9 +110,10 @@ impl HuntArguments {
 
 /// Runs a hunt. Returns the exit status.
 pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitStatus> {
+    let given = suite::resolve(&arguments.flags.spec)?;
     let spec = RunSpec {
-        sim: Some(arguments.should_simulate()),
-        ..arguments.runner.with_seed(&arguments.flags.spec)?
+        sim: Some(arguments.should_simulate(&given)),
+        ..arguments.runner.with_seed(&given)?
     };
     let hunt = Hunt::new(&spec, arguments.options(harness))?;
     let mut suite = Suite::presharded("hunt", hunt.tests().to_vec(), &arguments.runner);

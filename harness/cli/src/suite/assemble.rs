@@ -40,7 +40,7 @@ enum Origin {
 /// Returns the options of a file, overridden by `flags`.
 ///
 /// `--env` replaces only the variables that it names, because a node may depend on the others.
-fn override_with(flags: &RunSpec, written: &RunSpec) -> RunSpec {
+pub(crate) fn override_with(flags: &RunSpec, written: &RunSpec) -> RunSpec {
     let mut spec = flags.or(written);
     if let (Some(given), Some(in_file)) = (&flags.env, &written.env) {
         let kept = in_file

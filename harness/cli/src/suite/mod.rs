@@ -20,6 +20,8 @@ use super::runner::Runner;
 use swelkie::suite::{self, SuiteKind};
 use swelkie::{ExitStatus, Harness, Key};
 
+pub(crate) use assemble::override_with;
+
 /// The text at the end of `swelkie suite --help`.
 pub(crate) const EXAMPLES: &str = "\
 A suite is a TOML file. Its keys are the options in `swelkie test --help`, which also work as flags

@@ -184,6 +184,35 @@ fn hunt_warns_if_no_fault_had_an_effect() {
 }
 
 #[test]
+fn suite_file_supplies_the_system_but_not_its_load_or_faults() {
+    let directory = tempfile::tempdir().unwrap();
+    let defaults =
+        "[defaults]\nworkload = 'echo'\nbuiltin = 'echo'\nnode-count = 2\nkeep = 'all'\n";
+    let garbling = "[[test]]\nname = 'a'\nbuiltin = 'broken-echo-garbles'\nrate = 0\n\
+                    nemesis = 'loss'\n";
+    let plain = "[[test]]\nname = 'b'\n";
+    let hunt_file = |tests: &[&str], flags: &str| {
+        let text = format!("{defaults}{}", tests.concat());
+        fs::write(directory.path().join("suite.toml"), text).unwrap();
+        hunt(
+            directory.path(),
+            &format!("suite.toml --stress-count 1 --fail-fast{flags}"),
+        )
+    };
+
+    assert_eq!(causes(&hunt_file(&[garbling], "")), ["mismatch"]);
+    assert_eq!(hunt_file(&[garbling, plain], "")["exit_status"], 0);
+
+    let overridden = hunt_file(&[garbling], " --builtin echo");
+    assert_eq!(overridden["exit_status"], 0);
+    assert!(overridden["coverage"]["faults"]["kill"].as_u64() > Some(0));
+
+    let missing = swelkie(directory.path(), &["hunt", "missing.toml"]);
+    assert_eq!(missing.status.code(), Some(254));
+    assert!(text(&missing.stderr).contains("missing.toml"));
+}
+
+#[test]
 fn unusable_store_is_reported_before_the_search() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("file"), "").unwrap();
