@@ -107,9 +107,17 @@ fn fail_fast_ends_the_search_at_the_same_run_with_any_jobs() {
 #[test]
 fn unfinished_shrinking_is_labeled() {
     let directory = tempfile::tempdir().unwrap();
-    let flags = "-w broadcast --builtin broken-never-gossip --budget 1us --jobs 1";
+    // The checker rejects the first run, and outlasts the budget in all others.
+    write_checker(
+        directory.path(),
+        "[ -e seen ] && sleep 600; touch seen; echo bad; exit 1",
+    );
+    let flags = "-w echo --builtin echo --node-count 1 --rate 5 --time-limit 1 --fail-fast \
+                 --budget 3 --jobs 1 --checker ./check";
     let results = hunt(directory.path(), flags);
     let command = only_finding(&results)["shrink_command"].as_str().unwrap();
+
+    write_checker(directory.path(), "echo bad; exit 1");
     let arguments = Vec::from_iter(command.split(' ').skip(1));
     assert_eq!(swelkie(directory.path(), &arguments).status.code(), Some(1));
 }
@@ -148,15 +156,15 @@ fn hunt_needs_verdicts_for_half_of_the_runs_with_faults() {
 fn permanent_failure_hides_no_safety_violation() {
     let directory = tempfile::tempdir().unwrap();
     write_checker(directory.path(), "echo rejected; exit 1");
-    for (flags, permanent) in [
-        ("--assert ops.count<0", "assertion"),
-        ("--checker ./check", "rejected"),
+    for (flags, expected) in [
+        ("--assert ops.count<0", ["lost/not-retried", "assertion"]),
+        ("--checker ./check", ["rejected", "lost/not-retried"]),
     ] {
         let flags = format!(
             "-w broadcast --builtin flood --nemesis partition --node-count 2 --stress-count 1 {flags}"
         );
         let results = hunt(directory.path(), &flags);
-        assert_eq!(causes(&results), [permanent, "lost/not-retried"]);
+        assert_eq!(causes(&results), expected);
     }
 }
 
@@ -173,6 +181,35 @@ fn hunt_warns_if_no_fault_had_an_effect() {
             "{warnings}"
         );
     }
+}
+
+#[test]
+fn suite_file_supplies_the_system_but_not_its_load_or_faults() {
+    let directory = tempfile::tempdir().unwrap();
+    let defaults =
+        "[defaults]\nworkload = 'echo'\nbuiltin = 'echo'\nnode-count = 2\nkeep = 'all'\n";
+    let garbling = "[[test]]\nname = 'a'\nbuiltin = 'broken-echo-garbles'\nrate = 0\n\
+                    nemesis = 'loss'\n";
+    let plain = "[[test]]\nname = 'b'\n";
+    let hunt_file = |tests: &[&str], flags: &str| {
+        let text = format!("{defaults}{}", tests.concat());
+        fs::write(directory.path().join("suite.toml"), text).unwrap();
+        hunt(
+            directory.path(),
+            &format!("suite.toml --stress-count 1 --fail-fast{flags}"),
+        )
+    };
+
+    assert_eq!(causes(&hunt_file(&[garbling], "")), ["mismatch"]);
+    assert_eq!(hunt_file(&[garbling, plain], "")["exit_status"], 0);
+
+    let overridden = hunt_file(&[garbling], " --builtin echo");
+    assert_eq!(overridden["exit_status"], 0);
+    assert!(overridden["coverage"]["faults"]["kill"].as_u64() > Some(0));
+
+    let missing = swelkie(directory.path(), &["hunt", "missing.toml"]);
+    assert_eq!(missing.status.code(), Some(254));
+    assert!(text(&missing.stderr).contains("missing.toml"));
 }
 
 #[test]
