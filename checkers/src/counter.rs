@@ -1,5 +1,5 @@
 //! Checks counters: each final read must equal the sum of all acknowledged adds and some subset of
-//! the indeterminate adds.
+//! the indeterminate adds, and the final reads must agree.
 //!
 //! The possible sums are kept as disjoint intervals, so the result is exact for any number of
 //! indeterminate adds. Each add takes time linear in the number of intervals, which is at most half
@@ -17,6 +17,7 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
+use swelkie_protocol::text::list;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::excuses::Class;
@@ -24,7 +25,7 @@ use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
 use crate::metrics::{Metric, Metrics};
-use crate::verdict::{Anomaly, Findings, Validity, Verdict};
+use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
 
 /// The maximum number of intervals of possible sums that are tracked exactly.
 const MAX_INTERVALS: usize = 1 << 20;
@@ -35,8 +36,8 @@ const MAX_LISTED_INTERVALS: usize = 4;
 /// Checks a history of `add` operations with [`Value::Int`] inputs and `read` operations with
 /// [`Value::Int`] outputs. Metric names start with `prefix`.
 ///
-/// Reports `wrong-sum` and `impossible-read` (invalid), `too-many-sums` and `unreadable` (unknown),
-/// and the anomalies of [`liveness`].
+/// Reports `wrong-sum`, `partial` and `impossible-read` (invalid), `too-many-sums` and `unreadable`
+/// (unknown), and the anomalies of [`liveness`].
 #[must_use]
 pub fn check(history: &History, prefix: &str) -> Verdict {
     let mut unreadable = Findings::default();
@@ -64,6 +65,13 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
         &metric,
         |(index, value)| wrong_sum(history, &sums, index, value),
     );
+    verdict
+        .metrics
+        .count(format!("{prefix}.anomalies.partial"), 0);
+    // A wrong sum proves more, and explains a disagreement.
+    if wrong_values.is_empty() {
+        check_agreement(history, prefix, &mut verdict);
+    }
     check_bounds(history, prefix, &wrong_values, &mut verdict);
     liveness::check_with_final_reads(history, &mut verdict);
 
@@ -201,6 +209,14 @@ pub fn has_converged(history: &History) -> bool {
     })
 }
 
+/// Returns `true` if all final reads of the checked nodes returned the same sum.
+#[must_use]
+pub fn final_reads_agree(history: &History) -> bool {
+    sums_read(history, Phase::Final)
+        .map(|(_, sum)| sum)
+        .all_equal()
+}
+
 fn write_metrics(history: &History, sums: &PossibleSums, prefix: &str, metrics: &mut Metrics) {
     metrics.count(format!("{prefix}.acknowledged-count"), sums.acknowledged);
     metrics.count(format!("{prefix}.indeterminate-count"), sums.indeterminate);
@@ -221,6 +237,7 @@ fn write_metrics(history: &History, sums: &PossibleSums, prefix: &str, metrics: 
 pub fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     let counts = [
         "anomalies.wrong-sum",
+        "anomalies.partial",
         "anomalies.impossible-read",
         "anomalies.stale-read",
         "acknowledged-count",
@@ -240,6 +257,63 @@ fn reads(history: &History) -> impl Iterator<Item = (usize, &Operation)> {
     history
         .completed()
         .filter(|(_, operation)| operation.f == "read" && operation.outcome == Outcome::Ok)
+}
+
+/// Returns the index and result of each successful read of a checked node in `phase`.
+fn sums_read(history: &History, phase: Phase) -> impl Iterator<Item = (usize, i64)> {
+    reads(history).filter_map(move |(index, read)| match read.output {
+        Value::Int(sum) if read.phase == phase && history.nodes[read.node].checked => {
+            Some((index, sum))
+        }
+        _ => None,
+    })
+}
+
+/// Reports final reads that are all possible sums, but differ.
+fn check_agreement(history: &History, prefix: &str, verdict: &mut Verdict) {
+    let mut distinct: Vec<(usize, i64)> = sums_read(history, Phase::Final)
+        .unique_by(|&(_, sum)| sum)
+        .collect();
+    if distinct.len() < 2 {
+        return;
+    }
+
+    let descriptions: Vec<String> = distinct
+        .iter()
+        .map(|&(index, sum)| {
+            let node = history.operations[index].node;
+            format!("{sum} on {}", history.nodes[node].name)
+        })
+        .collect();
+    let difference = format!(
+        "the final reads differ: {}",
+        list(&descriptions, MAX_EXAMPLES)
+    );
+
+    // An indeterminate add can take effect between two reads of one round. That does not explain
+    // two sums that earlier rounds had already returned.
+    let earlier: BTreeSet<i64> = sums_read(history, Phase::Recovery)
+        .map(|(_, sum)| sum)
+        .collect();
+    distinct.retain(|(_, sum)| earlier.contains(sum));
+    let [(first, _), (second, _), ..] = distinct[..] else {
+        let text = format!("{difference}; an indeterminate add may have taken effect between them");
+        verdict.warn("different-sums", text);
+        return;
+    };
+
+    let text = format!(
+        "{difference}. Each is a possible sum, but an indeterminate add must count on every node \
+         or on none"
+    );
+    let anomaly = Anomaly::new(AnomalyKind::Partial, text)
+        .with_time(history.operations[second].end_time())
+        .with_operations([first, second])
+        .with_class(Class::Convergence);
+    verdict.add_anomaly(Validity::Invalid, anomaly);
+    verdict
+        .metrics
+        .count(format!("{prefix}.anomalies.partial"), 1);
 }
 
 /// Returns the index and result of each final read of a checked node that is not a possible sum.
@@ -572,6 +646,45 @@ mod tests {
             "{}",
             verdict.anomalies[0].text
         );
+    }
+
+    #[test]
+    fn final_reads_must_agree_unless_an_add_may_have_landed_between_them() {
+        let cases: [(&[[i64; 3]], &[&str], &[&str]); 6] = [
+            (&[[3, 1, 1], [3, 3, 3]], &[], &[]),
+            (&[[3, 1, 1], [3, 1, 1]], &["partial"], &[]),
+            (&[[3, 1, 1], [3, 3, 3], [3, 3, 1]], &["partial"], &[]),
+            (&[[3, 1, 1]], &[], &["different-sums"]),
+            (&[[1, 1, 1], [1, 3, 3]], &[], &["different-sums"]),
+            (&[[3, 0, 1], [3, 0, 1]], &["wrong-sum"], &[]),
+        ];
+        for (rounds, anomalies, warnings) in cases {
+            let mut builder = HistoryBuilder::new(3);
+            add(&mut builder, 1, ok(1, 2));
+            add(&mut builder, 2, info(1, 2));
+            for (round, sums) in (1..).zip(rounds) {
+                let is_last = round == rounds.len() as u64;
+                let phase = if is_last {
+                    Phase::Final
+                } else {
+                    Phase::Recovery
+                };
+                for (node, &sum) in sums.iter().enumerate() {
+                    builder.read_counter(node, phase, ok(10 * round, 10 * round + 1), sum);
+                }
+            }
+
+            let history = builder.build();
+            let verdict = check(&history, "");
+            let found = verdict.anomalies.iter().map(|each| each.kind.as_str());
+            assert_eq!(found.collect_vec(), anomalies, "{rounds:?}");
+            let warned = verdict.warnings.iter().map(|each| each.kind);
+            assert_eq!(warned.collect_vec(), warnings, "{rounds:?}");
+            assert_eq!(
+                final_reads_agree(&history),
+                anomalies.is_empty() && warnings.is_empty()
+            );
+        }
     }
 
     #[test]

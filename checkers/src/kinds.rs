@@ -178,7 +178,7 @@ named_kinds! {
         // Sets.
         /// a known value is missing from a final read, or from the drain of a queue.
         Lost = "lost",
-        /// an unacknowledged value is in some final reads, but not in all.
+        /// an unacknowledged value or add is in some final reads, but not in all.
         Partial = "partial",
         /// a node returned a value and later omitted it.
         Vanished = "vanished",
@@ -258,7 +258,7 @@ named_kinds! {
         CausalityViolationProcess = "causality-violation-process",
         /// transactions observed concurrent writes in different orders.
         LongFork = "long-fork",
-        /// a committed append is missing from a read that must contain it.
+        /// a committed append is gone, although a read must contain it.
         LostAppend = "lost-append",
         /// an append was lost, although another append of its transaction was read.
         PartialCommit = "partial-commit",

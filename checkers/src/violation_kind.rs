@@ -23,7 +23,8 @@ pub enum ViolationKind {
     TopologyRejected,
     /// A thread or a task died with an uncaught error, but the process kept running.
     DeadThread,
-    /// After the faults, a member failed every operation of a kind that all members had served.
+    /// After the faults, a member failed every operation of a kind that all members had served, or
+    /// kept omitting messages that other members returned.
     NotServing,
     /// The node closed its stdout but kept running.
     StdoutClosed,

@@ -168,6 +168,10 @@ impl Workload for Counter {
         counter::has_converged(history)
     }
 
+    fn has_caught_up(&self, history: &History) -> bool {
+        counter::final_reads_agree(history)
+    }
+
     fn role(&self, operation: &Operation) -> Role {
         if operation.f == READ.f {
             Role::Read

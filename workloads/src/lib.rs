@@ -9,7 +9,8 @@
 //!   interpret(reply)      returns the result, or an error if the reply is malformed
 //!   completed(operation)  updates the generator with the outcome
 //!      … faults are healed, and final reads are made …
-//!   recovered(history)    returns `true` if the final reads need not be repeated
+//!   recovered(history)    returns `true` if the final reads are correct
+//!   has_caught_up(…)      returns `true` if they need not be repeated for a replica that lags
 //!   probes(history)       returns the operations that must now succeed again
 //!   probe(kind, cx)       returns an attempt at one of them
 //!   check(history)        returns the verdict

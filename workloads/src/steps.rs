@@ -73,7 +73,7 @@ impl<'a> Step<'a> {
         })
     }
 
-    fn is_read(self) -> bool {
+    pub(crate) fn is_read(self) -> bool {
         self.name == READ
     }
 

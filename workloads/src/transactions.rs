@@ -7,7 +7,8 @@
 //!
 //! Most steps use keys that are retired after `--max-writes-per-key` writes. One step in 16 uses a
 //! long-lived key, to expose bugs that only affect long lists or old keys. In the final phase,
-//! every key is read once, with the keys distributed round-robin over the nodes. The progress
+//! every key is read once, with the keys distributed round-robin over the nodes. While no node has
+//! returned some acknowledged append, later rounds read its key through every node. The progress
 //! phase retries the keys whose reads failed, and then writes and reads a new key.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,6 +64,11 @@ pub(crate) struct Transactions {
     probe_writes: u64,
     /// The keys of adopted transactions, which replace the pools, and the values written to each.
     adopted: BTreeMap<u64, BTreeSet<u64>>,
+    /// The acknowledged appends that no final read has returned, as keys and values.
+    unread: BTreeSet<(u64, u64)>,
+    /// The keys that the current round of final reads asks of every node. If there are none, the
+    /// round distributes all keys.
+    rereads: Vec<u64>,
 }
 
 /// Creates the `txn-list-append` workload.
@@ -106,6 +112,8 @@ impl Transactions {
             frontends: vec![0],
             probe_writes: 0,
             adopted: BTreeMap::new(),
+            unread: BTreeSet::new(),
+            rereads: Vec::new(),
         }
     }
 
@@ -242,7 +250,18 @@ impl Workload for Transactions {
         Ok(Invocation { f: TXN, input })
     }
 
+    fn repeat_final_reads(&mut self) {
+        self.rereads = self.unread.iter().map(|&(key, _)| key).collect();
+        self.rereads.dedup();
+    }
+
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
+        if !self.rereads.is_empty() {
+            let keys = self.rereads.chunks(self.max_length).nth(step)?;
+            let reads: Vec<String> = keys.iter().copied().map(read_step).collect();
+            return Some(invocation(&reads));
+        }
+
         // The frontends take turns reading the next `max_length` keys.
         let turn = self.frontends.binary_search(&node).unwrap_or(0);
         let first = (step * self.frontends.len() + turn) * self.max_length;
@@ -314,6 +333,31 @@ impl Workload for Transactions {
         Ok(ReplyValue::from_json(returned))
     }
 
+    fn completed(&mut self, operation: &Operation) {
+        // A register can be overwritten, so its final value does not show a loss.
+        if self.data != DataType::Lists {
+            return;
+        }
+        for step in steps::parse(steps_of(&operation.output)) {
+            let Ok(key) = step.key.parse() else {
+                continue;
+            };
+            match operation.phase {
+                Phase::Main if !step.is_read() => {
+                    self.unread
+                        .extend(step.value.parse().map(|value| (key, value)));
+                }
+                Phase::Final => {
+                    let list = items(step.value).into_iter().flatten();
+                    for value in list.filter_map(|value| value.parse().ok()) {
+                        self.unread.remove(&(key, value));
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
     fn result_field(&self, _f: &str) -> Option<&'static str> {
         self.reply_format.field
     }
@@ -331,6 +375,10 @@ impl Workload for Transactions {
             .take_while(|operation| operation.phase != Phase::Main)
             .filter(|operation| operation.phase == Phase::Final)
             .all(|read| read.outcome == Outcome::Ok)
+    }
+
+    fn has_caught_up(&self, _history: &History) -> bool {
+        self.unread.is_empty()
     }
 
     fn schema(&self) -> Schema {

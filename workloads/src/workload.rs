@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
+use swelkie_checkers::logs::LaggingNode;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict};
 use swelkie_protocol::{Body, Rng};
 
@@ -104,6 +105,9 @@ pub trait Workload: Send {
         Err(AdoptError::Unsupported)
     }
 
+    /// Notifies the workload that a round of final reads has ended, and that another one follows.
+    fn repeat_final_reads(&mut self) {}
+
     /// Returns operation number `step` of the final phase on `node`, or `None` if there are no
     /// more.
     ///
@@ -201,6 +205,21 @@ pub trait Workload: Send {
     fn recovered(&self, history: &History) -> bool {
         let _ = history;
         true
+    }
+
+    /// Returns `false` if the final reads must be repeated although the cluster has
+    /// [recovered](Workload::recovered), because a replica may only be behind. Maelstrom does not
+    /// wait for that.
+    fn has_caught_up(&self, history: &History) -> bool {
+        let _ = history;
+        true
+    }
+
+    /// Returns the nodes whose reads succeeded to the end of recovery, but without data that other
+    /// nodes had returned in an earlier round. The workload's checker accepts such nodes.
+    fn lagging_nodes(&self, history: &History) -> Vec<LaggingNode> {
+        let _ = history;
+        Vec::new()
     }
 
     /// Returns the schema of the workload's operations in a recorded history.

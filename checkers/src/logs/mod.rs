@@ -28,6 +28,7 @@ mod clients;
 mod evidence;
 mod order;
 mod parse;
+mod replicas;
 #[cfg(test)]
 mod tests;
 
@@ -38,6 +39,7 @@ use crate::verdict::Verdict;
 use checker::Analysis;
 
 pub use parse::PollResult;
+pub use replicas::{LaggingNode, lagging_nodes};
 
 /// Checks a history of `send`, `poll` and `assign` operations.
 ///

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use serde_json::{Value as Json, json};
 
 use super::*;
-use crate::history::{Outcome, Value};
+use crate::history::{Outcome, Phase, Value};
 use crate::testing::{HistoryBuilder, Span, fail, info, ok};
 
 /// An operation and its result.
@@ -75,6 +75,44 @@ impl Log {
 
 fn kinds<const N: usize>(kinds: [&str; N]) -> BTreeSet<String> {
     kinds.into_iter().map(str::to_owned).collect()
+}
+
+#[test]
+fn node_lags_if_its_successful_final_polls_omit_what_others_return() {
+    // Each case has the phase in which n0 returns offsets 0 and 1, and the final polls of n1. `None`
+    // is a poll that failed. The result says whether n1 lags persistently, if it lags.
+    let cases = [
+        (Phase::Recovery, vec![Some(vec![0]), Some(vec![1])], None),
+        (Phase::Recovery, vec![Some(vec![]), Some(vec![0, 1])], None),
+        (
+            Phase::Recovery,
+            vec![Some(vec![0]), Some(vec![])],
+            Some(true),
+        ),
+        (Phase::Recovery, vec![Some(vec![1])], Some(true)),
+        (Phase::Final, vec![Some(vec![])], Some(false)),
+        // The node refuses, or the run ended while it was being read.
+        (Phase::Recovery, vec![Some(vec![]), None], None),
+        (Phase::Final, vec![Some(vec![0])], None),
+    ];
+    for (phase, polls, expected) in cases {
+        let mut builder = HistoryBuilder::new(2);
+        let mut all = vec![(0, phase, Some(vec![0, 1]))];
+        all.extend(polls.iter().map(|poll| (1, Phase::Final, poll.clone())));
+        for (time, (node, phase, offsets)) in (0..).zip(all) {
+            let span = if offsets.is_some() { ok } else { fail };
+            let offsets = offsets.into_iter().flatten();
+            let messages: Vec<[i64; 2]> = offsets.map(|offset| [offset, offset]).collect();
+            let output = Value::Json(json!([["poll", {"9": messages}]]).to_string().into());
+            builder.operation(node, "poll", Value::Nothing, span(time, time), output);
+            builder.operations.last_mut().unwrap().0.phase = phase;
+        }
+
+        let lagging = lagging_nodes(&builder.build());
+        let found = lagging.iter().map(|each| (each.node, each.is_persistent));
+        let expected = expected.map(|is_persistent| (1, is_persistent));
+        assert_eq!(Vec::from_iter(found), Vec::from_iter(expected), "{polls:?}");
+    }
 }
 
 #[test]

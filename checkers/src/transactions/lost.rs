@@ -1,66 +1,108 @@
 //! Finds acknowledged appends that were lost.
 //!
-//! A lost append surfaces as a cycle of dependencies, which is hard to recognize as data loss. This
-//! module names the loss. It only explains a history that already violates a requested model.
+//! A lost append surfaces as a cycle of dependencies, which is hard to tell from a stale read, or
+//! not at all. This module names the loss. It never makes a history invalid that satisfies the
+//! requested models.
 //!
-//! An append is lost if all of these hold:
+//! A committed append is lost in either of these cases:
 //!
-//! 1. Its transaction committed, but no other transaction read it.
-//! 2. A transaction that began after that commit read the key.
-//! 3. A requested model requires some read to contain the append. Under serializability, for
-//!    example, a stale read alone proves nothing.
-//! 4. The last read has an append that began after that commit. Otherwise, the read may only be stale.
+//! 1. Its key has several final reads, and none of them returned it. The *final reads* are those
+//!    that began after the last write had committed, and not before the recovery phase of a run.
+//! 2. No other transaction read it, and the last read of its key has an append that began after its
+//!    commit. Without that append, the read may only be stale.
 //!
-//! If the first three hold and another append of the same transaction was still there afterward, the
-//! transaction was applied in part. An earlier read proves less: the whole transaction may be lost.
+//! The loss is a violation if a requested model requires some read to contain the append. Under
+//! serializability, for example, every later read may be stale. The first case is then a warning.
+//!
+//! If an unread append must be visible, and another append of the same transaction was still there
+//! afterward, the transaction was applied in part. An earlier read proves less: the whole
+//! transaction may be lost.
 
 use itertools::Itertools as _;
 use rustc_hash::FxHashMap;
+use swelkie_protocol::text::counted;
 
 use super::analysis::Analysis;
 use super::evidence::{Anomalies, Evidence};
 use super::log::{DataType, TransactionId, TransactionLog};
 use super::models::{Model, is_forbidden};
 use super::versions::{VersionId, Versions};
-use crate::history::Outcome;
+use crate::history::{History, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CycleOrder, Phenomenon};
 use crate::value_table::ValueId;
 use crate::verdict::MAX_EXAMPLES;
 
-/// Returns the lost appends of a history that violates one of `models`.
-pub(super) fn find(analysis: &Analysis, models: &[Model]) -> Anomalies {
+/// The number of final reads that must miss an append. A single one may just be stale.
+const MIN_FINAL_READS: usize = 2;
+
+/// The lost appends of a history.
+pub(super) struct Losses {
+    /// The losses that a requested model forbids.
+    pub forbidden: Anomalies,
+    /// A description of the other appends that no final read returned, if there are any.
+    pub warning: Option<String>,
+}
+
+/// Returns the lost appends of `history`, of which `analysis` has decided the `models`.
+pub(super) fn find(history: &History, analysis: &Analysis, models: &[Model]) -> Losses {
     let log = analysis.log;
-    let mut anomalies = Anomalies::new(log);
+    let mut losses = Losses {
+        forbidden: Anomalies::new(log),
+        warning: None,
+    };
     if log.data != DataType::Lists {
-        return anomalies;
+        return losses;
     }
 
-    let reads = Reads::new(log, &analysis.versions);
-    let unread = unread_appends(log, &analysis.versions, &reads);
-    let witnesses = Witnesses::new(analysis, models, &reads, &unread);
+    let reads = Reads::new(history, log, &analysis.versions);
+    let missing = missing_appends(history, log, &analysis.versions, &reads);
+    let is_violated = models.iter().any(|&model| analysis.rules_out(model));
+    let witnesses = is_violated.then(|| Witnesses::new(analysis, models, &reads, &missing));
 
-    for append in &unread {
-        let Some(witness) = witnesses.find(append) else {
+    let mut allowed = Vec::new();
+    for append in &missing {
+        let Some(witness) = witnesses.as_ref().and_then(|all| all.find(append)) else {
+            if append.is_gone() {
+                allowed.push(append);
+            }
             continue;
         };
 
         let applied = reads.applied_append(log, &analysis.versions, append);
-        let is_lost = versions_read(log, &analysis.versions, append.last_read)
+        let is_overwritten = versions_read(log, &analysis.versions, append.last_read)
             .filter_map(|version| analysis.versions[version].writer)
             .any(|later| log.transaction(append.writer).completed < log.transaction(later).invoked);
         let kind = match applied {
             Some(_) => AnomalyKind::PartialCommit,
-            None if is_lost => AnomalyKind::LostAppend,
+            None if append.is_gone() || is_overwritten => AnomalyKind::LostAppend,
             None => continue,
         };
-        anomalies.add(kind, || describe(log, append, witness, applied));
+        losses
+            .forbidden
+            .add(kind, || describe(log, append, witness, applied));
     }
-    anomalies
+
+    losses.warning = allowed.first().map(|example| {
+        format!(
+            "no final read returned {}, such as {}'s {}, whose key was read {} times; the \
+             requested models allow that",
+            counted(
+                allowed.len() as u64,
+                "acknowledged append",
+                "acknowledged appends"
+            ),
+            log.name(example.writer),
+            describe_append(log, example.step),
+            example.final_misses,
+        )
+    });
+    losses
 }
 
-/// Finds a *witness* for an unread append: a read that a requested model requires to contain it.
+/// Finds a *witness* for a missing append: a read that a requested model requires to contain it.
 struct Witnesses<'a> {
     log: &'a TransactionLog,
+    versions: &'a Versions,
     reads: &'a Reads,
     respects_real_time: bool,
     respects_sessions: bool,
@@ -75,10 +117,10 @@ impl<'a> Witnesses<'a> {
         analysis: &'a Analysis,
         models: &[Model],
         reads: &'a Reads,
-        unread: &[UnreadAppend],
+        missing: &[MissingAppend],
     ) -> Witnesses<'a> {
         let fractured = if is_forbidden(models, &AnomalyKind::FracturedRead) {
-            fractured_reads(analysis.log, &analysis.versions, unread)
+            fractured_reads(analysis.log, &analysis.versions, missing)
         } else {
             FxHashMap::default()
         };
@@ -87,6 +129,7 @@ impl<'a> Witnesses<'a> {
         let stale_read = Phenomenon::GSingle.with_order(CycleOrder::Realtime);
         Witnesses {
             log: analysis.log,
+            versions: &analysis.versions,
             reads,
             respects_real_time: is_forbidden(models, &stale_read),
             respects_sessions: is_forbidden(models, &AnomalyKind::CausalityViolationProcess),
@@ -96,7 +139,7 @@ impl<'a> Witnesses<'a> {
     }
 
     /// Returns the step of a read that must contain `append`, if there is one.
-    fn find(&self, append: &UnreadAppend) -> Option<usize> {
+    fn find(&self, append: &MissingAppend) -> Option<usize> {
         if self.respects_real_time {
             return Some(append.last_read);
         }
@@ -113,22 +156,32 @@ impl<'a> Witnesses<'a> {
             .then_some(append.last_read)
     }
 
-    /// Returns the last read of the key by the process of `append`, if it began after the append.
-    fn later_read_in_session(&self, append: &UnreadAppend) -> Option<usize> {
+    /// Returns the last read of the key by the process of `append`, if it followed and missed it.
+    fn later_read_in_session(&self, append: &MissingAppend) -> Option<usize> {
         let process = self.log.transaction(append.writer).process;
         let read = *self.reads.last_by_process.get(&(append.key, process))?;
-        begins_after(self.log, read, append.writer).then_some(read)
+        let is_missed = !versions_read(self.log, self.versions, read).contains(&append.version);
+        (is_missed && begins_after(self.log, read, append.writer)).then_some(read)
     }
 }
 
-/// A committed append that no other transaction read, although a later one read its key.
-struct UnreadAppend {
+/// A committed append that the last read of its key lacks, although that read began afterward.
+struct MissingAppend {
     step: usize,
     writer: TransactionId,
     key: ValueId,
     version: VersionId,
     /// The step of the read of the key that began last.
     last_read: usize,
+    /// The number of final reads of the key, or 0 if one of them returned the append.
+    final_misses: usize,
+}
+
+impl MissingAppend {
+    /// Returns `true` if the append is missing from the final state.
+    fn is_gone(&self) -> bool {
+        self.final_misses >= MIN_FINAL_READS
+    }
 }
 
 /// An append, and a transaction other than its writer that read it.
@@ -142,6 +195,10 @@ struct AppliedAppend {
 struct Reads {
     /// For each version, `true` if a transaction other than its writer read it.
     is_read: Vec<bool>,
+    /// For each version, `true` if a final read returned it.
+    is_in_final_read: Vec<bool>,
+    /// The number of transactions with a final read of each key.
+    final_counts: FxHashMap<ValueId, usize>,
     /// The steps of the reads of each key, in invocation order.
     by_key: FxHashMap<ValueId, Vec<usize>>,
     /// The step of the read that began last, by key and process.
@@ -150,13 +207,25 @@ struct Reads {
 
 impl Reads {
     /// Indexes the reads. Relies on the transactions being in invocation order.
-    fn new(log: &TransactionLog, versions: &Versions) -> Reads {
+    fn new(history: &History, log: &TransactionLog, versions: &Versions) -> Reads {
+        let first_final = first_final_read(history, log);
         let mut reads = Reads {
             is_read: vec![false; versions.len()],
+            is_in_final_read: vec![false; versions.len()],
+            final_counts: FxHashMap::default(),
             by_key: FxHashMap::default(),
             last_by_process: FxHashMap::default(),
         };
         for (reader, transaction) in (0..).zip(&log.transactions) {
+            let is_final = reader as usize >= first_final;
+            // The progress phase does not wait for a stale node, so its misses do not count.
+            if is_final && history.operations[transaction.operation].phase != Phase::Progress {
+                let keys = log.reads_of(reader).map(|step| log.steps[step].key);
+                for key in keys.unique() {
+                    *reads.final_counts.entry(key).or_default() += 1;
+                }
+            }
+
             for step in log.reads_of(reader) {
                 let key = log.steps[step].key;
                 reads.by_key.entry(key).or_default().push(step);
@@ -166,6 +235,7 @@ impl Reads {
 
                 for version in versions_read(log, versions, step) {
                     reads.is_read[version.get()] |= versions[version].writer != Some(reader);
+                    reads.is_in_final_read[version.get()] |= is_final;
                 }
             }
         }
@@ -183,8 +253,13 @@ impl Reads {
         &self,
         log: &TransactionLog,
         versions: &Versions,
-        lost: &UnreadAppend,
+        lost: &MissingAppend,
     ) -> Option<AppliedAppend> {
+        // An append that was read had been applied, whatever became of it later.
+        if self.is_read[lost.version.get()] {
+            return None;
+        }
+
         let reads = &self.by_key[&lost.key];
         let first_miss =
             reads[reads.partition_point(|&read| !begins_after(log, read, lost.writer))];
@@ -228,49 +303,84 @@ fn begins_after(log: &TransactionLog, step: usize, earlier: TransactionId) -> bo
     log.transaction(earlier).completed < later.invoked
 }
 
-/// Returns the committed appends that no other transaction read, although a later one read the key.
-fn unread_appends(log: &TransactionLog, versions: &Versions, reads: &Reads) -> Vec<UnreadAppend> {
-    let mut unread = Vec::new();
+/// Returns the committed appends that no other transaction read although a later one read the key,
+/// and those that are [gone](MissingAppend::is_gone).
+fn missing_appends(
+    history: &History,
+    log: &TransactionLog,
+    versions: &Versions,
+    reads: &Reads,
+) -> Vec<MissingAppend> {
+    let mut missing = Vec::new();
     for (writer, transaction) in (0..).zip(&log.transactions) {
         if transaction.outcome != Outcome::Ok {
             continue;
         }
+        // The final reads do not wait for the writes of the progress phase.
+        let is_probe = history.operations[transaction.operation].phase == Phase::Progress;
         for (step, version) in appends(log, versions, writer) {
             let key = log.steps[step].key;
-            if !reads.is_read[version.get()]
-                && let Some(last_read) = reads.last(key)
-                && begins_after(log, last_read, writer)
-            {
-                unread.push(UnreadAppend {
-                    step,
-                    writer,
-                    key,
-                    version,
-                    last_read,
-                });
+            let Some(last_read) = reads.last(key) else {
+                continue;
+            };
+            let final_misses = match reads.final_counts.get(&key) {
+                Some(&count) if !is_probe && !reads.is_in_final_read[version.get()] => count,
+                _ => 0,
+            };
+            let append = MissingAppend {
+                step,
+                writer,
+                key,
+                version,
+                last_read,
+                final_misses,
+            };
+            let is_unread = !reads.is_read[version.get()] && begins_after(log, last_read, writer);
+            if is_unread || append.is_gone() {
+                missing.push(append);
             }
         }
     }
-    unread
+    missing
 }
 
-/// Finds the fractured reads of the `unread` appends. A read is fractured if it misses an append,
+/// Returns the first transaction whose reads are final. Those of all later ones are final too.
+fn first_final_read(history: &History, log: &TransactionLog) -> usize {
+    let phase = |id| history.operations[log.transaction(id).operation].phase;
+    let last_commit = log
+        .ids()
+        .filter(|&id| log.transaction(id).outcome == Outcome::Ok && phase(id) != Phase::Progress)
+        .filter(|&id| log.writes_of(id).next().is_some())
+        .map(|id| log.transaction(id).completed)
+        .max();
+    let after_writes = log
+        .transactions
+        .partition_point(|transaction| Some(transaction.invoked) < last_commit);
+
+    // A fault may have destroyed what a read had returned just before it.
+    let recovery = log
+        .ids()
+        .position(|id| matches!(phase(id), Phase::Recovery | Phase::Final));
+    after_writes.max(recovery.unwrap_or(0))
+}
+
+/// Finds the fractured reads of the `missing` appends. A read is fractured if it misses an append,
 /// although its transaction observed another append of the same writer.
 ///
 /// Returns a map from the version of the missed append to the step of such a read.
 fn fractured_reads(
     log: &TransactionLog,
     versions: &Versions,
-    unread: &[UnreadAppend],
+    missing: &[MissingAppend],
 ) -> FxHashMap<VersionId, usize> {
-    let mut by_writer: FxHashMap<TransactionId, Vec<&UnreadAppend>> = FxHashMap::default();
-    for append in unread {
+    let mut by_writer: FxHashMap<TransactionId, Vec<&MissingAppend>> = FxHashMap::default();
+    for append in missing {
         by_writer.entry(append.writer).or_default().push(append);
     }
 
     let mut fractured = FxHashMap::default();
     for reader in log.ids() {
-        // These are the unread appends of the other transactions that `reader` observed.
+        // These are the missing appends of the other transactions that `reader` observed.
         let missed = log
             .reads_of(reader)
             .flat_map(|read| versions_read(log, versions, read))
@@ -281,7 +391,9 @@ fn fractured_reads(
             let read = log
                 .reads_of(reader)
                 .find(|&read| log.steps[read].key == append.key);
-            if let Some(read) = read {
+            if let Some(read) = read
+                && !versions_read(log, versions, read).contains(&append.version)
+            {
                 fractured.insert(append.version, read);
             }
         }
@@ -325,7 +437,7 @@ fn overtaken_versions(analysis: &Analysis, models: &[Model]) -> Vec<VersionId> {
 /// `applied` is another append of the same transaction that was read.
 fn describe(
     log: &TransactionLog,
-    append: &UnreadAppend,
+    append: &MissingAppend,
     witness: usize,
     applied: Option<AppliedAppend>,
 ) -> Evidence {
@@ -348,12 +460,21 @@ fn describe(
         append.last_read
     };
     let reader = log.transaction_of(read);
-    let text = format!(
-        "{loss}. No other transaction read it, although {} began after {writer} had committed, and \
-         read the key as {}",
-        log.name(reader),
-        log.format_values(read),
-    );
+    let text = if applied.is_none() && append.is_gone() {
+        format!(
+            "{loss}. None of the {} final reads of the key returned it, and {} read the key as {}",
+            append.final_misses,
+            log.name(reader),
+            log.format_values(read),
+        )
+    } else {
+        format!(
+            "{loss}. No other transaction read it, although {} began after {writer} had committed, \
+             and read the key as {}",
+            log.name(reader),
+            log.format_values(read),
+        )
+    };
 
     let transactions = std::iter::once(append.writer)
         .chain(applied.map(|applied| applied.reader))

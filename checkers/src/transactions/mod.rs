@@ -127,7 +127,7 @@ fn report_findings(
 
     // Lost appends come first, because they explain many of the cycles. A transaction that could
     // not be parsed may have read an append that seems lost.
-    if malformed.is_none() && models.iter().any(|&model| analysis.rules_out(model)) {
+    if malformed.is_none() {
         reporter.add_lost_appends(&mut verdict);
     }
     reporter.add_anomalies(&mut verdict);

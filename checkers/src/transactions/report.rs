@@ -28,9 +28,13 @@ pub(super) struct Reporter<'a> {
 }
 
 impl Reporter<'_> {
-    /// Adds the lost appends of a history that violates a requested model.
+    /// Adds the lost appends that a requested model forbids, and warns about the others.
     pub(super) fn add_lost_appends(&self, verdict: &mut Verdict) {
-        for (kind, findings) in &lost::find(self.analysis, self.models).by_kind {
+        let losses = lost::find(self.history, self.analysis, self.models);
+        if let Some(text) = losses.warning {
+            verdict.warn("lost-append", text);
+        }
+        for (kind, findings) in &losses.forbidden.by_kind {
             verdict.metrics.count(metric_name(kind), findings.count);
             self.add_violations(kind, findings, verdict);
         }

@@ -13,7 +13,8 @@
 //! Otherwise, and when `assign` fails, it reads its new keys from offset 0.
 //!
 //! In the final phase, a new client of each node reads every log from offset 0. It stops when it
-//! has seen all acknowledged messages, or when a poll returns nothing.
+//! has seen all messages that were acknowledged or that another node returned, or when a poll
+//! returns nothing. In a later round, it continues with the first message that it lacks.
 
 mod listed;
 
@@ -25,7 +26,7 @@ use serde::Deserialize;
 use serde_json::json;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::{NEVER_SUCCEEDED, Role};
-use swelkie_checkers::logs::{self, PollResult};
+use swelkie_checkers::logs::{self, LaggingNode, PollResult};
 use swelkie_checkers::{
     History, Operation, Outcome, Phase, Value, ValueTable, Verdict, liveness, stats,
 };
@@ -79,12 +80,19 @@ const COMMIT_OFFSETS_OK: ReplyFormat = ReplyFormat {
 /// An offset for each key: the next one that a client reads, or the highest that it has read.
 type Offsets = BTreeMap<String, i64>;
 
+/// The offsets of some messages, by key.
+type Messages = BTreeMap<String, BTreeSet<i64>>;
+
 /// The client that makes the final reads of one node.
-#[derive(Clone, Copy)]
+#[derive(Default)]
 struct FinalReader {
     process: u64,
-    /// `false` if its last poll returned no messages.
+    /// `false` if its last successful poll returned no messages.
     is_progressing: bool,
+    /// `true` if its last poll failed.
+    was_refused: bool,
+    /// The messages that the node has returned, in all rounds.
+    returned: Messages,
 }
 
 /// A workload that appends to logs and polls them.
@@ -99,11 +107,12 @@ pub(crate) struct Kafka {
     /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
     commits: Offsets,
     /// For each key, the acknowledged offsets that no poll has returned since.
-    unpolled: BTreeMap<String, BTreeSet<i64>>,
-    /// Every key with an acknowledged message.
-    written_keys: BTreeSet<String>,
-    /// The number of acknowledged messages.
-    acknowledged: usize,
+    unpolled: Messages,
+    /// The messages that every node should return: those that were acknowledged, and the others of
+    /// the same keys that a final poll has returned.
+    expected: Messages,
+    /// The number of sends, acknowledged or not.
+    sends: usize,
     /// The final reader of each node.
     final_readers: FxHashMap<usize, FinalReader>,
 }
@@ -117,8 +126,8 @@ impl Kafka {
             clients: FxHashMap::default(),
             commits: Offsets::new(),
             unpolled: BTreeMap::new(),
-            written_keys: BTreeSet::new(),
-            acknowledged: 0,
+            expected: BTreeMap::new(),
+            sends: 0,
             final_readers: FxHashMap::default(),
         }
     }
@@ -138,6 +147,7 @@ impl Kafka {
     fn send(&mut self, write: Write) -> Invocation {
         let highest = self.highest_messages.entry(write.key).or_default();
         *highest = write.value.max(*highest);
+        self.sends += 1;
         invocation(SEND, &json!([[SEND, write.key.to_string(), write.value]]))
     }
 
@@ -172,12 +182,20 @@ impl Kafka {
         offsets
     }
 
-    /// Returns `true` if a client at the offsets `next` has yet to reach an unpolled message.
-    fn is_behind(&self, next: &Offsets) -> bool {
-        self.unpolled.iter().any(|(key, unpolled)| {
-            let position = next.get(key).copied().unwrap_or(0);
-            unpolled.last().is_some_and(|&last| position <= last)
-        })
+    /// Returns the offsets at which a round of final polls starts on `node`. Each follows the last
+    /// message that the node has returned without omitting an earlier one.
+    fn final_offsets(&self, node: usize) -> Offsets {
+        let reader = self.final_readers.get(&node);
+        let mut offsets = Offsets::new();
+        for (key, expected) in &self.expected {
+            let returned = reader.and_then(|reader| reader.returned.get(key));
+            let last = expected
+                .iter()
+                .take_while(|offset| returned.is_some_and(|returned| returned.contains(offset)))
+                .last();
+            offsets.insert(key.clone(), last.map_or(0, |last| last.saturating_add(1)));
+        }
+        offsets
     }
 
     /// Replaces the keys of a client after a successful `assign`.
@@ -192,11 +210,9 @@ impl Kafka {
         self.clients.insert(process, next);
 
         if assign.phase == Phase::Final {
-            let reader = FinalReader {
-                process,
-                is_progressing: true,
-            };
-            self.final_readers.insert(assign.node, reader);
+            let reader = self.final_readers.entry(assign.node).or_default();
+            reader.process = process;
+            reader.is_progressing = true;
         }
     }
 
@@ -226,12 +242,9 @@ impl Kafka {
         let Some((key, (offset, _message))) = parse_send::<(i64, u64)>(&send.output) else {
             return;
         };
-        self.written_keys.insert(key.to_owned());
-        self.unpolled
-            .entry(key.to_owned())
-            .or_default()
-            .insert(offset);
-        self.acknowledged += 1;
+        for messages in [&mut self.expected, &mut self.unpolled] {
+            messages.entry(key.to_owned()).or_default().insert(offset);
+        }
     }
 
     /// Moves a client past the messages of a successful `poll`, and records them as polled.
@@ -239,11 +252,7 @@ impl Kafka {
         let process = poll.process;
         let polled = polled_offsets(&poll.output);
 
-        let reader = FinalReader {
-            process,
-            is_progressing: !polled.is_empty(),
-        };
-        self.update_final_reader(poll, reader);
+        self.update_final_reader(poll, &polled);
 
         for log in polled {
             if let Some(client) = self.clients.get_mut(&process)
@@ -255,13 +264,22 @@ impl Kafka {
         }
     }
 
-    /// Replaces the final reader of the node that answered `poll`. Does nothing if the node has not
-    /// started its final read.
-    fn update_final_reader(&mut self, poll: &Operation, reader: FinalReader) {
-        let Some(current) = self.final_readers.get_mut(&poll.node) else {
+    /// Updates the final reader of the node that answered `poll` with `polled`. Does nothing if the
+    /// node has not started its final read.
+    fn update_final_reader(&mut self, poll: &Operation, polled: &[PolledLog]) {
+        let Some(reader) = self.final_readers.get_mut(&poll.node) else {
             return;
         };
-        *current = reader;
+        reader.process = poll.process;
+        reader.is_progressing = !polled.is_empty();
+        reader.was_refused = false;
+        for log in polled {
+            if let Some(expected) = self.expected.get_mut(&log.key) {
+                expected.extend(&log.offsets);
+                let returned = reader.returned.entry(log.key.clone()).or_default();
+                returned.extend(&log.offsets);
+            }
+        }
 
         // After an indefinite error, a new process retries the final poll. That process has no
         // offsets yet, so it starts from those of the poll.
@@ -281,6 +299,14 @@ impl Kafka {
             self.unpolled.remove(&log.key);
         }
     }
+}
+
+/// Returns `true` if a client at the offsets `next` has yet to reach one of `messages`.
+fn is_behind(next: &Offsets, messages: &Messages) -> bool {
+    messages.iter().any(|(key, offsets)| {
+        let position = next.get(key).copied().unwrap_or(0);
+        offsets.last().is_some_and(|&last| position <= last)
+    })
 }
 
 /// Parses a reply to `list_committed_offsets`. A null offset is the same as an omitted key.
@@ -475,18 +501,13 @@ impl Workload for Kafka {
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
-        // The first step rewinds the client to the start of every log. The other steps are polls.
+        // The first step positions the client in every log. The other steps are polls.
         if step == 0 {
-            let start: Offsets = self
-                .written_keys
-                .iter()
-                .map(|key| (key.clone(), 0))
-                .collect();
-            return Some(invocation(ASSIGN, &json!(start)));
+            return Some(invocation(ASSIGN, &json!(self.final_offsets(node))));
         }
 
         // Bound the number of polls, in case a node keeps returning messages that were never sent.
-        if step > self.acknowledged + 1 {
+        if step > self.sends + 1 {
             return None;
         }
 
@@ -495,14 +516,20 @@ impl Workload for Kafka {
         let reader = self.final_readers.get(&node)?;
         let next = self.clients.get(&reader.process)?;
         let is_first_poll = step == 1 && !next.is_empty();
-        (is_first_poll || (reader.is_progressing && self.is_behind(next))).then(|| poll(next))
+        // A node may refuse polls. It is then asked again only for what no other node has returned.
+        let wanted = if reader.was_refused {
+            &self.unpolled
+        } else {
+            &self.expected
+        };
+        (is_first_poll || (reader.is_progressing && is_behind(next, wanted))).then(|| poll(next))
     }
 
     fn probes(&self, _history: &History) -> Vec<Probe> {
         // Each log can have its own leader. Once the final reads have begun, they cover every key.
         let mut probes = Vec::new();
         if self.final_readers.is_empty() {
-            for key in self.written_keys.iter().filter_map(|key| natural(key)) {
+            for key in self.expected.keys().filter_map(|key| natural(key)) {
                 probes.extend([Probe::read_key(POLL, key), Probe::write_key(SEND, key)]);
             }
         }
@@ -519,7 +546,7 @@ impl Workload for Kafka {
             },
             ProbeKind::ReadKey(key) => self.probe_poll(key.to_string(), cx.process),
             ProbeKind::Read => {
-                let key = self.written_keys.first().map_or("0", String::as_str);
+                let key = self.expected.keys().next().map_or("0", String::as_str);
                 self.probe_poll(key.to_owned(), cx.process)
             }
         }
@@ -644,6 +671,11 @@ impl Workload for Kafka {
             (ASSIGN, _) => self.on_assign_failed(operation),
             (SEND, Outcome::Ok) => self.on_sent(operation),
             (POLL, Outcome::Ok) => self.on_polled(operation),
+            (POLL, _) => {
+                if let Some(reader) = self.final_readers.get_mut(&operation.node) {
+                    reader.was_refused = true;
+                }
+            }
             _ => {}
         }
     }
@@ -665,6 +697,16 @@ impl Workload for Kafka {
         self.unpolled.is_empty() && !liveness::has_suspect(history)
     }
 
+    fn has_caught_up(&self, history: &History) -> bool {
+        logs::lagging_nodes(history).is_empty()
+    }
+
+    fn lagging_nodes(&self, history: &History) -> Vec<LaggingNode> {
+        let mut lagging = logs::lagging_nodes(history);
+        lagging.retain(|node| node.is_persistent);
+        lagging
+    }
+
     fn schema(&self) -> Schema {
         Schema::Logs
     }
@@ -681,6 +723,11 @@ impl Workload for Kafka {
 
     fn check(&self, history: &History) -> Verdict {
         let mut verdict = logs::check(history);
+        for lagging in logs::lagging_nodes(history) {
+            if !lagging.is_persistent {
+                verdict.warn("stale-polls", lagging.text);
+            }
+        }
         if let Some(text) = failed_commits(history) {
             verdict.warn(NEVER_SUCCEEDED, text);
         }

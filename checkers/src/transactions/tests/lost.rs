@@ -52,6 +52,13 @@ fn loss_is_the_first_anomaly() {
         ("x+1 | x+2 | x=2", "strict-serializable", LostAppend),
         ("x+1 | x+2 | x=2", "strong-read-committed", LostAppend),
         ("x+1 x=1 | x+2 | x=2", "strict-serializable", LostAppend),
+        ("x+1 | x+2 | x=1 | x=1", "strict-serializable", LostAppend),
+        (
+            "x+1 | x=1 | y+1 | x= | x=",
+            "strict-serializable",
+            LostAppend,
+        ),
+        ("x+1 | x= | @ x=", "strong-session-serializable", LostAppend),
         (
             "x+1 | x+2 | @ x=2",
             "strong-session-serializable",
@@ -100,6 +107,13 @@ fn unproved_loss_is_not_claimed() {
         // The read may come from a replica that lags behind.
         ("x+1 | x+2 | x=1", "strict-serializable"),
         ("x+1 | @ x=", "strong-session-serializable"),
+        ("x+1 | x= | x= | y+1", "strict-serializable"),
+        ("x+1 | x= x=", "strict-serializable"),
+        // Some node still has the append.
+        ("x+1 | x=1 | x= | x=", "strict-serializable"),
+        // The append's own process read it while it was there.
+        ("x+1 | @ x=1 | y+1 | x= | x=", "strong-session-serializable"),
+        ("x+1 y+1 | x=1 y=1 | y+2 | x= | x=", "read-atomic"),
         // No read follows the commit.
         ("x= | x+1", "strict-serializable"),
         ("x+1 y+1 | & x=1 y=", "strict-serializable"),
@@ -118,6 +132,27 @@ fn unproved_loss_is_not_claimed() {
             let is_loss = [LostAppend, PartialCommit].contains(&anomaly.kind);
             assert!(!is_loss, "{transactions} {name}: {}", anomaly.text);
         }
+    }
+}
+
+#[test]
+fn loss_that_the_model_allows_is_a_warning() {
+    for (transactions, count) in [
+        ("x+1 | x+2 | x+3 | x=1 | x=1", Some(2)),
+        ("x+1 | x+2 | x+3 | x=1 | x=1,2,3", None),
+        ("x+1 | x+2 | x+3 | x=1", None),
+        ("x+1 | ? x+2 | x=1 | x=1", None),
+    ] {
+        let verdict = verdict(transactions, "snapshot-isolation");
+        assert_eq!(verdict.validity, Validity::Valid, "{transactions}");
+        let expected = count.map(|count| {
+            format!(
+                "lost-append: no final read returned {count} acknowledged appends, such as T1's \
+                 append of 2 to key \"x\", whose key was read 2 times; the requested models allow that"
+            )
+        });
+        let warnings = verdict.warnings.iter().map(ToString::to_string);
+        assert_eq!(warnings.collect_vec(), Vec::from_iter(expected));
     }
 }
 

@@ -41,7 +41,8 @@ pub(super) fn explain(verdict: &Verdict, records: &Records) -> BTreeMap<usize, S
 /// explains nothing, for example because the nodes talk over sockets. The sentence blames no fault.
 pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
     let spreads = run.workload.properties().propagates || run.sockets.is_between_nodes;
-    if !spreads || !is_missing_value(anomaly) {
+    // The reads of a counter do not show which add is missing, nor when it was made.
+    if !spreads || !is_missing_value(anomaly) || anomaly.value.is_none() {
         return None;
     }
     let operations = anomaly.operations.iter();

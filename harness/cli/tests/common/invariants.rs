@@ -237,7 +237,8 @@ fn is_retry(line: &HistoryEntry, previous: &HistoryEntry) -> bool {
 
 /// Returns the start times of the rounds of final reads.
 ///
-/// Polls only continue a round, as do transactions that read other keys than the first ones did.
+/// Polls only continue a round, as do transactions that neither repeat their node's first one nor
+/// read a key again.
 /// Silent nodes take turns, so a round lasts until some node is asked again.
 fn rounds(files: &RunFiles) -> BTreeSet<u64> {
     let invocations: Vec<&HistoryEntry> = files
@@ -248,30 +249,46 @@ fn rounds(files: &RunFiles) -> BTreeSet<u64> {
     let first_values: Vec<_> = invocations
         .iter()
         .filter(|line| line.time == invocations[0].time)
-        .map(|line| &line.value)
+        .map(|line| (&line.node, &line.value))
         .collect();
     let retries = retries(files);
 
     let mut starts = BTreeSet::new();
     let mut asked = BTreeMap::new();
-    for line in &invocations {
+    let mut round: Vec<&HistoryEntry> = Vec::new();
+    for &line in &invocations {
         let is_retry = line.op.is_some_and(|op| retries.contains_key(&op));
         let continues_round = match line.f.as_str() {
             "poll" => true,
             "dequeue" => follows_item(files, line),
-            "txn" => !first_values.contains(&&line.value),
+            "txn" => {
+                !first_values.contains(&(&line.node, &line.value))
+                    && !round.iter().any(|earlier| reads_again(line, earlier))
+            }
             _ => false,
         };
+        round.push(line);
         if is_retry || continues_round {
             continue;
         }
         if starts.is_empty() || asked.get(&line.node).is_some_and(|&time| time < line.time) {
             starts.insert(line.time);
             asked.clear();
+            round.retain(|other| other.time == line.time);
         }
         asked.insert(&line.node, line.time);
     }
     starts
+}
+
+/// Returns `true` if a transaction reads a key of an `earlier` one, unless it is the same step of a
+/// round on another node.
+fn reads_again(line: &HistoryEntry, earlier: &HistoryEntry) -> bool {
+    let is_same_step = line.node != earlier.node && line.value == earlier.value;
+    let (Some(steps), Some(others)) = (line.value.as_array(), earlier.value.as_array()) else {
+        return false;
+    };
+    !is_same_step && steps.iter().any(|step| others.contains(step))
 }
 
 /// Returns `true` if the previous dequeue of the drain on the node of `line` returned an item.

@@ -6,24 +6,29 @@
 //!                └► the phase is over
 //! ```
 //!
+//! A run with faults then ends with a `Survey` of each member.
+//!
 //! One serving node shows that the cluster works, but says nothing about the others. They are asked
 //! only afterwards, when a missing leader no longer explains their silence or their errors.
 
 use std::collections::BTreeSet;
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{CauseKind, Operation, Phase, liveness};
+use swelkie_checkers::{CauseKind, Operation, Outcome, Phase, liveness};
 use swelkie_protocol::Time;
-use swelkie_workloads::progress::{self, Probe, is_success};
+use swelkie_workloads::progress::{self, Probe, ProbeKind, is_success};
 
 use super::operations::Operations;
 use crate::cluster::Cluster;
 use crate::lifecycle::Fleet;
 
+/// The number of keys that are read through each member at the end of a run.
+const SURVEYED_KEYS: usize = 8;
+
 /// What a [`Trial`] is meant to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// What a new member has stored, before a probe overwrites it. The member may refuse.
+    /// What a member has stored. The member may refuse.
     Survey,
     /// That each probe succeeds through some node.
     Progress,
@@ -81,6 +86,48 @@ pub(super) fn before(main: &Trial, is_silent: &[bool], cluster: &Cluster) -> Vec
     main.nodes
         .iter()
         .filter(|&&node| !cluster.fleet.membership().is_founder(node) && !is_silent[node])
+        .filter_map(|&node| Trial::new(Goal::Survey, reads.clone(), vec![node]))
+        .collect()
+}
+
+/// Returns the trials that end a run. So far, each key has been read through only one member, but the
+/// last fault may have left another one with old values.
+pub(super) fn last(main: &Trial, operations: &Operations, cluster: &Cluster) -> Vec<Trial> {
+    let workload = operations.workload();
+    let Some(&read) = main
+        .probes
+        .iter()
+        .find(|probe| probe.kind == ProbeKind::Read)
+    else {
+        return Vec::new();
+    };
+    // A final state has been read through every member.
+    if cluster.nemesis.first_start().is_none() || workload.properties().final_state.is_some() {
+        return Vec::new();
+    }
+
+    // A member that is behind lacks the latest writes.
+    let history = operations.history();
+    let writes = history.operations.iter().rev().filter(|operation| {
+        operation.phase == Phase::Main
+            && operation.outcome != Outcome::Fail
+            && workload.role(operation).writes()
+    });
+    let mut seen = BTreeSet::new();
+    let reads: Vec<Probe> = writes
+        .flat_map(|write| workload.keys(write))
+        .filter(|&key| seen.insert(key))
+        .take(SURVEYED_KEYS)
+        .map(|key| Probe {
+            kind: ProbeKind::ReadKey(key),
+            ..read
+        })
+        .collect();
+
+    let is_silent = liveness::suspects(history);
+    main.nodes
+        .iter()
+        .filter(|&&node| !is_silent[node])
         .filter_map(|&node| Trial::new(Goal::Survey, reads.clone(), vec![node]))
         .collect()
 }

@@ -367,6 +367,10 @@ impl ProgressPhase {
             (Step::Done, Goal::Progress) if self.occasion != Occasion::Round => {
                 let first = self.record.first_operation;
                 self.agenda = agenda::after(now, &self.trial, first, operations, cluster).into();
+                if self.occasion == Occasion::End {
+                    self.agenda
+                        .extend(agenda::last(&self.trial, operations, cluster));
+                }
                 self.member_deadline = Some(now + self.config.timeout(cluster));
             }
             (Step::Done, _) | (Step::GiveUp(_), Goal::Survey | Goal::Coverage | Goal::Recheck) => {}

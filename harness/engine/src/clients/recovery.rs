@@ -36,6 +36,7 @@ use crate::cluster::Cluster;
 use crate::config::Recovery;
 use crate::context::{Context, Effect};
 use crate::storm::{StormDetector, StormEvidence};
+use crate::violations::ViolationKind;
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
 /// The maximum backoff between rounds while the nodes have not converged.
@@ -189,6 +190,9 @@ impl RecoveryPhase {
         for &op in &self.round.operations {
             operations.supersede(op);
         }
+        if self.rounds > 0 {
+            operations.repeat_final_reads();
+        }
         self.rounds += 1;
         self.round = Round {
             start: now,
@@ -338,7 +342,11 @@ impl RecoveryPhase {
         }
 
         self.end_round(now, storm_detector, operations, cluster, cx);
-        self.next_reads.is_none()
+        let is_over = self.next_reads.is_none();
+        if is_over {
+            report_lagging_nodes(operations, cluster, cx);
+        }
+        is_over
     }
 
     /// Evaluates a complete round, and schedules the next round if one is needed.
@@ -358,8 +366,7 @@ impl RecoveryPhase {
 
         let is_storm = self.ongoing_storm(storm_detector, operations).is_some();
         self.next_reads = if has_final_reads(operations.workload()) {
-            let has_converged = !is_storm && operations.workload().recovered(operations.history());
-            self.after_final_reads(now, has_converged)
+            self.after_final_reads(now, is_storm, operations)
         } else {
             self.after_liveness_round(now, operations, cluster)
         };
@@ -458,10 +465,19 @@ impl RecoveryPhase {
     }
 
     /// Evaluates a round of final reads. Returns the start of the next round, if any.
-    fn after_final_reads(&mut self, now: Time, has_converged: bool) -> Option<Time> {
-        self.convergence
-            .on_round_end(self.round.start, has_converged);
-        if has_converged {
+    fn after_final_reads(
+        &mut self,
+        now: Time,
+        is_storm: bool,
+        operations: &Operations,
+    ) -> Option<Time> {
+        let workload = operations.workload();
+        let is_correct = !is_storm && workload.recovered(operations.history());
+        let is_behind = is_correct && !workload.has_caught_up(operations.history());
+
+        // Maelstrom accepts a replica that is only behind.
+        self.convergence.on_round_end(self.round.start, is_correct);
+        if is_correct && !is_behind {
             self.recovered.get_or_insert(now);
         } else {
             self.recovered = None;
@@ -471,7 +487,11 @@ impl RecoveryPhase {
             self.backoff = self.backoff.min(limit);
         }
 
+        // A single round cannot tell a stale read from a replica that stays behind, even if it has
+        // used up the recovery time.
+        let needs_second_round = is_behind && self.rounds == 1 && !self.config.fixed;
         self.schedule_round(now)
+            .or(needs_second_round.then_some(now))
     }
 
     /// Returns the start of the next round of final reads, or `None` if the phase is over.
@@ -496,6 +516,23 @@ impl RecoveryPhase {
         let next_round = (now + self.backoff).min(latest_start);
         self.backoff *= 2;
         Some(next_round)
+    }
+}
+
+/// Records `not-serving` for each node that has not caught up by the end of recovery.
+fn report_lagging_nodes(operations: &Operations, cluster: &Cluster, cx: &mut Context) {
+    // As in the progress phase, a member may depend on one that is gone, or have lost its data.
+    if cluster.fleet.lost_members().next().is_some() {
+        return;
+    }
+    for lagging in operations.workload().lagging_nodes(operations.history()) {
+        if !cluster.fleet.was_wiped(lagging.node) {
+            let since = Time(lagging.since);
+            cx.violations
+                .record(ViolationKind::NotServing, lagging.node, since, || {
+                    lagging.text
+                });
+        }
     }
 }
 

@@ -4,12 +4,14 @@
 //! catches broken systems. The expected results are the table in the guide.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
 use rand::RngExt as _;
 use serde_json::{Value, json};
-use swelkie_analysis::check::{JournalAnalysis, OwnChecks, Requirements, check_run};
-use swelkie_checkers::{Validity, Verdict};
+use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, check_run};
+use swelkie_checkers::transactions::Model;
+use swelkie_checkers::{AnomalyKind, Validity, Verdict};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::Engine;
 use swelkie_nodes::{Context, Node};
@@ -23,6 +25,8 @@ const SEEDS: u64 = 10;
 const DEFECT_CHANCE: f64 = 0.15;
 /// The delay of a repeated write, and the age of the state that a stale read returns.
 const LAG: Duration = Duration::from_millis(300);
+/// The period in which a replica that gets stuck is out of service. It outlasts the time limit.
+const OUTAGE: Range<Duration> = Duration::from_millis(1500)..Duration::from_millis(3100);
 
 /// The defects, in the order of the columns of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,15 +37,19 @@ enum Defect {
     NeverReplicates,
     ForgetsInRestart,
     ServesStaleReads,
+    /// The last node stops applying writes at the start of the [`OUTAGE`]. During it, that node
+    /// refuses reads and all writes are indeterminate, so only the final state shows the defect.
+    HasStuckReplica,
 }
 
-const DEFECTS: [Defect; 6] = [
+const DEFECTS: [Defect; 7] = [
     Defect::DropsWrite,
     Defect::RepeatsWrite,
     Defect::AppliesFailedWrite,
     Defect::NeverReplicates,
     Defect::ForgetsInRestart,
     Defect::ServesStaleReads,
+    Defect::HasStuckReplica,
 ];
 
 /// The state of a sequential store, of which each workload uses one part.
@@ -188,6 +196,8 @@ fn is_write(request: &Value) -> bool {
 struct Mutant {
     workload: String,
     defect: Option<Defect>,
+    /// The time of `init` on the node's clock, from which the [`OUTAGE`] is measured.
+    started: Time,
     store: Store,
     /// The client's request for each forwarded one.
     forwarded: BTreeMap<u64, Message>,
@@ -203,6 +213,7 @@ impl Mutant {
         Mutant {
             workload: workload.to_owned(),
             defect,
+            started: Time::ZERO,
             store: Store::default(),
             forwarded: BTreeMap::new(),
             repeats: VecDeque::new(),
@@ -214,11 +225,14 @@ impl Mutant {
     fn commit(&mut self, request: &Value, cx: &mut Context) -> Value {
         cx.store(request);
         cx.sync();
-        self.backlog.push_back((cx.now() + LAG, request.clone()));
+        if self.defect != Some(Defect::HasStuckReplica) || cx.now() < self.started + OUTAGE.start {
+            self.backlog.push_back((cx.now() + LAG, request.clone()));
+        }
         self.store.execute(&self.workload, request)
     }
 
-    fn serve(&mut self, request: &Value, cx: &mut Context) -> Value {
+    /// Serves a request that a client or another node has sent.
+    fn serve(&mut self, sender: &NodeId, request: &Value, cx: &mut Context) -> Value {
         let now = cx.now();
         while let Some((_, write)) = pop_due(&mut self.repeats, now) {
             self.commit(&write, cx);
@@ -229,6 +243,20 @@ impl Mutant {
 
         if self.defect == Some(Defect::ServesStaleReads) && !is_write(request) {
             return self.replica.execute(&self.workload, request);
+        }
+
+        let elapsed = now.since(self.started);
+        if self.defect == Some(Defect::HasStuckReplica) && elapsed >= OUTAGE.start {
+            let is_stuck = cx.members().last() == Some(sender);
+            match (is_write(request), OUTAGE.contains(&elapsed)) {
+                (true, true) => {
+                    self.commit(request, cx);
+                    return error(13);
+                }
+                (false, true) if is_stuck => return error(11),
+                (false, false) if is_stuck => return self.replica.execute(&self.workload, request),
+                _ => {}
+            }
         }
 
         let is_affected = request["type"] != "topology" && cx.rng().random_bool(DEFECT_CHANCE);
@@ -254,6 +282,7 @@ fn pop_due(queue: &mut VecDeque<(Time, Value)>, now: Time) -> Option<(Time, Valu
 
 impl Node for Mutant {
     fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
+        self.started = cx.now();
         if self.defect == Some(Defect::ForgetsInRestart) {
             return;
         }
@@ -273,7 +302,7 @@ impl Node for Mutant {
             let request = self.forwarded.remove(&id.as_u64().unwrap()).unwrap();
             cx.reply(&request, &body);
         } else if *cx.id() == primary || self.defect == Some(Defect::NeverReplicates) {
-            let reply = self.serve(&body, cx);
+            let reply = self.serve(&message.src, &body, cx);
             cx.reply(message, &reply);
         } else {
             let id = cx.request(&primary, &body);
@@ -319,9 +348,13 @@ fn guide_rows() -> Vec<Row> {
     rows
 }
 
-/// Simulates three nodes. A restart would excuse a few losses, so only two cases have one.
 fn verdict(row: &Row, defect: Option<Defect>, seed: u64) -> Verdict {
-    let mut spec = RunSpec::builder(&row.workload)
+    run(&row.workload, &row.option, defect, seed).verdict
+}
+
+/// Simulates three nodes. A restart would excuse a few losses, so only two cases have one.
+fn run(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> CheckResult {
+    let mut spec = RunSpec::builder(workload)
         .builtin("echo")
         .sim(true)
         .no_store()
@@ -337,8 +370,18 @@ fn verdict(row: &Row, defect: Option<Defect>, seed: u64) -> Verdict {
         let restart = "fault = [{ kind = 'restart', targets = 'n0', at = '1.5s' }]";
         spec.faults = Some(swelkie_faults::parse("faults", restart).unwrap().into());
     }
-    match row.option.as_str() {
+    if defect == Some(Defect::HasStuckReplica) {
+        let pause = "fault = [{ kind = 'pause', targets = 'n2', at = '1.5s', for = '10ms' }]";
+        spec.faults = Some(swelkie_faults::parse("faults", pause).unwrap().into());
+    }
+    match option {
         "" => {}
+        "--strict" => spec.strict = Some(true),
+        "--recovery-fixed" => spec.recovery_fixed = Some(true),
+        "--consistency-models serializable" => {
+            let model = Model::from_name("serializable").unwrap();
+            spec.consistency_models = Some(vec![ModelName::Transactional(model)]);
+        }
         "--consistency-models linearizable" => {
             spec.consistency_models = Some(vec![ModelName::Linearizable]);
         }
@@ -349,18 +392,95 @@ fn verdict(row: &Row, defect: Option<Defect>, seed: u64) -> Verdict {
     let plan = Plan::new(&spec).unwrap();
     let names = plan.config.node_names();
     let mut engine = Engine::new(plan.config);
-    let mut make_node = |_| Box::new(Mutant::new(&row.workload, defect)) as Box<dyn Node>;
+    let mut make_node = |_| Box::new(Mutant::new(workload, defect)) as Box<dyn Node>;
     let limits = Limits::default();
     Simulation::new(&mut engine, &mut make_node, spec.seed(), &names, limits).run(&mut |_, _| {});
 
     let outcome = engine.into_outcome();
     check_run(
         &outcome,
-        &Requirements::default(),
+        &plan.resolved.requirements,
         &OwnChecks::default(),
         |_| JournalAnalysis::default(),
     )
-    .verdict
+}
+
+/// Returns the kinds of the anomalies, of the non-fatal violations and of the warnings.
+fn findings(result: &CheckResult) -> [Vec<&str>; 3] {
+    let verdict = &result.verdict;
+    let anomalies = verdict.anomalies.iter().map(|each| each.kind.as_str());
+    let violations = result.violations.iter().map(|each| each.kind.as_str());
+    let warnings = verdict.warnings.iter().map(|each| each.kind);
+    [
+        anomalies.collect(),
+        violations.collect(),
+        warnings.collect(),
+    ]
+}
+
+#[test]
+fn stuck_replica_is_reported_only_after_repeated_reads() {
+    let cases: [(&str, &str, [&[&str]; 3]); 7] = [
+        ("g-counter", "", [&["partial"], &[], &[]]),
+        (
+            "g-counter",
+            "--recovery-fixed",
+            [&[], &[], &["different-sums"]],
+        ),
+        ("kafka", "", [&[], &["not-serving"], &[]]),
+        ("kafka", "--recovery-fixed", [&[], &[], &["stale-polls"]]),
+        ("lin-kv", "", [&["wrongly-rejected"], &[], &[]]),
+        (
+            "txn-rw-register",
+            "",
+            [&["G-single-item-realtime"], &[], &[]],
+        ),
+        // The other nodes have every append, and the model allows stale reads.
+        (
+            "txn-list-append",
+            "--consistency-models serializable",
+            [&[], &[], &[]],
+        ),
+    ];
+    for (workload, option, expected) in cases {
+        let result = run(workload, option, Some(Defect::HasStuckReplica), 1);
+        let mut found = findings(&result);
+        found[0].truncate(1);
+        assert_eq!(found, expected, "{workload} {option}");
+    }
+}
+
+#[test]
+fn replicas_that_catch_up_are_not_reported() {
+    for (workload, option) in [
+        ("g-counter", ""),
+        ("kafka", "--strict"),
+        ("txn-list-append", "--consistency-models serializable"),
+    ] {
+        let result = run(workload, option, Some(Defect::ServesStaleReads), 1);
+        assert_eq!(findings(&result), [[""; 0]; 3], "{workload}");
+        assert!(result.verdict.metrics.count_of("recovery.rounds") > 1);
+    }
+}
+
+#[test]
+fn final_reads_tell_lost_appends_from_stale_reads() {
+    let is_lost = |defect| {
+        let anomalies = run("txn-list-append", "", Some(defect), 1)
+            .verdict
+            .anomalies;
+        assert_ne!(anomalies, []);
+        anomalies
+            .iter()
+            .any(|each| each.kind == AnomalyKind::LostAppend)
+    };
+    assert!(!is_lost(Defect::ServesStaleReads));
+    assert!(is_lost(Defect::DropsWrite));
+
+    // These appends are gone although they have been read, and no later append replaces them.
+    let option = "--consistency-models serializable";
+    let result = run("txn-list-append", option, Some(Defect::ForgetsInRestart), 1);
+    assert!(findings(&result)[2].contains(&"lost-append"));
 }
 
 #[test]

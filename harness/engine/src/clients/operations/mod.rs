@@ -139,6 +139,11 @@ impl Operations {
         self.history.operations[op].phase = Phase::Recovery;
     }
 
+    /// Lets the workload choose what the next round of final reads asks for.
+    pub(super) fn repeat_final_reads(&mut self) {
+        self.workload.repeat_final_reads();
+    }
+
     /// Moves an idle client of the generator to its node in the current membership.
     pub(crate) fn follow_membership(&mut self, slot: usize, cluster: &Cluster, cx: &mut Context) {
         let node = cluster.fleet.node_of_client(slot);

@@ -279,9 +279,11 @@ fn may_be_late(cause: &Cause, report: &Report) -> bool {
 
     (may_be_from_checker && spec.recovery().fixed)
         || anomalies_of(cause, report).all(|anomaly| {
-            // The recovery time is also the time that a majority gets to notice a fault.
+            // The recovery time is also the time that a majority gets to notice a fault, and that a
+            // replica gets to catch up.
             matches!(anomaly.class, Class::Convergence | Class::Silence)
                 || anomaly.kind == AnomalyKind::Unavailable
+                || anomaly.kind == AnomalyKind::Violation(ViolationKind::NotServing)
         })
 }
 
