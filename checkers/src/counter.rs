@@ -307,8 +307,7 @@ fn check_agreement(history: &History, prefix: &str, verdict: &mut Verdict) {
     );
     let anomaly = Anomaly::new(AnomalyKind::Partial, text)
         .with_time(history.operations[second].end_time())
-        .with_operations([first, second])
-        .with_class(Class::Convergence);
+        .with_operations([first, second]);
     verdict.add_anomaly(Validity::Invalid, anomaly);
     verdict
         .metrics

@@ -437,6 +437,9 @@ fn stall_cites_the_last_reply_and_the_faults_around_it() {
     );
     let stall = report.anomalies.iter().find(|it| it.kind == "unresponsive");
     let text = &stall.expect("a node should stall").text;
-    assert!(text.contains("stopped answering after its reply to "), "{text}");
+    assert!(
+        text.contains("stopped answering after its reply to "),
+        "{text}"
+    );
     assert!(text.contains("around that time: partition-1"), "{text}");
 }
