@@ -693,7 +693,8 @@ mod tests {
 
     #[test]
     fn final_reads_must_agree_unless_an_add_may_have_landed_between_them() {
-        let cases: [(&[[i64; 3]], &[&str], &[&str]); 6] = [
+        type Kinds = &'static [&'static str];
+        let cases: [(&[[i64; 3]], Kinds, Kinds); 6] = [
             (&[[3, 1, 1], [3, 3, 3]], &[], &[]),
             (&[[3, 1, 1], [3, 1, 1]], &["partial"], &[]),
             (&[[3, 1, 1], [3, 3, 3], [3, 3, 1]], &["partial"], &[]),
