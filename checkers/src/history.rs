@@ -13,7 +13,7 @@
 //! history of n operations that adds m values therefore takes O(n + m·nodes) memory, regardless of
 //! the size of each read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use compact_str::CompactString;
@@ -87,6 +87,21 @@ pub struct ReadDiff {
     /// order of appearance. A node that duplicates every value in every read thus takes no extra
     /// memory after the first read.
     pub repeated: Vec<ValueId>,
+}
+
+impl ReadDiff {
+    /// Makes the read relative to the predecessor of the `previous` read.
+    fn skip(&mut self, previous: &ReadDiff) {
+        let added = [&previous.added[..], &self.added].concat();
+        let removed = [&previous.removed[..], &self.removed].concat();
+
+        // A value that one read adds and the other removes has not changed.
+        let added_set: BTreeSet<ValueId> = added.iter().copied().collect();
+        let removed_set: BTreeSet<ValueId> = removed.into_iter().collect();
+        self.removed = removed_set.difference(&added_set).copied().collect();
+        self.added = added;
+        self.added.retain(|value| !removed_set.contains(value));
+    }
 }
 
 /// The reason that an operation completed as `fail` or `info`.
@@ -193,6 +208,9 @@ pub struct History {
     pub operations: Vec<Operation>,
     /// Indices into `operations`, in completion order. Each [`ReadDiff`] is relative to this order.
     pub completions: Vec<usize>,
+    /// The key of each operation that names an independent object apart from its input, as canonical
+    /// JSON, by index into `operations`. Only a [model](crate::model) takes these into account.
+    pub keys: BTreeMap<usize, String>,
     /// The values that [`Value::Interned`] and [`Value::ReadDiff`] refer to.
     pub values: ValueTable,
     /// `true` if the times were made up to reflect the order of events, and must not be reported.
@@ -202,6 +220,30 @@ pub struct History {
 }
 
 impl History {
+    /// Makes the `ok` operations that satisfy `predicate` indeterminate, and discards their results.
+    /// The other reads keep their meaning, although a [`ReadDiff`] depends on its predecessor.
+    pub fn make_indeterminate(&mut self, predicate: impl Fn(&Operation) -> bool) {
+        // The last read of each node, if it was discarded, relative to the last one that was kept.
+        let mut discarded: BTreeMap<usize, Box<ReadDiff>> = BTreeMap::new();
+        for &index in &self.completions {
+            let operation = &mut self.operations[index];
+            let is_selected = operation.outcome == Outcome::Ok && predicate(operation);
+            if let Value::ReadDiff(diff) = &mut operation.output
+                && let Some(previous) = discarded.remove(&operation.node)
+            {
+                diff.skip(&previous);
+            }
+
+            if is_selected {
+                operation.outcome = Outcome::Info;
+                let output = std::mem::replace(&mut operation.output, Value::Nothing);
+                if let Value::ReadDiff(diff) = output {
+                    discarded.insert(operation.node, diff);
+                }
+            }
+        }
+    }
+
     /// Returns the number of anomalies of one kind that a verdict lists individually.
     pub(crate) fn max_examples(&self) -> usize {
         if self.lists_all_anomalies {
@@ -433,6 +475,45 @@ mod tests {
                 prop_assert_eq!(&duplicated[node][new..], &diff.repeated[..]);
                 previous[node] = list;
             }
+        }
+    }
+
+    #[test]
+    fn reads_keep_their_meaning_if_others_become_indeterminate() {
+        let reads: [&[ValueId]; 5] = [&[0, 1], &[1, 2, 3], &[0, 3], &[], &[2, 0]];
+        // Returns the history of these reads, each of which has its index as its input.
+        let history_of = |indices: &[usize]| {
+            let mut builder = History::builder();
+            for _ in indices {
+                builder.invoke(0, "read", ()).ok(0, ());
+            }
+            let mut history = builder.build();
+            let mut tracker = ReadTracker::default();
+            for (operation, &index) in history.operations.iter_mut().zip(indices) {
+                operation.input = Value::Int(index as i64);
+                operation.output = Value::ReadDiff(tracker.observe(0, reads[index]));
+            }
+            history
+        };
+        let results = |history: History| -> Vec<_> {
+            let outputs = history.operations.into_iter().map(|each| each.output);
+            outputs
+                .filter_map(|output| match output {
+                    Value::ReadDiff(diff) => Some((BTreeSet::from_iter(diff.added), diff.removed)),
+                    _ => None,
+                })
+                .collect()
+        };
+
+        for mask in 0..32 {
+            let kept: Vec<usize> = (0..5).filter(|index| (mask >> index) & 1 == 1).collect();
+            let mut history = history_of(&[0, 1, 2, 3, 4]);
+            history.make_indeterminate(|operation| {
+                !kept
+                    .iter()
+                    .any(|&index| operation.input == Value::Int(index as i64))
+            });
+            assert_eq!(results(history), results(history_of(&kept)), "{kept:?}");
         }
     }
 }

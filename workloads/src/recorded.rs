@@ -39,9 +39,6 @@ pub enum DecodeError {
     /// The event has a `key` field, but the decoder is for a single object.
     #[error("this event has a `key` field, but earlier events have none")]
     UnsupportedKey,
-    /// The event has a `key` field, which a model would not see.
-    #[error("a model does not see the `key` field\nhelp: make the key a part of `value`")]
-    KeyForModel,
     /// A completion names a different key than its invocation.
     #[error("the key is {found}; expected {expected}, as in its invocation")]
     KeyMismatch {
@@ -288,8 +285,8 @@ impl Decoder {
     ) -> Result<Value, DecodeError> {
         match self.schema {
             _ if fields.key.is_none() => {}
-            Schema::Registers => {}
-            Schema::Unchecked => return Err(DecodeError::KeyForModel),
+            // For a model, the caller stores the key apart from the input.
+            Schema::Registers | Schema::Unchecked => {}
             _ => return Err(DecodeError::UnsupportedKey),
         }
 

@@ -76,7 +76,8 @@ pub(super) fn violation<T>(history: &History, key: &Key<T>, end: &DeadEnd) -> An
 }
 
 /// Returns the anomaly for a key whose search gave up after it had linearized `progress` calls.
-pub(super) fn undecided<T>(key: &Key<T>, progress: usize) -> Anomaly {
+/// `more_steps` tells how to raise the budget, unless that would not help.
+pub(super) fn undecided<T>(key: &Key<T>, progress: usize, more_steps: Option<String>) -> Anomaly {
     let completed = key.calls.iter().filter(|call| call.completion.is_some());
     let completed = completed.count();
     let mut text = format!(
@@ -90,6 +91,9 @@ pub(super) fn undecided<T>(key: &Key<T>, progress: usize) -> Anomaly {
         ),
         grouped((key.calls.len() - completed) as u64),
     );
+    if let Some(advice) = more_steps {
+        let _ = write!(text, "\nhelp: to allow more work, {advice}");
+    }
     if let Some(name) = &key.name {
         text = format!("key {}: {text}", short(name));
     }

@@ -17,7 +17,7 @@ const ROUND_FACTOR: u64 = 16;
 
 /// The operations of one key, in invocation order.
 pub(super) struct Key<Operation> {
-    /// The JSON of the key, or `None` if the model has no keys.
+    /// The JSON of the key, or `None` if neither the model nor the history has keys.
     pub name: Option<String>,
     pub calls: Vec<Call<Operation>>,
 }
@@ -63,6 +63,8 @@ fn partition<S: Specification>(
     let mut key_indices: FxHashMap<Option<String>, usize> = FxHashMap::default();
     // The last indeterminate call with each key, function and input.
     let mut last_twins = FxHashMap::default();
+    // Whether the history, and whether the model, gives the first operation a key.
+    let mut key_sources = None;
 
     for (index, operation) in history.operations.iter().enumerate() {
         let error = operation.cause_kind();
@@ -77,13 +79,18 @@ fn partition<S: Specification>(
         let (parsed, name) = specification
             .parse(&text)
             .map_err(|problem| unreadable(history, index, &problem))?;
-        if keys
-            .first()
-            .is_some_and(|first| first.name.is_some() != name.is_some())
-        {
+        let stated = history.keys.get(&index);
+        let sources = (stated.is_some(), name.is_some());
+        if *key_sources.get_or_insert(sources) != sources {
             let problem = "either every operation must have a key, or none";
             return Err(unreadable(history, index, problem));
         }
+
+        // The keys of the model divide each key of the history further.
+        let name = match (stated, name) {
+            (Some(outer), Some(inner)) => Some(format!("[{outer},{inner}]")),
+            (stated, name) => name.or_else(|| stated.cloned()),
+        };
 
         let key = *key_indices.entry(name).or_insert_with_key(|name| {
             keys.push(Key {
@@ -152,9 +159,14 @@ fn search_keys<S: Specification>(
                     violations.push(evidence::violation(history, key, &search.dead_end()));
                 }
                 Conclusion::OutOfSteps if budget > 0 => remaining.push((key, progress)),
-                Conclusion::OutOfSteps | Conclusion::OutOfMemory => {
-                    undecided.push(evidence::undecided(key, progress));
+                Conclusion::OutOfSteps => {
+                    undecided.push(evidence::undecided(
+                        key,
+                        progress,
+                        Some(specification.more_steps()),
+                    ));
                 }
+                Conclusion::OutOfMemory => undecided.push(evidence::undecided(key, progress, None)),
             }
         }
         steps_per_call = steps_per_call.saturating_mul(ROUND_FACTOR);

@@ -192,6 +192,9 @@ trait Specification {
 
     /// Formats a state for display, without escaping.
     fn describe(&self, state: &Self::State) -> String;
+
+    /// Tells the user how to raise the budget, as an imperative clause.
+    fn more_steps(&self) -> String;
 }
 
 /// An operation whose values are canonical JSON.
@@ -274,6 +277,10 @@ impl<M: Model> Specification for Typed<'_, M> {
 
     fn describe(&self, state: &M::State) -> String {
         format!("{state:?}")
+    }
+
+    fn more_steps(&self) -> String {
+        "pass a larger budget to `model::check_with_budget`".to_owned()
     }
 }
 

@@ -10,6 +10,7 @@
 //! the cache of answers, and the caller supplies the [`Connection`].
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
@@ -25,10 +26,12 @@ use crate::verdict::Verdict;
 
 /// The cost of an answer that is not cached, in steps, apart from its length.
 const STEPS_PER_REQUEST: u64 = 200;
+/// The factor by which the suggested budget exceeds one that was exhausted.
+const BUDGET_GROWTH: u64 = 4;
 /// The maximum length of a quoted line, in characters.
 const MAX_QUOTED_CHARS: usize = 300;
 
-const GREETING: &str = r#"{"initial": STATE}, optionally with "key" and "errors""#;
+const GREETING: &str = r#"{"initial": STATE}, optionally with "key", "errors" and "budget""#;
 
 /// The standard streams of a running program.
 pub trait Connection {
@@ -68,21 +71,34 @@ impl ProtocolError {
 /// # Errors
 /// Returns an error if the program does not answer, or writes anything but an answer.
 pub fn check(connection: &mut dyn Connection, history: &History) -> Result<Verdict, ProtocolError> {
+    check_with_budget(connection, history, default_budget(history))
+}
+
+/// Like [`check`], with a budget of `budget` steps, unless the program asks for a multiple.
+pub(super) fn check_with_budget(
+    connection: &mut dyn Connection,
+    history: &History,
+    budget: u64,
+) -> Result<Verdict, ProtocolError> {
     let line = connection
         .exchange(None)
         .ok_or_else(|| ProtocolError::silent(None))?;
     let malformed = || ProtocolError::malformed(None, &line, GREETING);
     let greeting: Greeting = parse_object(&line).ok_or_else(malformed)?;
 
+    let budget_factor = greeting.budget.map_or(1, |factor| factor.get().into());
+
     let mut program = Program {
         connection,
+        budget_factor,
         initial: to_state(greeting.initial).ok_or_else(malformed)?,
         key: greeting.key,
         errors: greeting.errors,
         operations: FxHashMap::default(),
         answers: FxHashMap::default(),
     };
-    keys::check(&mut program, history, default_budget(history))
+    let budget = budget.saturating_mul(budget_factor);
+    keys::check(&mut program, history, budget)
 }
 
 /// The first line of a program.
@@ -94,6 +110,8 @@ struct Greeting<'a> {
     key: Option<KeyPath>,
     #[serde(default)]
     errors: Vec<CauseKind>,
+    /// The budget of the search, as a multiple of the default.
+    budget: Option<NonZeroU32>,
 }
 
 /// The place of the key within an input.
@@ -141,6 +159,7 @@ struct Request {
 
 struct Program<'a> {
     connection: &'a mut dyn Connection,
+    budget_factor: u64,
     initial: State,
     key: Option<KeyPath>,
     errors: Vec<CauseKind>,
@@ -213,6 +232,11 @@ impl Specification for Program<'_> {
 
     fn describe(&self, state: &State) -> String {
         state.to_string()
+    }
+
+    fn more_steps(&self) -> String {
+        let factor = self.budget_factor * BUDGET_GROWTH;
+        format!(r#"set "budget": {factor} in the model's first line"#)
     }
 }
 

@@ -469,6 +469,25 @@ fn model_that_overlooks_indeterminate_operations_is_told_so() {
 }
 
 #[test]
+fn program_can_raise_its_budget_as_the_anomaly_suggests() {
+    let mut history = History::builder();
+    for item in 1..=5 {
+        enqueue(&mut history, 0, item);
+        dequeue(&mut history, 0, item);
+    }
+    let history = history.build();
+    let verdict = |greeting| {
+        program::check_with_budget(&mut fake(greeting, answer_as_queues), &history, 1_500).unwrap()
+    };
+
+    let exhausted = verdict(r#"{"initial": []}"#);
+    assert_eq!(kinds(&exhausted), ["undecided"]);
+    assert!(exhausted.anomalies[0].text.contains(r#"set "budget": 4 "#));
+    let raised = verdict(r#"{"initial": [], "budget": 4}"#);
+    assert_eq!(raised.validity, Validity::Valid);
+}
+
+#[test]
 fn program_must_follow_the_protocol() {
     let mut history = History::builder();
     enqueue(&mut history, 0, 1);

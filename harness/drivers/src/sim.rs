@@ -279,6 +279,7 @@ impl<'a> Simulation<'a> {
                 // In-process nodes have no clock or disk faults, buffered output or sockets.
                 Output::SetClock { .. }
                 | Output::FailDiskCall { .. }
+                | Output::Inspect { .. }
                 | Output::Corrupt { .. }
                 | Output::CloseStdin { .. }
                 | Output::Socket { .. } => {}

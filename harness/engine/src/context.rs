@@ -34,8 +34,10 @@ pub(crate) enum Effect {
     },
     /// The node has finished its initialization.
     NodeUp { node: usize },
-    /// The node will never be up again.
+    /// The node is down for good.
     NodeLost { node: usize },
+    /// The node was written off, and is no longer down for good.
+    NodeBack { node: usize },
     /// The node is damaged, and has failed its requests after the faults.
     WriteOff { node: usize },
     /// The node may have become a member, or ceased to be one.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use swelkie_checkers::{Class, Crash};
 use swelkie_protocol::{
     Body, CallPhase, Corruption, CrashPoint, Damage, DiskCall, DiskError, FailedCall, Intact,
-    NodeId, Seed, socket,
+    NodeId, Seed, Suitability, socket,
 };
 
 use crate::process::{IncarnationId, ProcessId};
@@ -21,6 +21,14 @@ pub enum Input {
     Process(IncarnationId, ProcessInput),
     /// Time has advanced, usually to [`Engine::next_deadline`](crate::Engine::next_deadline).
     Deadline,
+    /// An [`Output::Inspect`] has been executed.
+    Inspected {
+        /// The identifier from the command.
+        fault: usize,
+        /// Each node of the command, with how well its files suit the corruption, or with the reason
+        /// why none qualifies.
+        findings: Vec<(usize, Result<Suitability, Intact>)>,
+    },
     /// The harness was stopped, suspended or frozen, so it neither read nor delivered messages. The
     /// driver's clock did not advance during that time.
     Suspended {
@@ -283,6 +291,16 @@ pub enum Output {
         fault: usize,
         /// The way in which the call fails.
         error: DiskError,
+    },
+    /// Find out which nodes have a file that a corruption can damage, without disturbing them. Then
+    /// report [`Input::Inspected`], before any time passes.
+    Inspect {
+        /// The indices of the nodes.
+        nodes: Vec<usize>,
+        /// An opaque identifier of the responsible fault.
+        fault: usize,
+        /// The kind and the place of the damage.
+        corruption: Box<Corruption>,
     },
     /// Damage a file of the process, which is down, and then report [`ProcessInput::Corrupted`].
     Corrupt {

@@ -52,6 +52,8 @@ pub struct LoggedPanic {
 #[derive(Clone, Debug, Default)]
 pub struct ViolationLog {
     entries: BTreeMap<(ViolationKind, usize), Violation>,
+    /// The violations to which no later occurrence is added.
+    closed: Vec<Violation>,
 }
 
 impl ViolationLog {
@@ -77,6 +79,18 @@ impl ViolationLog {
                 is_quoted: false,
             });
         violation.count += 1;
+    }
+
+    /// Closes the violations of `node` that first occurred at or after `since`. The next occurrence
+    /// of their kinds is a new violation.
+    pub(crate) fn close(&mut self, node: usize, since: Time) {
+        self.entries.retain(|_, violation| {
+            let stays_open = violation.node != node || violation.first_time < since;
+            if !stays_open {
+                self.closed.push(violation.clone());
+            }
+            stays_open
+        });
     }
 
     /// Returns the description of a violation that may have lost a reply of `node`, and marks the
@@ -118,6 +132,8 @@ impl ViolationLog {
 
     /// Returns the violations, most severe kind first.
     pub fn iter(&self) -> impl Iterator<Item = &Violation> {
-        self.entries.values()
+        let mut all: Vec<&Violation> = self.closed.iter().chain(self.entries.values()).collect();
+        all.sort_by_key(|violation| (violation.kind, violation.node));
+        all.into_iter()
     }
 }

@@ -43,6 +43,9 @@ fn explain_empty(reference: &Reference) -> String {
         Reference::Busiest => {
             "`busiest` was empty, because no node had sent a message to another node".to_owned()
         }
+        Reference::Victim => {
+            format!("`{name}` was empty, because no corruption had found anything to damage")
+        }
         Reference::LastSent { pattern, .. } => {
             format!("group `{name}` was empty, because no node had sent {pattern}")
         }

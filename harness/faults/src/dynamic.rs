@@ -1,6 +1,7 @@
 //! Targets that are resolved when a fault starts, such as `sender` or `busiest`.
 
 use swelkie_network::EndpointSet;
+use swelkie_protocol::Seed;
 
 use crate::pattern::Pattern;
 
@@ -13,6 +14,12 @@ pub enum Reference {
     Receiver,
     /// The node that recently sent the most messages to other nodes.
     Busiest,
+    /// The node that all random corruptions of a run strike. No restart undoes their damage, and a
+    /// single node remains a minority whatever an operator does to the membership.
+    ///
+    /// The first corruption with this target that can damage something chooses the node. See
+    /// [`victim_rank`].
+    Victim,
     /// A dynamic group: the node that most recently sent a matching message.
     LastSent {
         /// The name of the group.
@@ -26,8 +33,12 @@ pub enum Reference {
 
 impl Reference {
     /// The references that need no definition.
-    pub(crate) const BUILT_IN: [Reference; 3] =
-        [Reference::Sender, Reference::Receiver, Reference::Busiest];
+    pub(crate) const BUILT_IN: [Reference; 4] = [
+        Reference::Sender,
+        Reference::Receiver,
+        Reference::Busiest,
+        Reference::Victim,
+    ];
 
     /// Returns the name used in schedule files.
     #[must_use]
@@ -36,9 +47,19 @@ impl Reference {
             Reference::Sender => "sender",
             Reference::Receiver => "receiver",
             Reference::Busiest => "busiest",
+            Reference::Victim => "corruption-victim",
             Reference::LastSent { group: name, .. } | Reference::Fault(name) => name,
         }
     }
+}
+
+/// Returns the rank of `node` in the run with `seed`. Of the nodes whose files suit a corruption
+/// equally well, the one with the lowest rank becomes the [`Reference::Victim`].
+///
+/// The rank does not depend on the other nodes, so that shrinking can remove them.
+#[must_use]
+pub fn victim_rank(seed: Seed, node: &str) -> u64 {
+    seed.child("victim").child(node).0
 }
 
 /// A set of endpoints, some of which may be known only during a run.

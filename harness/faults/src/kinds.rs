@@ -10,7 +10,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault};
-use swelkie_protocol::{Corruption, DamageMode};
+use swelkie_protocol::{Corruption, DamageMode, Synced};
 
 use crate::disk_errors::DiskErrors;
 use crate::keyword::Keyword;
@@ -295,7 +295,7 @@ const DEFAULT_CORRUPTION: ProcessFault = ProcessFault::Corrupt(Corruption {
     file: None,
     offset: None,
     bits: None,
-    synced: true,
+    synced: Synced::Preferred,
 });
 
 impl FaultKind {

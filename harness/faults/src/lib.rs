@@ -92,7 +92,7 @@ pub use action::Action;
 pub use bind::{BindError, Binding};
 pub use cluster::Participants;
 pub use disk_errors::DiskErrors;
-pub use dynamic::{DynamicTargets, Members, Reference};
+pub use dynamic::{DynamicTargets, Members, Reference, victim_rank};
 pub use format::schema;
 pub use keyword::is_reserved;
 pub use kinds::{FaultKind, ProcessFault, Termination};

@@ -62,6 +62,13 @@ impl Reactive {
         targets.chain(ends).flat_map(|members| &members.dynamic)
     }
 
+    /// Returns `true` if the targets include the [`Reference::Victim`].
+    #[must_use]
+    pub fn targets_victim(&self) -> bool {
+        let mut sets = self.targets.iter().flat_map(DynamicTargets::sets);
+        sets.any(|members| members.dynamic.contains(&Reference::Victim))
+    }
+
     /// Iterates over the names of the faults on which this fault depends.
     pub(crate) fn dependencies(&self) -> impl Iterator<Item = &String> {
         let targeted = self.references().filter_map(|reference| match reference {

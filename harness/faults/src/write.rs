@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::num::{NonZeroU32, NonZeroU64};
 
 use swelkie_network::{EndpointSet, LinkFault, Links};
-use swelkie_protocol::CallPhase;
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
+use swelkie_protocol::{CallPhase, Synced};
 
 use crate::action::Action;
 use crate::cluster::{Participants, group_by_side};
@@ -356,7 +356,7 @@ fn set_process_parameters(table: &mut FaultTable, fault: &ProcessFault) {
             table.file.clone_from(&corruption.file);
             table.offset = corruption.offset;
             table.bits = corruption.bits;
-            table.synced = corruption.synced.then_some(true);
+            table.synced = (corruption.synced != Synced::Ignored).then(|| corruption.synced.into());
         }
     }
 }

@@ -22,9 +22,31 @@ pub struct Corruption {
     pub offset: Option<i64>,
     /// The bits that [`DamageMode::Flip`] inverts.
     pub bits: Option<NonZeroU8>,
-    /// `true` if the position must have been synced before the last synced write to its file. Other
-    /// damage looks like a torn write.
-    pub synced: bool,
+    /// The limit on the position that follows from the writes and syncs of its file.
+    pub synced: Synced,
+}
+
+/// A rule that keeps damage away from the latest writes to a file. A correct node may take damage
+/// there for a torn write, and drop it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Synced {
+    /// Any position qualifies.
+    #[default]
+    Ignored,
+    /// The position must have been synced before the last synced write to its file.
+    Required,
+    /// Like [`Synced::Required`]. If no file has such a position, one qualifies that precedes the
+    /// last write to a file that was never synced.
+    Preferred,
+}
+
+/// The degree to which the files of a node suit a [`Corruption`]. The better one is less.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Suitability {
+    /// A position meets all of its conditions.
+    Full,
+    /// Only the fallback of [`Synced::Preferred`] qualifies.
+    NeverSynced,
 }
 
 /// A way to damage a file.
@@ -115,16 +137,18 @@ pub enum FileChange {
     },
 }
 
-/// The reason why a [`Corruption`] has damaged no file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The reason why a [`Corruption`] has damaged no file. A greater one came closer to doing so.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Intact {
     /// No file matches. These are the paths of those that exist, not escaped for display.
     NoMatch(Vec<String>),
     /// The matching files have only zeros, or nothing to damage at the offset.
     NoData,
-    /// [`Corruption::synced`] rules out the data of the matching files.
+    /// [`Synced::Required`] rules out the data of the matching files.
     NotSynced,
+    /// [`Synced::Preferred`] rules out the data of the matching files.
+    OnlyLastWrites,
 }
 
 impl Corruption {
@@ -198,6 +222,10 @@ impl fmt::Display for Intact {
             Intact::NotSynced => f.write_str(
                 "no matching file has data there that precedes its last synced write, and other \
                  damage would look like a torn write",
+            ),
+            Intact::OnlyLastWrites => f.write_str(
+                "no matching file has data there but that of its last writes, where damage would \
+                 look like a torn write",
             ),
         }
     }

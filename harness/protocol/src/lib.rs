@@ -27,7 +27,9 @@ pub mod text;
 mod time;
 pub mod units;
 
-pub use corruption::{Corruption, Damage, DamageMode, FileChange, FileGlob, Intact};
+pub use corruption::{
+    Corruption, Damage, DamageMode, FileChange, FileGlob, Intact, Suitability, Synced,
+};
 pub use crash_point::{CallPhase, CrashPoint};
 pub use disk_call::DiskCall;
 pub use disk_error::{DiskError, FailedCall, FallibleCall};

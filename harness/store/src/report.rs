@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_checkers::node_assertions::NodeAssertion;
 use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
+use swelkie_faults::FaultKind;
 use swelkie_spec::RunSpec;
 
 use crate::ExitStatus;
@@ -97,6 +98,10 @@ pub struct Report {
     pub still_sending: bool,
     /// The planned faults and their effects.
     pub faults: Vec<FaultRecord>,
+    /// The kinds of fault that were tried, but tested nothing, each with the reason. A hunt combines
+    /// these across its runs. They are not stored.
+    #[serde(skip)]
+    pub ineffective_kinds: BTreeMap<FaultKind, String>,
     /// The times at which the phases of the run started and ended.
     pub milestones: Milestones,
     /// The traffic on each link between nodes and services.
@@ -359,6 +364,7 @@ impl Report {
             metrics: Metrics::default(),
             still_sending: false,
             faults: Vec::new(),
+            ineffective_kinds: BTreeMap::new(),
             milestones: Milestones::default(),
             links: Vec::new(),
             run,

@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::process::Command;
 
-use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng, socket};
+use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng, Suitability, socket};
 
 use crate::{
     ClosedStreams, CpuLimit, DebugSettings, DiskEvent, DiskFailure, Exit, LostWrites,
@@ -178,6 +178,9 @@ impl Tracer {
         _: &Corruption,
         _: &mut Rng,
     ) -> io::Result<Result<Damage, Intact>> {
+        match self.0 {}
+    }
+    pub fn inspect(&mut self, _: &Path, _: &Corruption) -> io::Result<Result<Suitability, Intact>> {
         match self.0 {}
     }
     pub fn lose_power(&mut self, _: &Path, _: &mut Rng) -> io::Result<Vec<String>> {

@@ -1,9 +1,10 @@
 //! Reports the files that `corrupt` faults have damaged, and what became of their nodes.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
-use swelkie_checkers::{Anomaly, Class, Crash, Outcome, Validity, Value, Verdict};
+use swelkie_checkers::{Anomaly, Class, Crash, Validity, Verdict};
 use swelkie_engine::{FaultNote, FinishedRun};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{excerpt, list, short, strip_colors};
@@ -17,19 +18,15 @@ const MAX_LINE: usize = 300;
 /// Returns a circumstance if the final state lacks only what the nodes that were written off had
 /// acknowledged. They may have had the only copy.
 pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
-    let lost: Vec<usize> = run.write_offs.iter().map(|each| each.node).collect();
+    let lost: BTreeSet<usize> = run.write_offs.iter().map(|each| each.node).collect();
     if lost.is_empty() {
         return None;
     }
 
     // The checker decides what it requires of the other nodes without those acknowledgments.
     let mut history = run.history.clone();
-    for operation in &mut history.operations {
-        if operation.outcome == Outcome::Ok && lost.contains(&operation.node) {
-            operation.outcome = Outcome::Info;
-            operation.output = Value::Nothing;
-        }
-    }
+    history
+        .make_indeterminate(|operation| run.write_offs.iter().any(|each| each.includes(operation)));
     let anomalies = run.workload.check(&history).anomalies;
     let is_wrong = |anomaly: &Anomaly| anomaly.class == Class::Convergence && !anomaly.inconclusive;
     if anomalies.iter().any(is_wrong) {
@@ -89,13 +86,20 @@ pub(super) fn warnings(run: &FinishedRun) -> Vec<Warning> {
             run.nodes[write_off.node], write_off.breakdown
         );
         // The last line of a stack trace says little.
-        let exit = run.exits.iter().rfind(|exit| exit.node == write_off.node);
+        let exit = run.exits.iter().rfind(|exit| {
+            exit.node == write_off.node && write_off.replaced.is_none_or(|time| exit.time <= time)
+        });
         if let Some(crash @ Crash::Location { .. }) =
             exit.and_then(|exit| exit.report.crash.as_ref())
         {
             let _ = write!(text, " ({})", short(crash.to_string()));
         }
-        text += ", so it counts as down for good";
+        match write_off.replaced {
+            Some(time) => {
+                let _ = write!(text, ", so it was down until it was wiped at {time}");
+            }
+            None => text += ", so it counts as down for good",
+        }
         if let Some(line) = &write_off.last_line {
             let line = excerpt(strip_colors(line).trim(), MAX_LINE);
             let _ = write!(text, "; its last log line: {line}");

@@ -51,6 +51,7 @@ use crate::propagation::Propagation;
 pub use headline::headline;
 pub use storm_stats::StormStats;
 pub use violations::Strictness;
+pub use warnings::ineffective_kinds;
 
 /// The requirements on a run in addition to those of its workload.
 #[derive(Clone, Debug, Default)]

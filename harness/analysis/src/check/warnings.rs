@@ -6,7 +6,9 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use swelkie_checkers::coverage::Source;
 use swelkie_checkers::{Nanos, Outcome, Phase, Validity, Verdict};
-use swelkie_engine::{Answer, EndReason, FaultRecord, FinishedRun, LateConvergence, Suspension};
+use swelkie_engine::{
+    Answer, EndReason, FaultNote, FaultRecord, FinishedRun, LateConvergence, Suspension,
+};
 use swelkie_faults::{FaultKind, Origin};
 use swelkie_network::Role;
 use swelkie_protocol::text::{counted, short};
@@ -20,6 +22,10 @@ use super::{Requirements, majorities};
 const MAX_STALLS: usize = 3;
 /// Late deliveries distort the simulated latency if they exceed the latency divided by this number.
 const LATENESS_DIVISOR: u64 = 10;
+
+/// The reason why `disk-error` faults may make no call fail.
+const DISK_ERROR_SCOPE: &str =
+    "they affect only writes and syncs in a node's data directory, $SWELKIE_DATA";
 
 /// Returns the warnings about the faults, the harness and the verdict of a run.
 pub(super) fn of_run(
@@ -80,6 +86,7 @@ fn ineffective_link_faults(
 ) -> Option<Warning> {
     let link_faults: Vec<_> = faults
         .iter()
+        .copied()
         .filter(|fault| fault.on_links && fault.start.is_some())
         .collect();
 
@@ -89,6 +96,18 @@ fn ineffective_link_faults(
         return None;
     }
 
+    let hint = explain_link_faults(run, &link_faults, requirements)?;
+    let text =
+        format!("this run's link faults affected no messages, so they tested nothing: {hint}");
+    Some(Warning::new(WarningKind::IneffectiveFaults, text))
+}
+
+/// Explains why `link_faults` affected no message. Returns `None` if the workload intends that.
+fn explain_link_faults(
+    run: &FinishedRun,
+    link_faults: &[&FaultRecord],
+    requirements: &Requirements,
+) -> Option<&'static str> {
     // In some workloads, nodes are expected to send nothing that a partition could block.
     let traffic = TrafficPattern::of(run);
     let are_partitions = link_faults
@@ -101,7 +120,7 @@ fn ineffective_link_faults(
     let are_resets = link_faults
         .iter()
         .all(|fault| fault.scope.action == FaultKind::Reset);
-    let hint = if are_resets {
+    Some(if are_resets {
         "a reset affects only the TCP connections that are open between nodes"
     } else if traffic.between_nodes {
         match requirements.operation_source {
@@ -114,10 +133,52 @@ fn ineffective_link_faults(
     } else {
         "the nodes sent each other no messages, and services are only partitioned by a schedule \
          that names them"
-    };
-    let text =
-        format!("this run's link faults affected no messages, so they tested nothing: {hint}");
-    Some(Warning::new(WarningKind::IneffectiveFaults, text))
+    })
+}
+
+/// Returns the kinds of fault that `run` has tried, but that tested nothing, each with the reason
+/// as a lowercase clause. Unlike the run's warnings, this includes optional faults.
+#[must_use]
+pub fn ineffective_kinds(
+    run: &FinishedRun,
+    requirements: &Requirements,
+) -> BTreeMap<FaultKind, String> {
+    let mut tried: BTreeMap<FaultKind, Vec<&FaultRecord>> = BTreeMap::new();
+    for fault in &run.faults {
+        if fault.origin != Origin::MajorityPhase
+            && (fault.start.is_some() || found_no_victim(fault))
+        {
+            tried.entry(fault.scope.action).or_default().push(fault);
+        }
+    }
+
+    let mut reasons = BTreeMap::new();
+    for (kind, faults) in tried {
+        let had_effect = faults.iter().any(|fault| match fault.answer() {
+            Some(answer) => answer == Answer::Accepted,
+            None => fault.affected > 0,
+        });
+        if had_effect {
+            continue;
+        }
+
+        let reason = if kind == FaultKind::DiskError {
+            Some(DISK_ERROR_SCOPE.to_owned())
+        } else if faults.iter().any(|fault| fault.on_links) {
+            explain_link_faults(run, &faults, requirements).map(str::to_owned)
+        } else {
+            let note = faults.iter().flat_map(|fault| &fault.notes).next_back();
+            Some(note.map_or("the run ended first".to_owned(), ToString::to_string))
+        };
+        reasons.extend(reason.map(|reason| (kind, reason)));
+    }
+    reasons
+}
+
+/// Returns `true` for a corruption that did not start, because no node had anything to damage.
+fn found_no_victim(fault: &FaultRecord) -> bool {
+    let mut notes = fault.notes.iter();
+    fault.start.is_none() && notes.any(|note| matches!(note, FaultNote::Undamaged { .. }))
 }
 
 /// Warns if no request for an action of the schedule is known to have had an effect, or else if no
@@ -163,9 +224,10 @@ fn ineffective_disk_errors(faults: &[&FaultRecord]) -> Option<Warning> {
         return None;
     }
 
-    let text = "this run's disk-error faults made no call fail, so they tested nothing: they affect \
-                only writes and syncs in a node's data directory, $SWELKIE_DATA";
-    let warning = Warning::new(WarningKind::IneffectiveFaults, text.to_owned());
+    let text = format!(
+        "this run's disk-error faults made no call fail, so they tested nothing: {DISK_ERROR_SCOPE}"
+    );
+    let warning = Warning::new(WarningKind::IneffectiveFaults, text);
     Some(warning.about(FaultKind::DiskError.name()))
 }
 
@@ -281,7 +343,10 @@ fn untested_recoveries(run: &FinishedRun, source: Source) -> impl Iterator<Item 
 
     let mut is_tested: BTreeMap<&str, bool> = BTreeMap::new();
     for fault in &run.faults {
-        if fault.origin == Origin::Random && fault.scope.action != FaultKind::Operator {
+        if fault.origin == Origin::Random
+            && fault.scope.action != FaultKind::Operator
+            && !found_no_victim(fault)
+        {
             let healed_under_load = match (fault.end, last_operation) {
                 (Some(end), Some(last)) => end.nanos() <= last.invoked,
                 _ => false,

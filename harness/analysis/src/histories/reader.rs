@@ -6,7 +6,7 @@ use std::io::Read;
 use rustc_hash::FxHashMap;
 use swelkie_checkers::{History, Nanos, NodeRecord, Operation, Outcome, Phase, Value, intern_name};
 use swelkie_protocol::text::{alternatives, short};
-use swelkie_workloads::recorded::Decoder;
+use swelkie_workloads::recorded::{DecodeError, Decoder, Schema};
 use swelkie_workloads::{Workload, progress};
 
 use super::error::{Error, EventError, unexpected};
@@ -302,6 +302,9 @@ impl<'a> Reader<'a> {
         }
 
         let input = event.decode(f, |fields| {
+            if let (Schema::Unchecked, Some(key)) = (self.workload.schema(), fields.key) {
+                recording.history.keys.insert(index, key.to_owned());
+            }
             self.decoder.input(f, fields, &mut recording.history.values)
         })?;
         recording.incarnations.push(event.incarnation()?);
@@ -366,6 +369,14 @@ impl<'a> Reader<'a> {
         operation.completed = Some(recording.clock.now);
         if outcome == Outcome::Ok {
             operation.output = event.decode(f, |fields| {
+                if let (Some(invoked), Some(found)) = (history.keys.get(&index), fields.key)
+                    && invoked != found
+                {
+                    return Err(DecodeError::KeyMismatch {
+                        found: short(found),
+                        expected: short(invoked),
+                    });
+                }
                 self.decoder.output(operation, fields, &mut history.values)
             })?;
             let node = &mut history.nodes[operation.node];

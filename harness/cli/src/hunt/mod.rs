@@ -40,7 +40,7 @@ limits the kinds of fault, and --stress-count the number of seeds. Each finding 
 file, which you can commit as a regression test.
 
 Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
-verdict or too few runs fit the budget, 130 or 143 interrupted.";
+verdict, a named kind had no effect, or too few runs fit the budget, 130 or 143 interrupted.";
 
 const NO_TRACER: &str = "programs cannot be simulated on this platform, so this hunt runs them \
 live; that is slower, and a finding may not reproduce every time\n\

@@ -9,6 +9,7 @@ use swelkie::search::{Coverage, Finding, Hazard, HuntReport};
 use swelkie::shards::ShardProblem;
 use swelkie::suite::{self, Results};
 use swelkie::{Harness, RunSpec};
+use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{alternatives, counted, grouped};
 use swelkie_protocol::units::short_duration;
 use swelkie_report::ci;
@@ -33,9 +34,15 @@ may assume that links keep their order, as with TCP, pass --fifo";
 const NEEDS_STRICT: &str = "the process survived this error, so it fails a single run only with \
 --strict";
 
-/// The note on a finding that only shows that a node stores nothing.
-const OMIT_CRASHES: &str = "if the node need not survive crashes, name the faults that it must \
-survive, as in --nemesis partition,one-way,hold,slow,loss,pause";
+/// The faults that are suggested for a node that stores nothing.
+const WITHOUT_CRASHES: [FaultKind; 6] = [
+    FaultKind::Partition,
+    FaultKind::OneWay,
+    FaultKind::Hold,
+    FaultKind::Slow,
+    FaultKind::Loss,
+    FaultKind::Pause,
+];
 
 /// Describes the hunt of `spec` for the terminal and the HTML page.
 pub(super) fn summary(
@@ -54,17 +61,15 @@ pub(super) fn summary(
     warnings.extend(coverage.warnings.lines());
 
     // Drawn faults are optional, so no single run warns that they had no effect.
-    if coverage.runs_with_faults > 0 && report.findings.is_empty() {
-        let named = spec.nemesis.iter().flatten();
-        let missed = named.filter(|kind| !coverage.faults.contains_key(kind));
-        let missed = missed.map(|kind| kind.name()).collect_vec();
-        if coverage.faults.is_empty() {
+    let missing = coverage.kinds.missing();
+    if report.findings.is_empty() {
+        for reason in missing.iter().map(|&(_, reason)| reason).unique() {
+            let kinds = missing.iter().filter(|(_, other)| *other == reason);
+            let kinds = alternatives(kinds.map(|(kind, _)| kind.name()), "`");
+            warnings.push(format!("no {kinds} fault had any effect: {reason}"));
+        }
+        if missing.is_empty() && coverage.runs_with_faults > 0 && coverage.faults.is_empty() {
             warnings.push(NO_EFFECT.to_owned());
-        } else if !missed.is_empty() {
-            warnings.push(format!(
-                "no {} fault had any effect, so this hunt did not test all of --nemesis",
-                alternatives(missed, "`")
-            ));
         }
     }
 
@@ -78,7 +83,7 @@ pub(super) fn summary(
         advice: needs_assertions.then_some(ADD_ASSERTIONS),
         seed: spec.seed().0,
         causes: findings
-            .map(|finding| describe_finding(finding, spec, harness))
+            .map(|finding| describe_finding(finding, coverage, spec, harness))
             .collect(),
     }
 }
@@ -95,6 +100,8 @@ fn caveat(report: &HuntReport, shard_problems: &[ShardProblem]) -> &'static str 
         "; too few runs with faults finished, so raise --budget"
     } else if report.findings.is_empty() && lacks_verdicts {
         "; most runs with faults had no verdict"
+    } else if report.findings.is_empty() && !coverage.kinds.missing().is_empty() {
+        "; some kinds of fault were not tested, see the warnings"
     } else {
         ""
     }
@@ -137,7 +144,12 @@ fn faults_by_name(coverage: &Coverage) -> BTreeMap<&'static str, u64> {
 
 /// Converts a finding for display. If shrinking stopped early, includes the command that continues
 /// shrinking from the stored run.
-fn describe_finding(finding: &Finding, spec: &RunSpec, harness: &Harness) -> HuntFinding {
+fn describe_finding(
+    finding: &Finding,
+    coverage: &Coverage,
+    spec: &RunSpec,
+    harness: &Harness,
+) -> HuntFinding {
     let shrink_command = match &finding.report.run.directory {
         Some(run) if !finding.is_minimized => {
             Some(format!("{} shrink {}", quote(&harness.program), quote(run)))
@@ -157,14 +169,14 @@ fn describe_finding(finding: &Finding, spec: &RunSpec, harness: &Harness) -> Hun
         reproduced: finding
             .reproduction
             .map(|repeated| (repeated.failed, repeated.runs)),
-        notes: notes(finding, spec),
+        notes: notes(finding, coverage, spec),
         report: finding.report.clone(),
     }
 }
 
 /// Returns the remarks on a finding: the role of its hazard and of reordering, and the causes
 /// merged into it.
-fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
+fn notes(finding: &Finding, coverage: &Coverage, spec: &RunSpec) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(hazard) = finding.hazard()
         && finding.needs_hazard
@@ -183,7 +195,14 @@ fn notes(finding: &Finding, spec: &RunSpec) -> Vec<String> {
         };
         notes.push(format!("the rest of the search injected no {faults}"));
         if hazard == Hazard::DisklessCrash {
-            notes.push(OMIT_CRASHES.to_owned());
+            // Naming a kind that has no effect would make the next hunt incomplete.
+            let kinds = WITHOUT_CRASHES.into_iter();
+            let mut kinds = kinds.filter(|&kind| !coverage.kinds.is_ineffective(kind));
+            notes.push(format!(
+                "if the node need not survive crashes, name the faults that it must survive, as \
+                 in --nemesis {}",
+                kinds.join(",")
+            ));
         }
     }
 

@@ -139,6 +139,27 @@ fn node_that_stops_excuses_only_the_loss_of_what_it_acknowledged() {
 
 #[test]
 #[ignore = "slow"]
+fn replaced_node_is_checked_but_may_have_had_the_only_copy() {
+    let replace = "[[fault]]\nkind = 'restart'\ntargets = 'n0'\nat = '1500ms'\nwipe = true\n";
+    let report = cluster("exit", 3)
+        .schedule(&(corrupt("") + replace))
+        .report();
+    assert_validity(&report, Validity::Valid);
+    assert!(report.headline.contains("all 3 nodes"));
+    assert!(warning_text(&report).contains("down until it was wiped"));
+
+    // These nodes never send an element again, and only the old disk may excuse its loss.
+    for (at, validity) in [("500ms", Validity::Unknown), ("1550ms", Validity::Invalid)] {
+        let isolation =
+            format!("[[fault]]\nkind = 'one-way'\nfrom = 'n0'\nat = '{at}'\nfor = '600ms'");
+        let schedule = corrupt("") + replace + &isolation;
+        let run = cluster("exit", 3).with(|options| options.rate = Some(Rate::PerSecond(80.0)));
+        assert_validity(&run.schedule(&schedule).report(), validity);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn small_cluster_is_invalid_only_for_wrong_data() {
     let alone = cluster("exit", 1).schedule(&corrupt("")).report();
     assert_validity(&alone, Validity::Unknown);
@@ -193,11 +214,31 @@ fn random_corruptions_strike_one_node_and_replay_exactly() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn random_corruption_without_a_victim_warns_once() {
+    let run = cluster("exit", 1).with(|options| {
+        options.nemesis = Some(fault_kinds(&["corrupt"]));
+        options.nemesis_interval = Some(Duration::from_millis(500));
+        // The log stays empty.
+        options.rate = Some(Rate::PerSecond(0.0));
+    });
+    let report = run.report();
+    assert_eq!(starts_of_n0(&run), 1);
+    assert!(warning_text(&report).contains("corrupt faults tested nothing"));
+    assert_eq!(report.warnings.len(), 1, "{:?}", report.warnings);
+    assert!(
+        report.ineffective_kinds[&swelkie::FaultKind::Corrupt]
+            .contains("no matching file has data")
+    );
+}
+
+#[test]
 fn misuse_is_rejected() {
     for (keys, expected) in [
         ("", "requires --sim and --bin"),
         ("file = '[a'", "invalid glob"),
         ("mode = 'zero'\nbits = 1", "`bits` requires"),
+        ("synced = 'yes'", r#"`true`, `false` or "preferred""#),
         ("wipe = true", "has no key `wipe`"),
     ] {
         let run = Run::sim("broadcast", "flood").schedule(&corrupt(keys));

@@ -66,6 +66,47 @@ fn check_explains_and_draws_a_violation() {
 }
 
 #[test]
+fn key_field_divides_the_history() {
+    let project = project();
+    project.write_script(
+        "model",
+        r#"exec python3 -S -u -c '
+import json, sys
+print(json.dumps({"initial": None}))
+for op in map(json.loads, sys.stdin):
+    is_write = op["f"] == "write"
+    states = [op["input"]] if is_write else [op["state"]] * (op["output"] == op["state"])
+    print(json.dumps({"id": op["id"], "states": states}))'"#,
+    );
+    let writes = r#"
+{:process 0, :type :invoke, :f :write, :key "a", :value 1}
+{:process 0, :type :ok, :f :write, :key "a", :value 1}
+{:process 0, :type :invoke, :f :write, :key "b", :value 2}
+{:process 0, :type :ok, :f :write, :value 2}"#;
+
+    for (invoked, completed, status, expected) in [
+        (r#":key "a""#, ":value 1", 0, "3 operations on 2 keys"),
+        (r#":key "a""#, ":value 2", 1, r#"key "a""#),
+        ("", ":value 2", 2, "every operation must have a key"),
+        (
+            r#":key "a""#,
+            r#":key "b", :value 1"#,
+            254,
+            "as in its invocation",
+        ),
+    ] {
+        let history = format!(
+            "{writes}\n{{:process 0, :type :invoke, :f :read, {invoked}}}\n\
+             {{:process 0, :type :ok, :f :read, {completed}}}"
+        );
+        project.write("keyed.edn", &history);
+        let checked = project.run("check --model ./model keyed.edn");
+        assert_eq!(checked.status, status, "{checked}");
+        assert!(checked.to_string().contains(expected), "{checked}");
+    }
+}
+
+#[test]
 fn broken_model_is_unknown_and_leaves_no_process() {
     let project = project();
     for (script, expected) in [

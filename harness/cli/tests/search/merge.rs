@@ -151,6 +151,23 @@ fn equal_findings_are_combined() {
     assert_eq!(without_locations(json), without_locations(expected));
 }
 
+#[test]
+fn named_kind_must_have_an_effect_in_some_shard() {
+    let line = "hunt -w echo --builtin echo --time-limit 2 --rate 10 --seed 1";
+
+    // Only one of the shards has the run with the pauses.
+    let project = download_shards(&format!("{line} --nemesis pause --stress-count 1"), 2);
+    let merged = project.run("merge artifacts");
+    assert_eq!(merged.status, 0, "{merged}");
+
+    let project = download_shards(&format!("{line} --nemesis pause,loss --stress-count 6"), 2);
+    assert_incomplete(
+        &project,
+        "artifacts",
+        "the nodes sent each other no messages",
+    );
+}
+
 /// Asserts that merging `paths` is inconclusive in every output, with a problem that contains `text`.
 #[track_caller]
 fn assert_incomplete(project: &Project, paths: &str, text: &str) {

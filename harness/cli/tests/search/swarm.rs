@@ -161,16 +161,42 @@ fn permanent_failure_hides_no_safety_violation() {
 }
 
 #[test]
-fn hunt_warns_if_no_fault_had_an_effect() {
+fn hunt_is_incomplete_if_a_named_kind_had_no_effect() {
     let directory = tempfile::tempdir().unwrap();
-    // Echo nodes send each other no messages that could be lost.
-    for (kind, has_warning) in [("loss", true), ("pause", false)] {
-        let flags = format!("-w echo --builtin echo --stress-count 3 --nemesis {kind}");
-        let warnings = hunt(directory.path(), &flags)["warnings"].to_string();
+    let random = "[random]\nkinds = ['slow']\ninterval = '1s'";
+    fs::write(directory.path().join("random.toml"), random).unwrap();
+
+    // These nodes send each other no messages, which is how IDs are meant to survive a partition.
+    let no_messages = "fault had any effect: the nodes sent each other no messages";
+    for (faults, reason) in [
+        ("pause", None),
+        ("partition", None),
+        ("pause,loss", Some(format!("no `loss` {no_messages}"))),
+        (
+            "pause --faults random.toml",
+            Some(format!("no `slow` {no_messages}")),
+        ),
+        (
+            "pause,operator",
+            Some("the nodes list no `actions`".to_owned()),
+        ),
+    ] {
+        let flags = format!(
+            "-w unique-ids --builtin unique-ids --time-limit 2 --rate 10 --stress-count 6 \
+             --nemesis {faults}"
+        );
+        let results = hunt(directory.path(), &flags);
+        let status = if reason.is_some() { 2 } else { 0 };
+        assert_eq!(results["exit_status"], status, "{faults}: {results}");
+
+        let warnings = results["warnings"].to_string();
+        assert!(
+            reason.is_none_or(|text| warnings.contains(&text)),
+            "{warnings}"
+        );
         assert_eq!(
             warnings.contains("no fault affected"),
-            has_warning,
-            "{warnings}"
+            faults == "partition"
         );
     }
 }
@@ -238,7 +264,11 @@ fn partition_of_nodes_that_use_only_services_warns_only_if_it_was_named() {
     for (nemesis, has_warning) in [("", false), (" --nemesis partition", true)] {
         let flags = format!("-w lin-kv --builtin lin-kv-proxy --stress-count 1 --rate 20{nemesis}");
         let warnings = hunt(directory.path(), &flags)["warnings"].to_string();
-        assert_eq!(warnings.contains("tested nothing"), has_warning, "{flags}");
+        assert_eq!(
+            warnings.contains("no `partition` fault had any effect"),
+            has_warning,
+            "{flags}"
+        );
     }
 }
 

@@ -377,6 +377,7 @@ impl<'a, C: Core> Driver<'a, C> {
             // Live processes use the real clock, disks and sockets, which no fault affects.
             Output::SetClock { .. }
             | Output::FailDiskCall { .. }
+            | Output::Inspect { .. }
             | Output::Corrupt { .. }
             | Output::Socket { .. } => {}
             Output::Finished => self.finished = true,

@@ -9,7 +9,7 @@ use rand::Rng as _;
 use swelkie_engine::{
     ASSERTION_MARKERS, Exit, IncarnationId, Input, Output, ProcessId, ProcessInput, ProcessKind,
 };
-use swelkie_protocol::{Body, NodeId, Seed, Time};
+use swelkie_protocol::{Body, Corruption, NodeId, Seed, Time};
 use swelkie_tracer::{DiskFailure, DiskSettings, RandomSource, Tracee, Watch};
 
 use super::driver::Driver;
@@ -87,6 +87,11 @@ impl Driver<'_> {
                     self.tracer.fail_disk_call(process.tracer_index, failure);
                 }
             }
+            Output::Inspect {
+                nodes,
+                fault,
+                corruption,
+            } => self.inspect(&nodes, fault, &corruption)?,
             Output::Corrupt {
                 process: process_id,
                 fault,
@@ -124,6 +129,26 @@ impl Driver<'_> {
             } => self.deliver_socket_event(process_id, event),
             Output::Finished => {}
         }
+        Ok(())
+    }
+
+    /// Reports how well the files of each of `nodes` suit the `corruption` of a `fault`.
+    fn inspect(
+        &mut self,
+        nodes: &[usize],
+        fault: usize,
+        corruption: &Corruption,
+    ) -> Result<(), Error> {
+        let mut findings = Vec::new();
+        for &node in nodes {
+            let data_dir = &self.nodes[ProcessId::of_node(node)].files.data_dir;
+            let finding = self
+                .tracer
+                .inspect(data_dir, corruption)
+                .map_err(|error| Error::with_path("failed to read a file in", data_dir, error))?;
+            findings.push((node, finding));
+        }
+        self.report(Input::Inspected { fault, findings });
         Ok(())
     }
 

@@ -201,6 +201,10 @@ impl Engine {
         match input {
             Input::Process(id, event) => self.on_process_input(now, id, event),
             Input::Deadline => {}
+            Input::Inspected { fault, findings } => {
+                let Cluster { nemesis, fleet, .. } = &mut self.cluster;
+                nemesis.choose_victim(now, fault, findings, fleet);
+            }
             Input::Suspended { duration } => {
                 diagnostics::log_suspension(now, duration);
                 self.cluster.last_suspension = Some(now);
@@ -396,7 +400,9 @@ impl Engine {
                     self.apply_effects(now);
                 }
                 Effect::NodeUp { node } => self.on_node_up(now, node),
-                Effect::NodeLost { node } | Effect::MembershipChanged { node } => {
+                Effect::NodeLost { node }
+                | Effect::NodeBack { node }
+                | Effect::MembershipChanged { node } => {
                     let is_checked = self.cluster.fleet.is_checked(node);
                     self.operations.set_checked(node, is_checked);
                 }

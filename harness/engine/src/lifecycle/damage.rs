@@ -2,16 +2,21 @@
 //!
 //! It is then *written off*: it counts as down for good, like the target of a permanent kill. If its
 //! process still runs, it is left running, because it must not harm the healthy nodes either.
+//!
+//! A fault that wipes the node brings it back, as when an operator replaces a disk. From its next
+//! start on, the damage excuses nothing that the node does.
 
 use std::fmt;
 
+use swelkie_checkers::Operation;
 use swelkie_faults::Termination;
 use swelkie_protocol::Time;
 
 use super::{Fleet, Takedown};
 use crate::circumstances;
-use crate::context::Context;
+use crate::context::{Context, Effect};
 use crate::io::Exit;
+use crate::process::ProcessId;
 
 /// A node that has stopped working after its files were damaged.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +27,20 @@ pub struct WriteOff {
     pub breakdown: Breakdown,
     /// The last line that the node has logged, not escaped for display.
     pub last_line: Option<String>,
+    /// The time at which a wipe brought the node back, or `None` if the node stayed down.
+    pub replaced: Option<Time>,
+}
+
+impl WriteOff {
+    /// Returns `true` if `operation` was sent to the node before any wipe brought it back. What the
+    /// node has stored for such an operation is gone.
+    #[must_use]
+    pub fn includes(&self, operation: &Operation) -> bool {
+        operation.node == self.node
+            && self
+                .replaced
+                .is_none_or(|time| operation.invoked < time.nanos())
+    }
 }
 
 /// The way in which a damaged node has stopped working. `Display` gives a verb phrase.
@@ -66,6 +85,11 @@ impl Fleet {
             // What the new incarnation does in this instant has no excuse.
             let end = Time(now.nanos().saturating_sub(1)).max(since);
             circumstances::note_damage(since..=end, node, self, cx);
+
+            // Only the first violation of each kind is judged, and an excused one must not hide those
+            // of the new incarnation.
+            cx.violations.close(node, since);
+            self.forget_dead_thread_since(since, node);
         }
     }
 
@@ -83,8 +107,14 @@ impl Fleet {
     /// Counts a damaged node as down for good, unless it already is.
     pub(crate) fn write_off(&mut self, node: usize, breakdown: Breakdown, cx: &mut Context) {
         if !self.is_lost(node) {
-            self.write_offs.push((node, breakdown));
             self.keep_down(node, cx);
+            self.nodes[node].is_replaceable = true;
+            self.write_offs.push(WriteOff {
+                node,
+                breakdown,
+                last_line: None,
+                replaced: None,
+            });
         }
 
         if breakdown == Breakdown::NotReady {
@@ -96,6 +126,27 @@ impl Fleet {
         }
     }
 
+    /// Ends the write-off of a node that is to be wiped, unless the node is also down for another
+    /// reason. Returns `true` if it did. The node restarts once no fault holds it down.
+    pub(crate) fn bring_back_if_wiped(&mut self, now: Time, node: usize, cx: &mut Context) -> bool {
+        let process = self.process(node);
+        if !self.nodes[node].is_replaceable || !process.needs_wipe || process.has_failed() {
+            return false;
+        }
+
+        let mut write_offs = self.write_offs.iter_mut();
+        let latest = write_offs.rfind(|each| each.node == node);
+        let write_off = latest.expect("a replaceable node has been written off");
+        write_off.replaced = Some(now);
+        write_off.last_line = self.nodes[node].last_line.take();
+
+        self.nodes[node].is_replaceable = false;
+        self.process_mut(node).stays_down = false;
+        cx.emit(Effect::NodeBack { node });
+        self.restart_if_released(ProcessId::of_node(node), cx);
+        true
+    }
+
     /// Records a line of the node's log, of which a damaged node's last is reported.
     pub(crate) fn note_log(&mut self, node: usize, line: &[u8]) {
         if self.is_damaged(node) && !line.trim_ascii().is_empty() {
@@ -105,13 +156,12 @@ impl Fleet {
 
     /// Returns the nodes that were written off, in order.
     pub(crate) fn write_offs(&self) -> Vec<WriteOff> {
-        let write_offs = self.write_offs.iter();
+        let mut write_offs = self.write_offs.clone();
+        for write_off in write_offs.iter_mut().filter(|each| each.replaced.is_none()) {
+            write_off
+                .last_line
+                .clone_from(&self.nodes[write_off.node].last_line);
+        }
         write_offs
-            .map(|&(node, breakdown)| WriteOff {
-                node,
-                breakdown,
-                last_line: self.nodes[node].last_line.clone(),
-            })
-            .collect()
     }
 }

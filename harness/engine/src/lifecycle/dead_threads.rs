@@ -52,6 +52,13 @@ impl Fleet {
             .take_if(|dead| dead.incarnation == incarnation && now <= dead.time + EXIT_PERIOD);
     }
 
+    /// Forgets the death of a thread at or after `since`.
+    pub(super) fn forget_dead_thread_since(&mut self, since: Time, node: usize) {
+        self.nodes[node]
+            .dead_thread
+            .take_if(|dead| dead.time >= since);
+    }
+
     /// Records the deaths as violations. Only the end of the run shows which processes lived on.
     pub(crate) fn report_dead_threads(&self, cx: &mut Context) {
         for (node, state) in self.nodes.iter().enumerate() {

@@ -70,6 +70,7 @@ impl Fleet {
     /// Prevents any further restart of the node.
     pub(crate) fn keep_down(&mut self, node: usize, cx: &mut Context) {
         self.process_mut(node).stays_down = true;
+        self.nodes[node].is_replaceable = false;
         cx.emit(Effect::NodeLost { node });
     }
 

@@ -90,8 +90,8 @@ pub(crate) struct Fleet {
     fatal_failure: Option<FatalFailure>,
 
     exits: Vec<NodeExit>,
-    /// The node and the reason of each [`WriteOff`].
-    write_offs: Vec<(usize, Breakdown)>,
+    /// The write-offs, in order. Those of nodes that are still down lack their last line.
+    write_offs: Vec<WriteOff>,
     queued_bytes: u64,
     restarts: u64,
 }
@@ -332,7 +332,7 @@ impl Fleet {
         self.is_initialized(ProcessId::of_node(node))
     }
 
-    /// Returns `true` if the node will never be up again.
+    /// Returns `true` if the node is down for good. Only a [write-off](WriteOff) can be undone.
     pub(crate) fn is_lost(&self, node: usize) -> bool {
         self.process(node).stays_down || self.process(node).has_failed()
     }

@@ -195,6 +195,8 @@ pub(super) struct NodeState {
     pub damaged_since: Option<Time>,
     /// The last line of the node's log since then.
     pub last_line: Option<String>,
+    /// `true` if the node stays down only because it was written off.
+    pub is_replaceable: bool,
 
     /// `true` if the node has ever had a socket that a peer could reach, or that reached for one.
     pub has_peer_sockets: bool,

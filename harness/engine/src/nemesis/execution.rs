@@ -91,14 +91,11 @@ impl Nemesis {
     /// Starts the activation with this `index`, unless it finds no targets. `due` is the scheduled
     /// time of the start, which precedes `now` if a live run is late.
     fn start(&mut self, now: Time, due: Time, index: usize, target: &mut Target, cx: &mut Context) {
+        if let Some(command) = self.inspection(index, target.fleet) {
+            return cx.output(command);
+        }
         if let Err(reason) = self.bind(now, index, target.fleet) {
-            // Each activation notes its own error, but only the first explains the fault.
-            let record = &mut self.activations[index].record;
-            self.states[record.index]
-                .binding_error
-                .get_or_insert(reason.clone());
-            record.notes.push(FaultNote::Unfired { reason });
-            return;
+            return self.note_unbound(index, reason);
         }
 
         let record = &mut self.activations[index].record;
@@ -130,6 +127,16 @@ impl Nemesis {
                 }
             }
         }
+    }
+
+    /// Records the `reason` why the activation with this `index` has no targets.
+    pub(super) fn note_unbound(&mut self, index: usize, reason: String) {
+        // Each activation notes its own error, but only the first explains the fault.
+        let record = &mut self.activations[index].record;
+        self.states[record.index]
+            .binding_error
+            .get_or_insert(reason.clone());
+        record.notes.push(FaultNote::Unfired { reason });
     }
 
     /// Ends the activation of an instantaneous fault, which has no end step.

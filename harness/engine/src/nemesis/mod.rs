@@ -9,6 +9,7 @@
 //! | `execution` | starts and ends activations |
 //! | `triggers` | evaluates `on` and `until` |
 //! | `targets` | resolves dynamic names |
+//! | `victim` | chooses the node that random corruptions strike |
 //! | `matching` | selects the messages for `match`, `skip` and `count` |
 //! | `processes` | kills, pauses and skews nodes |
 //! | `disk_errors` | makes disk calls fail |
@@ -34,6 +35,7 @@ mod processes;
 mod record;
 mod targets;
 mod triggers;
+mod victim;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -143,6 +145,8 @@ pub(crate) struct Nemesis {
     watches: Vec<Watch>,
     interests: Interests,
     senders: Senders,
+    /// The node that `corruption-victim` stands for, once a corruption has chosen one.
+    victim: Option<usize>,
     operator: Operator,
     /// The nodes that have made a disk call, if the schedule has a `disk` trigger.
     disk_users: BTreeSet<usize>,
@@ -196,6 +200,7 @@ impl Nemesis {
             watches: Vec::new(),
             interests: Interests::new(schedule, senders.has_groups()),
             senders,
+            victim: None,
             disk_users: BTreeSet::new(),
             failing_disks: BTreeMap::new(),
             seed: config.seed,

@@ -66,6 +66,14 @@ impl Nemesis {
                 // A node is affected only once one of its calls fails.
                 ProcessFault::DiskError(_) => {}
             }
+
+            // A wipe has an effect even on a node that was already down, if it ends its write-off.
+            if fleet.bring_back_if_wiped(now, node, cx) {
+                let name = self.cluster.nodes[node].as_str();
+                let notes = &mut self.activations[index].record.notes;
+                notes.retain(|note| !note.spares(name));
+                self.mark_affected(index, node);
+            }
         }
     }
 

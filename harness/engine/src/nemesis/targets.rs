@@ -45,7 +45,10 @@ impl Senders {
                     groups.insert(group.clone(), state);
                 }
                 Reference::Busiest => activity = Some(Activity::new(nodes)),
-                Reference::Sender | Reference::Receiver | Reference::Fault(_) => {}
+                Reference::Sender
+                | Reference::Receiver
+                | Reference::Victim
+                | Reference::Fault(_) => {}
             }
         }
         Senders { groups, activity }
@@ -142,6 +145,7 @@ impl Nemesis {
                 .activity
                 .as_ref()
                 .and_then(|activity| activity.busiest(now)),
+            Reference::Victim => self.victim.map(|node| Endpoint(node as u32)),
             Reference::LastSent { group, .. } => self.senders.groups[group].last_sender,
             Reference::Fault(name) => match self.targets.get(name) {
                 Some(targets) => return targets.clone(),

@@ -12,7 +12,7 @@ use swelkie_engine::{
 };
 use swelkie_faults::Participants;
 use swelkie_network::Latency;
-use swelkie_protocol::{NodeId, Seed, Time};
+use swelkie_protocol::{Damage, FileChange, Intact, NodeId, Seed, Suitability, Time};
 use swelkie_workloads::registry;
 
 /// A message that a node receives.
@@ -161,11 +161,33 @@ pub(crate) fn run_with_late_timers(
     timer_delay: Duration,
     react: impl FnMut(&Delivery) -> Reaction,
 ) -> Run {
+    drive(config, timer_delay, |_, _| Err(Intact::NoData), react)
+}
+
+/// How well the files of a node suit a corruption at some time.
+type Files = fn(Time, usize) -> Result<Suitability, Intact>;
+
+/// Like [`run`], for nodes that have these `files`.
+pub(crate) fn run_with_files(
+    config: Config,
+    files: Files,
+    react: impl FnMut(&Delivery) -> Reaction,
+) -> Run {
+    drive(config, Duration::ZERO, files, react)
+}
+
+fn drive(
+    config: Config,
+    timer_delay: Duration,
+    files: Files,
+    react: impl FnMut(&Delivery) -> Reaction,
+) -> Run {
     let mut engine = Engine::new(config);
     let mut driver = Driver {
         incarnations: engine.directory().processes().map(|_| 0).collect(),
         inputs: VecDeque::from([Input::Deadline]),
         now: Time::ZERO,
+        files,
         react,
     };
     let mut commands = Vec::new();
@@ -195,6 +217,7 @@ struct Driver<F> {
     incarnations: Vec<u32>,
     inputs: VecDeque<Input>,
     now: Time,
+    files: Files,
     react: F,
 }
 
@@ -207,6 +230,27 @@ impl<F: FnMut(&Delivery) -> Reaction> Driver<F> {
                 self.report(id.process, ProcessInput::Started);
             }
             Output::Kill { process, .. } => self.exit(process, Exit::Signal(9)),
+            Output::Inspect {
+                ref nodes, fault, ..
+            } => {
+                let nodes = nodes.iter();
+                let findings = nodes
+                    .map(|&node| (node, (self.files)(self.now, node)))
+                    .collect();
+                self.inputs.push_back(Input::Inspected { fault, findings });
+            }
+            Output::Corrupt { process, fault, .. } => {
+                let node = directory
+                    .kind(process)
+                    .node()
+                    .expect("only nodes have files");
+                let result = (self.files)(self.now, node).map(|_| Damage {
+                    file: "log".to_owned(),
+                    offset: 0,
+                    change: FileChange::Truncate { bytes: 1 },
+                });
+                self.report(process, ProcessInput::Corrupted { fault, result });
+            }
             Output::Deliver {
                 process,
                 ref src,

@@ -1,6 +1,7 @@
 //! Tests of the engine through its interface to drivers, with scripted nodes in virtual time.
 
 mod clients;
+mod corruption;
 mod driver;
 mod exits;
 mod faults;

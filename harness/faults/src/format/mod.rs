@@ -38,7 +38,7 @@ pub use drift::Drift;
 pub use group::{DynamicGroupTable, GroupValue};
 pub(crate) use selection::Selector;
 pub use selection::{NameList, Selection, SendersByReceiver, Sides};
-pub use values::{OneOrMany, Spanned};
+pub use values::{OneOrMany, Spanned, SyncedKeyword, SyncedValue};
 
 /// Returns the JSON Schema (draft 2020-12) of a schedule file.
 #[must_use]
@@ -189,13 +189,15 @@ pub struct FaultTable {
     pub offset: Option<i64>,
     /// The mask of the bits that `flip` inverts. By default, one random bit.
     pub bits: Option<NonZeroU8>,
-    /// If true, only data before the file's last synced write is damaged, as by random faults.
-    pub synced: Option<bool>,
+    /// If true, only data before the file's last synced write is damaged. With "preferred", as in
+    /// random faults, data before the last write to a file that was never synced is the fallback.
+    pub synced: Option<SyncedValue>,
     /// The request of an operator, such as `{ type = "add-node", node = "n3" }`. By default, one of
     /// the actions that the nodes list in `init_ok`.
     pub request: Option<Request>,
     /// Selects nodes, or their links: by name, by group, or with a keyword for a random choice.
-    /// `sender`, `receiver`, `busiest` and the name of another fault are resolved at the start.
+    /// `sender`, `receiver`, `busiest`, `corruption-victim` and the name of another fault are resolved
+    /// at the start.
     #[schemars(transform = suggest_keywords, transform = suggest_dynamic_names)]
     pub targets: Option<Spanned<NameList>>,
     /// Selects the links between two sets of endpoints, in both directions.

@@ -8,6 +8,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::de::value::SeqAccessDeserializer;
 use serde::de::{self, IntoDeserializer as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
+use swelkie_protocol::Synced;
 use swelkie_protocol::diagnostic::Span;
 
 /// A value with its location in the file: a [`toml::Spanned`] that implements [`JsonSchema`].
@@ -59,6 +60,46 @@ impl<T: JsonSchema> JsonSchema for Spanned<T> {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         generator.subschema_for::<T>()
+    }
+}
+
+/// `true`, `false` or `"preferred"`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = r#"expected `true`, `false` or "preferred""#)]
+#[schemars(inline)]
+pub enum SyncedValue {
+    /// Whether the data must have been synced.
+    Required(bool),
+    /// Synced data if there is any.
+    Keyword(SyncedKeyword),
+}
+
+/// The string that `synced` accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub enum SyncedKeyword {
+    /// Falls back to a file that was never synced.
+    Preferred,
+}
+
+impl From<SyncedValue> for Synced {
+    fn from(value: SyncedValue) -> Synced {
+        match value {
+            SyncedValue::Required(false) => Synced::Ignored,
+            SyncedValue::Required(true) => Synced::Required,
+            SyncedValue::Keyword(SyncedKeyword::Preferred) => Synced::Preferred,
+        }
+    }
+}
+
+impl From<Synced> for SyncedValue {
+    fn from(synced: Synced) -> SyncedValue {
+        match synced {
+            Synced::Ignored => SyncedValue::Required(false),
+            Synced::Required => SyncedValue::Required(true),
+            Synced::Preferred => SyncedValue::Keyword(SyncedKeyword::Preferred),
+        }
     }
 }
 

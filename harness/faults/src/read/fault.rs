@@ -6,7 +6,7 @@ use swelkie_network::LinkFault;
 use swelkie_protocol::diagnostic::{Diagnostic, Span};
 use swelkie_protocol::text::alternatives;
 use swelkie_protocol::units::HumanDuration;
-use swelkie_protocol::{CallPhase, Corruption, DamageMode, DiskError, FallibleCall};
+use swelkie_protocol::{CallPhase, Corruption, DamageMode, DiskError, FallibleCall, Synced};
 
 use super::selection;
 use crate::diagnostics::{error_at, require_positive};
@@ -222,7 +222,7 @@ fn read_corruption(table: &FaultTable) -> Result<ProcessFault, Diagnostic> {
         file: table.file.clone(),
         offset: table.offset,
         bits: table.bits,
-        synced: table.synced.unwrap_or(false),
+        synced: table.synced.map(Synced::from).unwrap_or_default(),
     }))
 }
 

@@ -11,7 +11,7 @@
 //! In a short run these gaps often yield no fault, or none that heals in time. One fault is then
 //! placed in the middle of the run: see [`Timing::ensure_full_cycle`].
 //!
-//! All corruptions of a run strike the same node: see [`Resolver::draw_victim`].
+//! All corruptions of a run strike the same node: see [`Reference::Victim`].
 //!
 //! A kill at a random time rarely lands inside a short sequence of disk calls. Most kills and power
 //! failures therefore wait for a crash point: see [`draw_crash_point`].
@@ -28,7 +28,7 @@ use swelkie_protocol::{CallPhase, CrashPoint, Rng, Seed};
 use super::Resolver;
 use crate::action::Action;
 use crate::cluster::Participants;
-use crate::dynamic::Members;
+use crate::dynamic::{DynamicTargets, Members, Reference};
 use crate::entries::RandomFaults;
 use crate::keyword::{Keyword, choose, choose_side};
 use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
@@ -54,13 +54,6 @@ impl Resolver<'_> {
         for &kind in &section.kinds {
             self.expand_random_kind(section, kind, options, seed);
         }
-    }
-
-    /// Draws the node whose files random faults damage. No restart undoes such damage, and a single
-    /// node remains a minority whatever an operator does to the membership.
-    fn draw_victim(&self, run_seed: Seed) -> Vec<usize> {
-        let rng = &mut run_seed.fork("victim");
-        choose(Keyword::One, self.cluster.nodes.len(), rng)
     }
 
     /// Adds the faults of one `kind`. Warns instead if there are too few nodes or too little time.
@@ -95,10 +88,7 @@ impl Resolver<'_> {
 
             let name = self.next_name(&name_prefix, &mut last_number);
             let mut rng = seed.fork(&(index + 1).to_string());
-            let mut action = self.draw_action(section, kind, &keywords, &mut rng);
-            if let (FaultKind::Corrupt, Action::Process { nodes, .. }) = (kind, &mut action) {
-                *nodes = self.draw_victim(run_seed);
-            }
+            let action = self.draw_action(section, kind, &keywords, &mut rng);
             let fault = self.draw_fault(name, slot, action, options, &mut rng);
             self.faults.push(fault);
         }
@@ -109,7 +99,7 @@ impl Resolver<'_> {
         &self,
         name: String,
         slot: &TimeSlot,
-        action: Action,
+        mut action: Action,
         options: &RandomOptions,
         rng: &mut Rng,
     ) -> Fault {
@@ -118,10 +108,19 @@ impl Resolver<'_> {
             // A late start also delays the end, which must stay well ahead of the next start.
             reactive.on = draw_crash_point(&action, slot.gap_after / 2, self.cluster, rng);
         }
-        // The membership may leave an operator nothing to ask for, and a node may have synced nothing.
+        // The membership may leave an operator nothing to ask for, and the nodes may have no files.
         let kind = action.kind();
         reactive.optional =
             reactive.on.is_some() || matches!(kind, FaultKind::Operator | FaultKind::Corrupt);
+
+        // A keyword limits only the number of targets, and every usable one allows a single node.
+        if let (FaultKind::Corrupt, Action::Process { nodes, .. }) = (kind, &mut action) {
+            nodes.clear();
+            reactive.targets = Some(DynamicTargets::Targets(Members {
+                fixed: self.cluster.empty_set(),
+                dynamic: vec![Reference::Victim],
+            }));
+        }
 
         Fault::new(
             name,

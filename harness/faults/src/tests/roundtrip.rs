@@ -229,6 +229,7 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
             FaultKind::Corrupt if forever => {
                 "file = 'wal/*.log'\noffset = -3\nbits = 0x81\nsynced = true\n".to_owned()
             }
+            FaultKind::Corrupt => "synced = 'preferred'\n".to_owned(),
             FaultKind::DiskError if forever => {
                 format!("error = 'enospc'\ncall = 'sync'\nprobability = '{percent}'\n")
             }

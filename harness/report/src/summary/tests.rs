@@ -70,6 +70,7 @@ pub(crate) fn valid() -> Report {
         warnings: Vec::new(),
         metrics,
         faults: Vec::new(),
+        ineffective_kinds: std::collections::BTreeMap::new(),
         milestones: Milestones {
             end: Time(20_500 * MS),
             ..Milestones::default()

@@ -137,6 +137,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
 
     report.assertions = outcome.assertions.outcomes().cloned().collect();
     report.links = check::links(&outcome);
+    report.ineffective_kinds = check::ineffective_kinds(&outcome, &resolved.requirements);
     report.milestones = outcome.milestones;
     report.faults = outcome.faults;
     report.run.events = execution.events;

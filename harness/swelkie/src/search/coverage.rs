@@ -1,22 +1,24 @@
 //! The statistics of a hunt, which say how much the absence of findings means.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::node_assertions::Kind;
-use swelkie_faults::FaultKind;
+use swelkie_faults::{FaultKind, Origin};
 use swelkie_protocol::Time;
 use swelkie_report::warnings::Warnings;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
+
+use super::profile::Profile;
 
 /// What the runs of a hunt covered.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Coverage {
     /// The number of completed runs.
     pub runs: u64,
-    /// The number of completed runs that injected a fault, or that were undecided before they could.
+    /// The number of completed runs that tried a fault, or that were undecided before they could.
     pub runs_with_faults: u64,
     /// The number of runs with a single kill or partition that were planned, but not completed.
     pub missing_single_runs: u64,
@@ -26,12 +28,81 @@ pub struct Coverage {
     pub run_time: Duration,
     /// The number of faults that had an effect, by kind.
     pub faults: BTreeMap<FaultKind, u64>,
+    /// The kinds of fault that the user has asked for, and those that the runs have tested.
+    pub kinds: KindCoverage,
     /// Each `sometimes` assertion, and whether it was true in any run.
     pub sometimes: BTreeMap<String, bool>,
     /// `true` if the nodes reported any assertion.
     pub has_assertions: bool,
     /// The warnings of all runs.
     pub warnings: Warnings,
+}
+
+/// The kinds of fault that a hunt has tested, or has failed to test.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct KindCoverage {
+    /// The kinds of `--nemesis`, and of the `[random]` table in the user's schedule.
+    named: BTreeSet<FaultKind>,
+    /// The kinds that tested something in some run.
+    tested: BTreeSet<FaultKind>,
+    /// For each kind that tested nothing in some run, the reason in the first such run.
+    reasons: BTreeMap<FaultKind, String>,
+}
+
+impl KindCoverage {
+    /// Returns the kinds that the user has named but no run has tested, each with the reason as a
+    /// lowercase clause. A reason may contain unescaped text from nodes.
+    #[must_use]
+    pub fn missing(&self) -> Vec<(FaultKind, &str)> {
+        let missing = self.named.difference(&self.tested);
+        missing
+            .map(|kind| {
+                let reason = self.reasons.get(kind).map(String::as_str);
+                (*kind, reason.unwrap_or("no run started such a fault"))
+            })
+            .collect()
+    }
+
+    /// Returns `true` if runs have tried `kind`, and it tested nothing in any of them.
+    #[must_use]
+    pub fn is_ineffective(&self, kind: FaultKind) -> bool {
+        self.reasons.contains_key(&kind) && !self.tested.contains(&kind)
+    }
+
+    /// Records that the user has named the `kinds`, for nodes with this `profile`.
+    pub(super) fn require(&mut self, kinds: &[FaultKind], profile: &Profile) {
+        self.named.extend(kinds);
+
+        // No run of such nodes is drawn with an operator, so none can give the reason.
+        if profile.actions.is_empty() {
+            let reason = "the nodes list no `actions` in `init_ok`".to_owned();
+            self.reasons.entry(FaultKind::Operator).or_insert(reason);
+        }
+    }
+
+    fn record(&mut self, report: &Report) {
+        for fault in &report.faults {
+            let kind = fault.scope.action;
+            // The run's own `--nemesis` has the kinds that the hunt has drawn.
+            if fault.origin == Origin::Random && !report.spec.nemesis().contains(&kind) {
+                self.named.insert(kind);
+            }
+
+            if let Some(reason) = report.ineffective_kinds.get(&kind) {
+                self.reasons.entry(kind).or_insert_with(|| reason.clone());
+            } else if fault.start.is_some() && fault.origin != Origin::MajorityPhase {
+                self.tested.insert(kind);
+            }
+        }
+    }
+
+    fn merge(&mut self, other: &KindCoverage) {
+        self.named.extend(&other.named);
+        self.tested.extend(&other.tested);
+        for (&kind, reason) in &other.reasons {
+            self.reasons.entry(kind).or_insert_with(|| reason.clone());
+        }
+    }
 }
 
 /// The runs of a hunt that had no verdict.
@@ -63,6 +134,7 @@ impl Coverage {
         self.record_verdict(report);
         self.run_time += report.milestones.end - Time::ZERO;
         self.warnings.merge(&Warnings::from_report(report));
+        self.kinds.record(report);
 
         for fault in report.faults.iter().filter(|fault| fault.affected > 0) {
             *self.faults.entry(fault.scope.action).or_default() += 1;
@@ -85,6 +157,7 @@ impl Coverage {
         self.run_time += other.run_time;
         self.has_assertions |= other.has_assertions;
         self.warnings.merge(&other.warnings);
+        self.kinds.merge(&other.kinds);
 
         let undecided = &mut self.undecided;
         undecided.runs += other.undecided.runs;
@@ -113,7 +186,7 @@ impl Coverage {
         );
         if is_decided {
             let has_started_fault = report.faults.iter().any(|fault| fault.start.is_some());
-            if has_started_fault {
+            if has_started_fault || !report.ineffective_kinds.is_empty() {
                 self.runs_with_faults += 1;
             }
             return;

@@ -24,7 +24,7 @@ mod shrink;
 mod swarm;
 mod trial;
 
-pub use coverage::{Coverage, Undecided};
+pub use coverage::{Coverage, KindCoverage, Undecided};
 pub use hunt::{
     Finding, Hazard, Hunt, HuntError, HuntOptions, HuntReport, Reproduction, create_hunt_directory,
     hunt,

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng};
+use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng, Suitability};
 
 use crate::{
     ClosedStreams, CpuLimit, DiskEvent, DiskSettings, Exit, Load, LostWrites, Nondeterminism,
@@ -498,6 +498,22 @@ impl Tracer {
     ) -> io::Result<Result<Damage, Intact>> {
         match self.disks.get_mut(directory) {
             Some(disk) => disk.corrupt(corruption, rng),
+            None => Ok(Err(Intact::NoMatch(Vec::new()))),
+        }
+    }
+
+    /// Returns how well the files of a [tracked](DiskSettings::tracks_unsynced) data directory suit
+    /// `corruption`, or the reason why none qualifies. The node may be running.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be read.
+    pub fn inspect(
+        &mut self,
+        directory: &Path,
+        corruption: &Corruption,
+    ) -> io::Result<Result<Suitability, Intact>> {
+        match self.disks.get_mut(directory) {
+            Some(disk) => disk.inspect(corruption),
             None => Ok(Err(Intact::NoMatch(Vec::new()))),
         }
     }

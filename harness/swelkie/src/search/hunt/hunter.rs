@@ -187,13 +187,13 @@ impl<'a> Hunter<'a> {
 
     /// Returns `false` for a warning about faults that the hunt has drawn, which the user cannot
     /// change. The coverage shows their effect.
-    fn concerns_user(&self, warning: WarningKind, stage: Stage) -> bool {
+    fn concerns_user(&self, warning: WarningKind) -> bool {
         let given = &self.swarm.given;
-        let tests_named_kind = given.nemesis.is_some() && matches!(stage, Stage::Single(_));
         match warning {
             WarningKind::Schedule => given.faults.is_some() || given.nemesis.is_some(),
-            WarningKind::IneffectiveFaults => given.faults.is_some() || tests_named_kind,
-            WarningKind::UnstartedFaults | WarningKind::UntestedRecovery => given.faults.is_some(),
+            WarningKind::IneffectiveFaults
+            | WarningKind::UnstartedFaults
+            | WarningKind::UntestedRecovery => given.faults.is_some(),
             // Other runs have the fault, unless it is an action that the nodes do not list.
             WarningKind::MissingFault => {
                 let mut actions = self.swarm.profile.actions.iter();
@@ -251,7 +251,7 @@ impl<'a> Hunter<'a> {
         let (mut report, failures) = self.settle(&spec, self.event_limit(&spec), watcher)?;
         report
             .warnings
-            .retain(|warning| self.concerns_user(warning.kind, stage));
+            .retain(|warning| self.concerns_user(warning.kind));
         info!(seed = run.seed, pattern, events = report.run.events.total, result = ?report.headline, "drawn run finished");
 
         if failures.is_empty() {

@@ -178,6 +178,7 @@ impl Hunt {
         let available = budget.map(Budget::remaining);
         let (runs, mut tally) = self.search(swarm, available, start.elapsed(), observer);
         tally.coverage.missing_single_runs = self.single_runs().saturating_sub(tally.single_runs);
+        tally.coverage.kinds.require(self.spec.nemesis(), &profile);
         let is_budget_too_short = self.has_too_few_runs(swarm, &runs, &tally);
         let mut report = HuntReport {
             findings: Vec::new(),
@@ -516,6 +517,7 @@ impl HuntReport {
         let is_error_or_interrupt = status > ExitStatus::Failure;
         let tested_too_little = self.coverage.runs == 0
             || self.coverage.is_mostly_undecided()
+            || !self.coverage.kinds.missing().is_empty()
             || self.is_budget_too_short;
 
         if is_error_or_interrupt {
@@ -539,6 +541,9 @@ impl HuntReport {
             return;
         }
         if self.findings.is_empty() {
+            if let Some((kind, reason)) = self.coverage.kinds.missing().first() {
+                panic!("the hunt is inconclusive: `{kind}` tested nothing: {reason}");
+            }
             let first_problem = self.runs.iter().find(|run| !run.passed());
             let reason = first_problem.map_or("too few runs finished", RunResult::description);
             panic!("the hunt is inconclusive: {reason}");

@@ -9,10 +9,10 @@ use std::ops::Range;
 
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
-use swelkie_faults::FaultKind;
 use swelkie_faults::format::{FaultTable, NameList, Selection, TriggerTable};
+use swelkie_faults::{FaultKind, Reference, victim_rank};
 use swelkie_protocol::units::{HumanDuration, Percentage};
-use swelkie_protocol::{CrashPoint, DiskError, FallibleCall, Rng};
+use swelkie_protocol::{CrashPoint, DiskError, FallibleCall, Rng, Seed, Synced};
 
 use super::mix::Mix;
 use super::random::{log_uniform, pick, round_time};
@@ -47,6 +47,8 @@ const ALL_NODES: &str = "nodes";
 /// The run that faults are drawn for.
 pub(super) struct DiskFaults<'a> {
     pub rng: &'a mut Rng,
+    /// The seed of the run.
+    pub seed: Seed,
     pub nodes: &'a [String],
     /// The time scale.
     pub scale: f64,
@@ -88,9 +90,11 @@ impl DiskFaults<'_> {
     /// Healthy nodes usually hide the damage. With the outages, the node is all that two consecutive
     /// quorums have in common, so the cluster depends on what it remembers.
     fn corruptions(&mut self, outage: Option<FaultKind>) -> Vec<FaultTable> {
+        // The first outage precedes the choice of the victim, so the outages spare the node that is
+        // chosen if all have something to damage.
         let mut nodes = self.nodes.to_vec();
-        nodes.shuffle(self.rng);
-        let (victim, others) = nodes.split_first().expect("a cluster has a node");
+        nodes.sort_by_key(|node| victim_rank(self.seed, node));
+        let others = &nodes[1..];
         let count = log_uniform(self.rng, CORRUPTIONS.start, CORRUPTIONS.end) as usize;
 
         let mut faults = Vec::new();
@@ -101,8 +105,8 @@ impl DiskFaults<'_> {
             let at = start + period * self.rng.random_range(0.4..0.7);
             faults.push(FaultTable {
                 at: Some(HumanDuration(round_time(at)).into()),
-                synced: Some(true),
-                ..self.fault(FaultKind::Corrupt, victim, CRASH_SCALES)
+                synced: Some(Synced::Preferred.into()),
+                ..self.fault(FaultKind::Corrupt, Reference::Victim.name(), CRASH_SCALES)
             });
 
             let Some(kind) = outage else {
@@ -196,8 +200,6 @@ impl DiskFaults<'_> {
             probability: Some(Percentage(pick(self.rng, &ERROR_PROBABILITIES))),
             error: Some(error),
             call: Some(call),
-            // For nodes that have not been seen to use a disk, the run warns if no call fails.
-            optional: Some(self.has_disk),
             ..self.fault(FaultKind::DiskError, &node, ERROR_SCALES)
         }
     }
@@ -246,23 +248,44 @@ impl DiskFaults<'_> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use swelkie_protocol::Seed;
-
     use super::*;
 
-    fn draw(mix: &Mix, has_disk: bool) -> Vec<FaultTable> {
+    fn draw(mix: &Mix) -> Vec<FaultTable> {
         let mut faults = Vec::new();
         for seed in 0..20 {
             let disk = DiskFaults {
                 rng: &mut Seed(seed).rng(),
+                seed: Seed(seed),
                 nodes: &["n0".to_owned()],
                 scale: 0.2,
                 end: 10.0,
-                has_disk,
+                has_disk: true,
             };
             faults.extend(disk.draw(mix));
         }
         faults
+    }
+
+    #[test]
+    fn outages_around_corruptions_spare_the_likely_victim() {
+        let nodes = ["n0", "n1", "n2"].map(str::to_owned);
+        for seed in (0..10).map(Seed) {
+            let mut disk = DiskFaults {
+                rng: &mut seed.rng(),
+                seed,
+                nodes: &nodes,
+                scale: 0.2,
+                end: 10.0,
+                has_disk: true,
+            };
+            let first = nodes.iter().min_by_key(|node| victim_rank(seed, node));
+            for fault in disk.corruptions(Some(FaultKind::Kill)) {
+                let is_corruption = *fault.kind.get_ref() == FaultKind::Corrupt;
+                let is_only = |name: &str| fault.targets == Some(NameList::from([name]).into());
+                assert_eq!(is_only("corruption-victim"), is_corruption);
+                assert!(!is_only(first.unwrap()));
+            }
+        }
     }
 
     #[test]
@@ -272,26 +295,11 @@ mod tests {
             maintenance_crash: Some(FaultKind::Kill),
             ..Mix::default()
         };
-        for fault in draw(&mix, true) {
+        for fault in draw(&mix) {
             assert_eq!(*fault.kind.get_ref(), FaultKind::Kill);
             let on = fault.on.as_ref().unwrap().get_ref();
             points.insert((on.disk.unwrap().to_string(), on.completed.is_some()));
         }
         assert_eq!(points.len(), 2 * MAINTENANCE_CALLS.len());
-    }
-
-    #[test]
-    fn nodes_without_a_disk_get_only_disk_errors_that_warn() {
-        let mix = Mix {
-            series: vec![FaultKind::Kill],
-            conditions: vec![FaultKind::DiskError],
-            ..Mix::default()
-        };
-        let faults = draw(&mix, false);
-        assert!(!faults.is_empty());
-        for fault in faults {
-            assert_eq!(*fault.kind.get_ref(), FaultKind::DiskError);
-            assert_eq!(fault.optional, Some(false));
-        }
     }
 }

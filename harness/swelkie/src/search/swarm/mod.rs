@@ -237,7 +237,7 @@ impl Swarm<'_> {
             spec.nemesis = Some(kinds.clone());
             spec.nemesis_interval = Some(self.draw_nemesis_interval(rng));
         } else {
-            let mut builder = ScheduleBuilder::new(rng, setting);
+            let mut builder = ScheduleBuilder::new(rng, Seed(seed), setting);
             for fault in extra_faults {
                 builder.include(fault);
             }

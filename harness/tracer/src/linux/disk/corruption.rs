@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   │ earlier syncs          │ last sync │ unsynced │ preallocated │
-//!   │◄─ Corruption::synced ─►│
+//!   │◄── Synced::Required ──►│
 //!   │◄──────────────────── data ───────────────────►│
 //! ```
 //!
@@ -20,11 +20,13 @@ use std::path::{Path, PathBuf};
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 use rangemap::RangeSet;
-use swelkie_protocol::{Corruption, Damage, DamageMode, FileChange, Intact, Rng};
+use swelkie_protocol::{
+    Corruption, Damage, DamageMode, FileChange, Intact, Rng, Suitability, Synced,
+};
 
 use super::contents::Contents;
 use super::model::FileId;
-use super::{Disk, tree};
+use super::{Disk, Inode, tree};
 
 /// The size of the blocks that [`DamageMode::Zero`] erases.
 const BLOCK: u64 = 4096;
@@ -42,10 +44,32 @@ pub(super) struct RecentWrites {
     /// The changes of the latest sync that had any.
     last_synced: RangeSet<u64>,
     unsynced: RangeSet<u64>,
+    /// The part that the latest call has written.
+    last_write: Range<u64>,
+    /// The parts that calls have written, and that the latest call has not.
+    earlier_writes: RangeSet<u64>,
 }
 
 impl RecentWrites {
+    /// Records that a call has written `range`.
     pub(super) fn record_write(&mut self, range: Range<u64>) {
+        if range.is_empty() {
+            return;
+        }
+        self.record_change(range.clone());
+
+        // The order of the calls matters only until the first sync.
+        if self.last_synced.is_empty() {
+            let previous = std::mem::replace(&mut self.last_write, range.clone());
+            if !previous.is_empty() {
+                self.earlier_writes.insert(previous);
+            }
+            self.earlier_writes.remove(range);
+        }
+    }
+
+    /// Records that `range` has changed at some time since the last sync.
+    pub(super) fn record_change(&mut self, range: Range<u64>) {
         if !range.is_empty() {
             self.unsynced.insert(range);
         }
@@ -70,6 +94,28 @@ impl RecentWrites {
         let earlier = recent.gaps(&whole);
         earlier.flat_map(|gap| data_in(contents, &gap)).collect()
     }
+
+    /// Returns the parts of `contents` that precede the last write, if the file was never synced.
+    ///
+    /// Data that no recorded call has written is left out. It may have been synced before a power
+    /// failure, which erases the records.
+    fn never_synced_data(&self, contents: &Contents) -> RangeSet<u64> {
+        if !self.last_synced.is_empty() || data_in(contents, &self.last_write).is_empty() {
+            return RangeSet::new();
+        }
+        let earlier = self.earlier_writes.iter();
+        earlier.flat_map(|range| data_in(contents, range)).collect()
+    }
+}
+
+/// A file that a corruption can damage.
+struct Target {
+    id: FileId,
+    path: PathBuf,
+    contents: Contents,
+    /// The offsets that qualify, of which there is at least one.
+    positions: RangeSet<u64>,
+    suitability: Suitability,
 }
 
 impl Disk {
@@ -80,56 +126,123 @@ impl Disk {
         rng: &mut Rng,
     ) -> io::Result<Result<Damage, Intact>> {
         self.record_entries()?;
-        let (mut matching, others): (Vec<_>, Vec<_>) =
+        let mut files = match self.matching_files(corruption) {
+            Ok(files) => files,
+            Err(reason) => return Ok(Err(reason)),
+        };
+
+        // Each file is equally likely, or a small one with a vote would hardly ever be damaged.
+        files.shuffle(rng);
+        let target = match self.find_target(corruption, files)? {
+            Ok(target) => target,
+            Err(reason) => return Ok(Err(reason)),
+        };
+
+        let file = tree::open_below(&self.directory, &target.path, tree::open_writable)?;
+        let offset = draw_offset(&target.positions, &target.contents, rng);
+        let change = damage(&file, &target.contents, corruption, offset, rng)?;
+
+        // The kernel may write a file back at any time. Here it has, so that no later power
+        // failure undoes the damage.
+        self.model.sync(target.id);
+        tree::refresh_contents(&file, self.model.durable_mut(target.id))?;
+        Ok(Ok(Damage {
+            file: target.path.to_string_lossy().into(),
+            offset,
+            change,
+        }))
+    }
+
+    /// Returns how well the files suit `corruption`, or the reason why none qualifies. Changes no
+    /// file, so the node may be running.
+    pub(crate) fn inspect(
+        &mut self,
+        corruption: &Corruption,
+    ) -> io::Result<Result<Suitability, Intact>> {
+        let target = match self.matching_files(corruption) {
+            Ok(files) => self.find_target(corruption, files)?,
+            Err(reason) => Err(reason),
+        };
+        Ok(target.map(|target| target.suitability))
+    }
+
+    /// Returns the files that the glob of `corruption` selects, if there are any.
+    fn matching_files(&self, corruption: &Corruption) -> Result<Vec<(FileId, PathBuf)>, Intact> {
+        let (matching, others): (Vec<_>, Vec<_>) =
             self.named_files().into_iter().partition(|(_, path)| {
                 let glob = corruption.file.as_ref();
                 glob.is_none_or(|glob| glob.matches(&path.to_string_lossy()))
             });
         if matching.is_empty() {
             let paths = others.iter().map(|(_, path)| path.to_string_lossy().into());
-            return Ok(Err(Intact::NoMatch(paths.collect())));
+            return Err(Intact::NoMatch(paths.collect()));
         }
+        Ok(matching)
+    }
 
-        // Each file is equally likely, or a small one with a vote would hardly ever be damaged. A
-        // database may come with a thousand files that it never reads, so those are tried last.
-        matching.shuffle(rng);
-        matching.sort_by_key(|(id, path)| self.is_untouched(*id, path));
+    /// Returns the first of the most suitable `files`, or the reason why none qualifies.
+    fn find_target(
+        &mut self,
+        corruption: &Corruption,
+        mut files: Vec<(FileId, PathBuf)>,
+    ) -> io::Result<Result<Target, Intact>> {
+        // A database may come with a thousand files that it never reads, so those are tried last.
+        files.sort_by_key(|(id, path)| self.is_untouched(*id, path));
 
+        let mut fallback = None;
         let mut reason = Intact::NoData;
-        for (id, path) in matching {
-            let file = tree::open_below(&self.directory, &path, tree::open_writable)?;
+        for (id, path) in files {
+            let file = match tree::open_below(&self.directory, &path, tree::open) {
+                // A running node may be in the middle of a call that removes the file.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                result => result?,
+            };
             let mut contents = self.model.durable_mut(id).clone();
             for range in tree::refresh_contents(&file, &mut contents)? {
-                self.recent.entry(id).or_default().record_write(range);
+                self.recent.entry(id).or_default().record_change(range);
             }
 
             let mut positions = positions(corruption, &contents);
-            if corruption.synced && !positions.is_empty() {
-                reason = Intact::NotSynced;
-                let settled = self
-                    .recent
-                    .get(&id)
-                    .map(|each| each.settled_data(&contents));
-                positions = &positions & &settled.unwrap_or_default();
+            if positions.is_empty() {
+                continue;
+            }
+
+            let mut suitability = Suitability::Full;
+            if corruption.synced != Synced::Ignored {
+                reason = match corruption.synced {
+                    Synced::Preferred => Intact::OnlyLastWrites,
+                    _ => Intact::NotSynced,
+                };
+                let Some(recent) = self.recent.get(&id) else {
+                    continue;
+                };
+
+                // It is unknown which of the stores to a mapping was the last.
+                let is_tracked = !self.untracked.contains(&Inode::of(&file.metadata()?));
+                let mut allowed = recent.settled_data(&contents);
+                if allowed.is_empty() && corruption.synced == Synced::Preferred && is_tracked {
+                    suitability = Suitability::NeverSynced;
+                    allowed = recent.never_synced_data(&contents);
+                }
+                positions = &positions & &allowed;
             }
             if positions.is_empty() {
                 continue;
             }
 
-            let offset = draw_offset(&positions, &contents, rng);
-            let change = damage(&file, &contents, corruption, offset, rng)?;
-
-            // The kernel may write a file back at any time. Here it has, so that no later power
-            // failure undoes the damage.
-            self.model.sync(id);
-            tree::refresh_contents(&file, self.model.durable_mut(id))?;
-            return Ok(Ok(Damage {
-                file: path.to_string_lossy().into(),
-                offset,
-                change,
-            }));
+            let target = Target {
+                id,
+                path,
+                contents,
+                positions,
+                suitability,
+            };
+            if suitability == Suitability::Full {
+                return Ok(Ok(target));
+            }
+            fallback.get_or_insert(target);
         }
-        Ok(Err(reason))
+        Ok(fallback.ok_or(reason))
     }
 
     /// Returns `true` if the file is a part of the initial data, and has never been written.
@@ -301,7 +414,7 @@ mod tests {
 
     fn synced() -> Corruption {
         Corruption {
-            synced: true,
+            synced: Synced::Required,
             ..Corruption::default()
         }
     }
@@ -354,6 +467,82 @@ mod tests {
         assert_eq!(damaged_offsets(&synced(), write_log), [0, 1, 2]);
     }
 
+    fn preferred() -> Corruption {
+        Corruption {
+            synced: Synced::Preferred,
+            ..Corruption::default()
+        }
+    }
+
+    #[test]
+    fn file_that_was_never_synced_is_damaged_before_its_last_write() {
+        fn append(fixture: &mut Fixture) {
+            for (offset, bytes) in [(0, b"ab"), (2, b"cd"), (4, b"ef")] {
+                fixture.write(offset, bytes);
+            }
+        }
+        assert_eq!(damaged_offsets(&preferred(), append), [0, 1, 2, 3]);
+
+        let mut fixture = Fixture::new();
+        append(&mut fixture);
+        assert_eq!(fixture.corrupt(&synced(), 1), Err(Intact::NotSynced));
+        let finding = fixture.disk.inspect(&preferred()).unwrap();
+        assert_eq!(finding, Ok(Suitability::NeverSynced));
+        assert_eq!(fixture.contents(), b"abcdef");
+    }
+
+    #[test]
+    fn synced_data_is_preferred_to_a_file_that_was_never_synced() {
+        let offsets = damaged_offsets(&preferred(), |fixture| {
+            write_log(fixture);
+            let path = fixture.directory.path().join("base");
+            let other = tree::open_writable(&path).unwrap();
+            for offset in 0..3 {
+                other.write_all_at(b"x", offset).unwrap();
+                let range = offset..offset + 1;
+                fixture.disk.record_write(&other, range).unwrap();
+            }
+        });
+        assert_eq!(offsets, [0, 1, 2]);
+    }
+
+    #[test]
+    fn fallback_spares_what_may_be_the_last_record() {
+        let histories: [fn(&mut Fixture); 4] = [
+            // Only the first record has been synced.
+            |fixture| {
+                fixture.write(0, b"a");
+                fixture.sync();
+                fixture.write(1, b"b");
+                fixture.write(2, b"c");
+            },
+            // The only record has been replaced.
+            |fixture| {
+                fixture.write(0, b"a");
+                fixture.write(0, b"b");
+            },
+            // The last record has been removed.
+            |fixture| {
+                fixture.write(0, b"a");
+                fixture.write(1, b"b");
+                fixture.log.set_len(1).unwrap();
+            },
+            // The order of the stores to a mapping is unknown.
+            |fixture| {
+                fixture.write(0, b"a");
+                fixture.write(1, b"b");
+                let metadata = fixture.log.metadata().unwrap();
+                fixture.disk.record_untracked(&metadata);
+            },
+        ];
+        for (index, prepare) in histories.into_iter().enumerate() {
+            let mut fixture = Fixture::new();
+            prepare(&mut fixture);
+            let result = fixture.corrupt(&preferred(), 1);
+            assert_eq!(result, Err(Intact::OnlyLastWrites), "{index}");
+        }
+    }
+
     #[test]
     fn stores_to_a_mapping_count_as_writes() {
         let offsets = damaged_offsets(&synced(), |fixture| {
@@ -389,7 +578,7 @@ mod tests {
                 file: Some(FileGlob::exact("log")),
                 offset: Some(offset),
                 bits: NonZeroU8::new(0x20),
-                synced: false,
+                synced: Synced::Ignored,
             };
             let result = fixture.corrupt(&corruption, 1);
             result.map(|damage| (damage.to_string(), fixture.contents()))

@@ -86,7 +86,7 @@ impl Disk {
             self.unverified.insert(id);
         } else {
             for range in tree::refresh_contents(file, durable)? {
-                self.recent.entry(id).or_default().record_write(range);
+                self.recent.entry(id).or_default().record_change(range);
             }
             self.unverified.remove(&id);
         }

@@ -16,7 +16,7 @@ use rand::seq::IndexedRandom as _;
 use swelkie_faults::format::{Document, FaultTable, NameList, Selection, Spanned, TriggerTable};
 use swelkie_faults::{FaultKind, ScheduleSpec};
 use swelkie_protocol::units::HumanDuration;
-use swelkie_protocol::{CrashPoint, Rng};
+use swelkie_protocol::{CrashPoint, Rng, Seed};
 
 use super::SMALL_CLUSTER;
 use super::disk::DiskFaults;
@@ -160,6 +160,8 @@ pub(super) struct Setting<'a> {
 /// A schedule that is being drawn.
 pub(super) struct ScheduleBuilder<'a> {
     rng: &'a mut Rng,
+    /// The seed of the run.
+    seed: Seed,
     run: Setting<'a>,
     /// The time by which timed faults have ended. The remaining operations observe the damage.
     end: f64,
@@ -167,9 +169,10 @@ pub(super) struct ScheduleBuilder<'a> {
 }
 
 impl<'a> ScheduleBuilder<'a> {
-    pub(super) fn new(rng: &'a mut Rng, run: Setting<'a>) -> ScheduleBuilder<'a> {
+    pub(super) fn new(rng: &'a mut Rng, seed: Seed, run: Setting<'a>) -> ScheduleBuilder<'a> {
         ScheduleBuilder {
             rng,
+            seed,
             end: run.time_limit - (4.0 * run.scale).min(run.time_limit / 3.0),
             run,
             faults: Vec::new(),
@@ -234,6 +237,7 @@ impl<'a> ScheduleBuilder<'a> {
     fn add_disk_faults(&mut self, mix: &Mix) {
         let disk = DiskFaults {
             rng: self.rng,
+            seed: self.seed,
             nodes: self.run.nodes,
             scale: self.run.scale,
             end: self.end,
