@@ -1,10 +1,10 @@
 //! Reports the files that `corrupt` faults have damaged, and what became of their nodes.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
-use swelkie_checkers::{Anomaly, Class, Crash, History, Nanos, Outcome, Value, Verdict};
+use swelkie_checkers::{Anomaly, Class, Crash, History, Verdict};
 use swelkie_engine::{FaultNote, FinishedRun};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::{excerpt, list, short, strip_colors};
@@ -23,14 +23,14 @@ const MAX_LINE: usize = 300;
 ///
 /// The workload's checker decides that, from a history in which the other nodes are not held to it.
 pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
-    let lost = write_offs(run);
+    let lost: BTreeSet<usize> = run.write_offs.iter().map(|each| each.node).collect();
     if lost.is_empty() {
         return None;
     }
-    let names: Vec<&str> = lost.keys().map(|&node| run.nodes[node].as_str()).collect();
+    let names: Vec<&str> = lost.iter().map(|&node| run.nodes[node].as_str()).collect();
     let names = list(&names, MAX_LISTED);
 
-    let mut history = without_answers(run, &lost);
+    let mut history = without_answers(run);
     if run.workload.has_regressed(&history) {
         return None;
     }
@@ -47,9 +47,11 @@ pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
 
     // Nodes of which a majority must suffice have to route around the others.
     let topology = run.topology.as_ref().filter(|_| run.majority.is_none())?;
-    let stopped = lost
+    let stopped = run
+        .write_offs
         .iter()
-        .filter_map(|(&node, &until)| (until == Nanos::MAX).then_some(node))
+        .filter(|each| each.replaced.is_none())
+        .map(|each| each.node)
         .collect();
     final_state::add_cut_off_values(&mut history, topology, &stopped);
     if !has_converged(run, &history) {
@@ -64,40 +66,20 @@ pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
     Some(Circumstance::new(CircumstanceKind::NoPath, WHOLE_RUN, text).with_help(help))
 }
 
-/// Returns the nodes that were written off, each with the time until which it was corrupted.
-fn write_offs(run: &FinishedRun) -> BTreeMap<usize, Nanos> {
-    let mut lost = BTreeMap::new();
-    // The periods of one node are in order.
-    for circumstance in &run.circumstances {
-        if circumstance.kind == CircumstanceKind::Corrupted
-            && let Some(node) = circumstance.node
-            && run.write_offs.iter().any(|each| each.node == node)
-        {
-            lost.insert(node, *circumstance.period.end());
-        }
-    }
-    lost
-}
-
-/// Returns the history without the acknowledgments and the reads of the `lost` nodes.
-fn without_answers(run: &FinishedRun, lost: &BTreeMap<usize, Nanos>) -> History {
+/// Returns the history without the acknowledgments and the reads of the nodes that were written off.
+fn without_answers(run: &FinishedRun) -> History {
     let mut history = run.history.clone();
-    for operation in &mut history.operations {
-        let until = lost.get(&operation.node);
-        if operation.outcome != Outcome::Ok || until.is_none_or(|&end| operation.invoked > end) {
-            continue;
+    history.make_indeterminate(|operation| {
+        if !run.write_offs.iter().any(|each| each.includes(operation)) {
+            return false;
         }
-
         // A read that consumes stays. An indeterminate dequeue would explain the loss of any item.
         let invocation = Invocation {
             f: operation.f,
             input: operation.input.clone(),
         };
-        if run.workload.role(operation).writes() || run.workload.is_read_only(&invocation) {
-            operation.outcome = Outcome::Info;
-            operation.output = Value::Nothing;
-        }
-    }
+        run.workload.role(operation).writes() || run.workload.is_read_only(&invocation)
+    });
     history
 }
 
@@ -148,13 +130,20 @@ pub(super) fn warnings(run: &FinishedRun) -> Vec<Warning> {
             run.nodes[write_off.node], write_off.breakdown
         );
         // The last line of a stack trace says little.
-        let exit = run.exits.iter().rfind(|exit| exit.node == write_off.node);
+        let exit = run.exits.iter().rfind(|exit| {
+            exit.node == write_off.node && write_off.replaced.is_none_or(|time| exit.time <= time)
+        });
         if let Some(crash @ Crash::Location { .. }) =
             exit.and_then(|exit| exit.report.crash.as_ref())
         {
             let _ = write!(text, " ({})", short(crash.to_string()));
         }
-        text += ", so it counts as down for good";
+        match write_off.replaced {
+            Some(time) => {
+                let _ = write!(text, ", so it was down until it was wiped at {time}");
+            }
+            None => text += ", so it counts as down for good",
+        }
         if let Some(line) = &write_off.last_line {
             let line = excerpt(strip_colors(line).trim(), MAX_LINE);
             let _ = write!(text, "; its last log line: {line}");

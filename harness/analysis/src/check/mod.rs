@@ -57,6 +57,7 @@ use ruling::Ruling;
 
 pub use headline::headline;
 pub use violations::Strictness;
+pub use warnings::ineffective_kinds;
 
 /// The requirements on a run in addition to those of its workload.
 #[derive(Clone, Debug, Default)]

@@ -45,7 +45,7 @@ From a suite file, a hunt takes the options of [defaults] or of the only test, e
 load, faults and times.
 
 Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
-verdict or the budget was too short, 130 or 143 interrupted.";
+verdict, a named kind had no effect, or the budget was too short, 130 or 143 interrupted.";
 
 const NO_TRACER: &str = "programs cannot be simulated on this platform, so this hunt runs them \
 live; that is slower, and a finding may not reproduce every time\n\

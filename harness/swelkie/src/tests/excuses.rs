@@ -64,6 +64,7 @@ fn judge(
         node: 1,
         breakdown: Breakdown::NotReady,
         last_line: None,
+        replaced: None,
     });
 
     let analyze = |_: &_| JournalAnalysis::default();

@@ -231,13 +231,13 @@ impl<'a> Hunter<'a> {
 
     /// Returns `false` for a warning about faults that the hunt has drawn, which the user cannot
     /// change. The coverage shows their effect.
-    fn concerns_user(&self, warning: WarningKind, stage: Stage) -> bool {
+    fn concerns_user(&self, warning: WarningKind) -> bool {
         let given = &self.swarm.given;
-        let tests_named_kind = given.nemesis.is_some() && matches!(stage, Stage::Single(_));
         match warning {
             WarningKind::Schedule => given.faults.is_some() || given.nemesis.is_some(),
-            WarningKind::IneffectiveFaults => given.faults.is_some() || tests_named_kind,
-            WarningKind::UnstartedFaults | WarningKind::UntestedRecovery => given.faults.is_some(),
+            WarningKind::IneffectiveFaults
+            | WarningKind::UnstartedFaults
+            | WarningKind::UntestedRecovery => given.faults.is_some(),
             // Other runs have the fault, unless it is an action that the nodes do not list.
             WarningKind::MissingFault => {
                 let mut actions = self.swarm.profile.actions.iter();
@@ -327,7 +327,7 @@ impl<'a> Hunter<'a> {
             self.harness,
             watcher,
         )?);
-        self.filter_warnings(&mut first, stage);
+        self.filter_warnings(&mut first);
 
         let suspicion = Suspicion::of(&first);
         let is_known =
@@ -356,7 +356,7 @@ impl<'a> Hunter<'a> {
         }
 
         let (mut report, mut failures) = result.expect("what is known stays known");
-        self.filter_warnings(&mut report, stage);
+        self.filter_warnings(&mut report);
         log(&report);
         if !failures.is_empty() {
             let spec = as_judged(spec, &report);
@@ -372,9 +372,9 @@ impl<'a> Hunter<'a> {
         Ok((report, CompletedRun { suspicion, settled }))
     }
 
-    fn filter_warnings(&self, report: &mut Report, stage: Stage) {
+    fn filter_warnings(&self, report: &mut Report) {
         let warnings = &mut report.warnings;
-        warnings.retain(|warning| self.concerns_user(warning.kind, stage));
+        warnings.retain(|warning| self.concerns_user(warning.kind));
     }
 
     /// Returns the signal that cancels the confirmation of a failure. Until the hunt has a finding,

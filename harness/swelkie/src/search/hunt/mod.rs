@@ -180,6 +180,7 @@ impl Hunt {
         let available = budget.map(Budget::remaining);
         let (runs, mut tally) = self.search(swarm, available, start.elapsed(), observer);
         tally.coverage.missing_single_runs = self.single_runs().saturating_sub(tally.single_runs);
+        tally.coverage.kinds.require(self.spec.nemesis(), &profile);
         let is_budget_too_short = self.has_too_few_runs(swarm, &runs, &tally);
         let mut report = HuntReport {
             findings: Vec::new(),
@@ -534,6 +535,7 @@ impl HuntReport {
         let is_error_or_interrupt = status > ExitStatus::Failure;
         let tested_too_little = self.coverage.runs == 0
             || self.coverage.is_mostly_undecided()
+            || !self.coverage.kinds.missing().is_empty()
             || self.is_budget_too_short;
 
         if is_error_or_interrupt {
@@ -559,6 +561,9 @@ impl HuntReport {
         if self.findings.is_empty() {
             if let Some(key) = self.unconfirmed.first() {
                 panic!("the hunt is inconclusive: it had no time to confirm {key}");
+            }
+            if let Some((kind, reason)) = self.coverage.kinds.missing().first() {
+                panic!("the hunt is inconclusive: `{kind}` tested nothing: {reason}");
             }
             let first_problem = self.runs.iter().find(|run| !run.passed());
             let reason = first_problem.map_or("too few runs finished", RunResult::description);
