@@ -1,4 +1,4 @@
-//! The HTML pages of suites, sweeps and comparisons: the results table, then the failed tests.
+//! The HTML pages of suites, sweeps and comparisons: the results table, then the runs.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,6 +12,7 @@ use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 
 use crate::page::{self, Badge, Fact, Page, PageKind, safe_line};
+use crate::render::REPORT;
 use crate::summary::{Detail, wrapped_summary};
 
 /// The column at which the summary of a run is wrapped.
@@ -41,6 +42,8 @@ pub struct SuiteSummary<'a> {
     pub notes: Vec<&'static str>,
     /// The tests with a failed run.
     pub failed: Vec<FailedTest<'a>>,
+    /// The tests with a run that passed.
+    pub passed: Vec<PassedTest<'a>>,
     /// One line for each test with skipped runs.
     pub skipped: Vec<String>,
     /// The aggregated warnings of all tests.
@@ -61,12 +64,30 @@ pub struct FailedTest<'a> {
     pub run_count: u64,
 }
 
-/// A run that did not meet its expectation, or could not be executed.
-pub struct FailedRun<'a> {
+/// A test with at least one run that passed.
+pub struct PassedTest<'a> {
+    /// The name of the test.
+    pub name: &'a str,
+    /// The first runs that passed.
+    pub runs: Vec<ListedRun<'a>>,
+    /// The number of all runs that passed.
+    pub run_count: u64,
+}
+
+/// A run that the page links to.
+pub struct ListedRun<'a> {
     /// The name of the run within its test, such as `seed 7`.
     pub name: String,
-    /// The reason for the failure, in one sentence.
+    /// The outcome in one sentence.
     pub description: &'a str,
+    /// The directory of the run, if it was stored.
+    pub directory: Option<&'a Path>,
+}
+
+/// A run that did not meet its expectation, or could not be executed.
+pub struct FailedRun<'a> {
+    /// The name, the reason for the failure, and the directory.
+    pub listed: ListedRun<'a>,
     /// The command that reproduces the run.
     pub command: &'a str,
     /// The report, if the run was executed.
@@ -83,6 +104,7 @@ impl SuiteSummary<'_> {
             @for (index, test) in self.failed.iter().enumerate() {
                 (test.section(index + 1, store))
             }
+            (self.passed_section(store))
             (list_section("skipped", "Skipped", &self.skipped))
             (page::warnings(&self.warnings))
         };
@@ -106,6 +128,25 @@ impl SuiteSummary<'_> {
             (page::warnings(&self.warnings))
         };
         self.frame(PageKind::Comparison, body)
+    }
+
+    fn passed_section(&self, store: &Path) -> Markup {
+        if self.passed.is_empty() {
+            return html! {};
+        }
+
+        let mut runs = self.passed.iter().flat_map(|test| &test.runs);
+        let lacks_reports = runs.any(|run| run.file_url(store, REPORT).is_none());
+        let content = html! {
+            @for test in &self.passed { (test.list(store)) }
+            @if lacks_reports {
+                p.muted {
+                    "A run without a report links to its results.json. To keep all reports, pass "
+                    code { "--keep all" } "."
+                }
+            }
+        };
+        page::section("passed", "Passed runs", content)
     }
 
     fn frame(&self, kind: PageKind, body: Markup) -> Page {
@@ -177,12 +218,12 @@ impl FailedTest<'_> {
             p { (safe_line(&self.description)) }
             @if let Some(rate) = &self.failure_rate { p.muted { "Failure rate: " (rate) } }
             @if let Some((first, further)) = self.runs.split_first() {
-                p { (first.link(store)) }
+                p { (first.listed.link(store)) }
                 (first.evidence())
                 @if !further.is_empty() {
                     details {
                         summary { "Further failed runs" }
-                        ul { @for run in further { li { (run.link(store)) } } }
+                        ul { @for run in further { li { (run.listed.link(store)) } } }
                         @if unlisted > 0 { p.muted { (grouped(unlisted)) " more are not listed." } }
                     }
                 }
@@ -193,13 +234,41 @@ impl FailedTest<'_> {
     }
 }
 
-impl FailedRun<'_> {
-    /// Renders the name of the run as a link to its report, followed by the reason for its failure.
+impl PassedTest<'_> {
+    /// Renders the name of the test and its runs. Several runs are collapsed.
+    fn list(&self, store: &Path) -> Markup {
+        let name = safe_line(self.name);
+        if let [run] = &self.runs[..] {
+            return html! { p { strong { (name) } ", " (run.link(store)) } };
+        }
+
+        let unlisted = self.run_count - self.runs.len() as u64;
+        html! {
+            details {
+                summary { strong { (name) } ", " (grouped(self.run_count)) " runs" }
+                ul { @for run in &self.runs { li { (run.link(store)) } } }
+                @if unlisted > 0 { p.muted { (grouped(unlisted)) " more are not listed." } }
+            }
+        }
+    }
+}
+
+impl ListedRun<'_> {
+    /// Renders the name of the run as a link, followed by its outcome. The link leads to the run's
+    /// report, or else to its results, which are always kept.
     fn link(&self, store: &Path) -> Markup {
-        let url = self.report.and_then(|report| page::run_url(store, report));
+        let url = self
+            .file_url(store, REPORT)
+            .or_else(|| self.file_url(store, "results.json"));
         html! { a href=[url] { (self.name) } ": " (safe_line(self.description)) }
     }
 
+    fn file_url(&self, store: &Path, name: &str) -> Option<String> {
+        page::file_url(store, &self.directory?.join(name))
+    }
+}
+
+impl FailedRun<'_> {
     /// Renders what `swelkie test` prints for the run.
     fn evidence(&self) -> Markup {
         let Some(report) = self.report else {

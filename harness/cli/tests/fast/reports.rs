@@ -94,23 +94,15 @@ fn report_shows_each_verdict() {
 }
 
 #[test]
-fn anomalies_link_to_their_time() {
+fn causes_link_to_their_anomalies() {
     let run = flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     let report = run.report();
     let html = render_report(&run).html;
-    let mut linked = 0;
-    for anomaly in &report.anomalies {
-        let (Some(time), Some(value)) = (anomaly.time, &anomaly.value) else {
-            continue;
-        };
-        let button = format!(
-            "data-time=\"{time}\" data-node=\"{}\" data-value=\"{value}\"",
-            anomaly.node_name.as_deref().unwrap_or_default()
-        );
-        assert!(html.contains(&button), "{button}");
-        linked += 1;
+    assert!(report.anomalies.len() > 1, "the run should lose values");
+    for index in 0..report.anomalies.len() {
+        assert!(html.contains(&format!("href=\"#anomaly-{index}\"")));
+        assert!(html.contains(&format!("id=\"anomaly-{index}\"")));
     }
-    assert!(linked > 0, "the run should have lost a value");
 }
 
 #[test]

@@ -688,3 +688,39 @@ fn joint_name_selects_both_challenges() {
     let out = crate::common::text(&output.stdout);
     assert!(out.contains(name) && !out.contains("efficient"), "{out}");
 }
+
+#[test]
+fn page_links_to_each_run() {
+    let directory = suite(
+        r#"
+        [defaults]
+        workload = "broadcast"
+        sim = true
+        time-limit = "1s"
+        builtin = "flood"
+
+        [[test]]
+        name = "discarded"
+
+        [[test]]
+        name = "kept"
+        keep = "all"
+
+        [[test]]
+        name = "failed"
+        builtin = "broken-never-gossip"
+        "#,
+    );
+    let (status, stdout, stderr) = swelkie(directory.path(), &["suite", "ci.toml", "--seed", "1"]);
+    assert_eq!(status, 1, "{stdout}{stderr}");
+
+    let page = directory.path().join("store/suite/ci-1/report.html");
+    let html = std::fs::read_to_string(&page).unwrap();
+    let mut files = Vec::new();
+    for rest in html.split("href=\"../").skip(1) {
+        let (url, _) = rest.split_once('"').unwrap();
+        assert!(page.with_file_name("..").join(url).is_file(), "{url}");
+        files.push(url.rsplit('/').next().unwrap());
+    }
+    assert_eq!(files, ["report.html", "results.json", "report.html"]);
+}

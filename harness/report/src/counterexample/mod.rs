@@ -17,7 +17,7 @@ use swelkie_checkers::{Anomaly, Outcome};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::text::printable;
 use swelkie_protocol::units::timestamp;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Cause, Report};
 
 use crate::summary::safe;
 
@@ -46,16 +46,37 @@ impl<'a> From<&'a Report> for Cluster<'a> {
 
 /// The content of a figure.
 struct Parts {
-    heading: String,
     explanation: Markup,
     body: Markup,
+}
+
+/// Returns the escaped heading of `anomaly`, such as `Stale read on n2`. Returns `None` if the
+/// anomaly has no counterexample.
+pub(crate) fn heading(anomaly: &Anomaly, cluster: Cluster) -> Option<String> {
+    match anomaly.counterexample.as_deref()? {
+        Counterexample::Register(register) => {
+            let offender = caption::find(register, register.offender)?;
+            Some(caption::heading(register, offender, cluster))
+        }
+        Counterexample::Transactions(group) => Some(transactions::heading(&anomaly.kind, group)),
+    }
+}
+
+/// Returns the [`heading`] of the first anomaly of `cause`.
+pub(crate) fn cause_heading(
+    cause: &Cause,
+    anomalies: &[Anomaly],
+    cluster: Cluster,
+) -> Option<String> {
+    heading(anomalies.get(*cause.anomalies.first()?)?, cluster)
 }
 
 /// Renders the counterexample of `anomaly`, followed by the checker's text in a collapsed block.
 /// Returns `None` if the anomaly has no counterexample.
 pub(crate) fn figure(anomaly: &Anomaly, cluster: Cluster) -> Option<Markup> {
+    let heading = heading(anomaly, cluster)?;
     let parts = match anomaly.counterexample.as_deref()? {
-        Counterexample::Register(register) => timeline::render(register, cluster)?,
+        Counterexample::Register(register) => timeline::render(register, &heading, cluster)?,
         Counterexample::Transactions(group) => transactions::render(anomaly, group),
     };
     let (sentence, rows) = anomaly.text.split_once('\n').unwrap_or((&anomaly.text, ""));
@@ -63,7 +84,7 @@ pub(crate) fn figure(anomaly: &Anomaly, cluster: Cluster) -> Option<Markup> {
     Some(html! {
         figure.counterexample {
             figcaption {
-                h3 { (parts.heading) }
+                h3 { (heading) }
                 " " span.tag { (safe(anomaly.kind.as_str())) }
                 p { (parts.explanation) }
             }

@@ -49,9 +49,8 @@ const MAX_FAULT_CHARS: usize = 36;
 const MAX_STATE_CHARS: usize = 32;
 
 /// Renders the caption, the drawing and its legend. Returns `None` if the offender is not listed.
-pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
+pub(super) fn render(register: &Register, heading: &str, cluster: Cluster) -> Option<Parts> {
     let offender = caption::find(register, register.offender)?;
-    let heading = caption::heading(register, offender, cluster);
 
     // Keep the faults closest to the offender, then sort them by start as `assign_rows` requires.
     let mut faults = overlapping_faults_closest_first(register, offender, cluster);
@@ -61,10 +60,10 @@ pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
 
     let timeline = Timeline::new(register, faults, cluster);
     let body = html! {
-        div.lanes {
+        div.lanes style={ "--height: " (timeline.height()) "px" } {
             (timeline.lane_names())
             div.pan.from-end tabindex="0" role="region" aria-label="Timeline" {
-                (timeline.drawing(&heading))
+                (timeline.drawing(heading))
             }
         }
         (timeline.legend())
@@ -77,11 +76,7 @@ pub(super) fn render(register: &Register, cluster: Cluster) -> Option<Parts> {
     };
 
     let explanation = caption::explanation(register, offender);
-    Some(Parts {
-        heading,
-        explanation,
-        body,
-    })
+    Some(Parts { explanation, body })
 }
 
 /// Returns `true` if the operations were checked against a user's model.
@@ -455,13 +450,15 @@ impl<'a> Timeline<'a> {
         };
         names.push(last_lane.to_owned());
 
-        let width = names.iter().map(|name| padded_width(name)).max();
+        let widths = names.iter().map(|name| padded_width(name));
+        let width = widths.max().unwrap_or_default();
         let offender_lane = self
             .lanes
             .iter()
             .position(|lane| lane.iter().any(|&index| self.is_offender(index)));
         html! {
-            svg.lane-names width=[width] height=(self.height()) {
+            svg.lane-names width=(width) height=(self.height())
+                viewBox={ "0 0 " (width) " " (self.height()) } {
                 @for (lane, name) in names.iter().enumerate() {
                     @let blamed = offender_lane == Some(lane);
                     text.offender[blamed] x="0" y=(self.top(lane) + LANE_HEIGHT / 2) { (name) }

@@ -40,7 +40,6 @@ pub(super) fn render(anomaly: &Anomaly, group: &Transactions) -> Parts {
     };
 
     Parts {
-        heading: heading(&anomaly.kind, group),
         explanation: html! { (safe(explanation)) },
         body,
     }
@@ -72,7 +71,7 @@ fn case(cycle: &Cycle, group: &Transactions) -> Markup {
 }
 
 /// Returns a heading such as `Write cycle between T4 and T7` or `Lost update on key 3`.
-fn heading(kind: &AnomalyKind, group: &Transactions) -> String {
+pub(super) fn heading(kind: &AnomalyKind, group: &Transactions) -> String {
     let title = match title(kind) {
         Some(title) => title,
         None if group.cycles.is_empty() => "Anomaly",

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::{fs, io, panic, thread};
 
 use serde::Serialize;
-use swelkie_checkers::{Nanos, ValueId};
+use swelkie_checkers::assertion::{Assertion, Operand};
+use swelkie_checkers::{Metrics, Nanos, ValueId};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::timestamp;
@@ -62,6 +63,7 @@ struct Header<'a> {
     blocks: &'a [BlockRange],
     /// The id of the value that each anomaly refers to, if any.
     anomaly_values: Vec<Option<ValueId>>,
+    latency_limits: Vec<LatencyLimit>,
     omissions: &'a [String],
     end: Nanos,
     time_limit: Nanos,
@@ -75,6 +77,49 @@ struct Legend {
     functions: Vec<String>,
     propagation: Option<PropagationHeader>,
     topology: Option<GraphLayout>,
+}
+
+/// An upper bound on the time that values take to reach all nodes, which the run exceeded.
+#[derive(Serialize)]
+struct LatencyLimit {
+    /// The condition, as the user wrote it.
+    condition: String,
+    nanos: f64,
+    /// `true` if the time counts from a value's acknowledgment, and not from its invocation.
+    from_acknowledgment: bool,
+}
+
+fn missed_latency_limits(report: &Report) -> Vec<LatencyLimit> {
+    let conditions = report.spec.assertions().iter();
+    conditions
+        .filter_map(|text| missed_latency_limit(&text.parse().ok()?, report))
+        .collect()
+}
+
+fn missed_latency_limit(assertion: &Assertion, report: &Report) -> Option<LatencyLimit> {
+    let limit = assertion.limit();
+    let Operand::Time(nanos) = limit.operand() else {
+        return None;
+    };
+    if limit.is_lower_bound() || limit.holds_for(report.metrics.get(assertion.name())?) {
+        return None;
+    }
+
+    // The limit of one priority, such as `stable-latency.urgent.max`, does not apply to every value.
+    let (_workload, metric) = assertion.name().split_once('.')?;
+    let (distribution, quantile) = metric.rsplit_once('.')?;
+    let from_acknowledgment = match distribution {
+        "stable-latency" => true,
+        "propagation.time-to-all" => false,
+        _ => return None,
+    };
+    Metrics::QUANTILES
+        .contains(&quantile)
+        .then(|| LatencyLimit {
+            condition: assertion.to_string(),
+            nanos,
+            from_acknowledgment,
+        })
 }
 
 impl ReportData {
@@ -227,6 +272,7 @@ impl<'a> Records<'a> {
             operations: self.operations.all.len(),
             blocks: &self.blocks.ranges,
             anomaly_values: self.anomaly_values(),
+            latency_limits: missed_latency_limits(report),
             omissions,
             end: self.archive.end(&self.operations, &self.messages),
             time_limit: report.spec.time_limit().as_nanos() as Nanos,

@@ -6,15 +6,30 @@ use maud::{Markup, html};
 use swelkie_checkers::{Metric, Metrics};
 use swelkie_store::report::Report;
 
+use crate::page::safe_line;
 use crate::summary::{format_metric, metrics};
 
-/// Renders the key metrics, which are the same as in the terminal summary.
+/// Renders the numbers of the brief terminal summary.
+pub(crate) fn main_numbers(report: &Report) -> Markup {
+    html! { dl.numbers { (definitions(metrics::brief_facts(report))) } }
+}
+
+/// Renders the numbers of the full terminal summary.
 pub(crate) fn key_metrics(report: &Report) -> Markup {
-    let operations = metrics::operations(&report.metrics);
+    html! { dl.facts { (definitions(metrics::facts(report))) } }
+}
+
+fn definitions(facts: Vec<metrics::Fact>) -> Markup {
+    html! { @for (label, text) in facts { dt { (label) } dd { (safe_line(&text)) } } }
+}
+
+/// Renders the outcomes and latencies of each kind of operation.
+pub(crate) fn operations_table(all: &Metrics) -> Markup {
+    let operations = metrics::operations(all);
     html! {
         @if let Some((headings, rows)) = operations.split_first() {
             table {
-                thead { tr { @for head in headings { th scope="col" { (head) } } } }
+                thead { tr { @for (column, head) in headings.iter().enumerate() { th.number[column > 0] scope="col" { (head) } } } }
                 tbody {
                     @for row in rows {
                         tr {
@@ -24,9 +39,6 @@ pub(crate) fn key_metrics(report: &Report) -> Markup {
                     }
                 }
             }
-        }
-        dl.facts {
-            @for (label, text) in metrics::facts(report) { dt { (label) } dd { (text) } }
         }
     }
 }

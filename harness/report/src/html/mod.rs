@@ -19,6 +19,7 @@ mod bodies;
 mod columns;
 mod data;
 mod events;
+mod findings;
 mod index;
 mod messages;
 mod metrics;

@@ -1,130 +1,68 @@
 //! The HTML template of the report: the static content, and the containers that the script fills.
+//!
+//! ```text
+//!   ┌─────────────────────────────────────────────┐
+//!   │ verdict                                     │
+//!   ├──────────────┬──────────────────────────────┤
+//!   │ causes, or   │ tabs                         │
+//!   │ main numbers ├──────────────────────────────┤
+//!   ├──────────────┤ the current tab              │
+//!   │ details      │                              │
+//!   └──────────────┴──────────────────────────────┘
+//! ```
+//!
+//! Without the script, and in print, the same elements follow each other as a document.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use maud::{Markup, PreEscaped, html};
 use swelkie_analysis::causes::group_by_kind;
-use swelkie_checkers::{Anomaly, Metrics, Verdict};
+use swelkie_checkers::{Metrics, Verdict};
 use swelkie_engine::FaultRecord;
 use swelkie_engine::Rate;
-use swelkie_protocol::Time;
-use swelkie_protocol::text::{counted, excerpt, grouped, three_digits};
+use swelkie_protocol::text::{counted, grouped, three_digits};
 use swelkie_protocol::units::exact_duration;
-use swelkie_store::report::{Cause, MergedTrace, Report, ViolationReport};
+use swelkie_store::report::{MergedTrace, Report};
 
 use super::assets::ASSETS;
 use super::data::ReportData;
+use super::findings::{self, Findings};
 use super::metrics;
-use crate::advice;
-use crate::counterexample::{self, Cluster};
+use crate::counterexample::Cluster;
 use crate::page::{self, Additions, Badge, Fact, Page, PageKind, safe_line};
 use crate::show::timeline;
 use crate::summary::{describe_duration, format_fault_end};
 
-/// Longer names are not written to `data-*` attributes.
-const MAX_NAME_BYTES: usize = 200;
-
-/// The number of anomalies of one kind that are shown without being asked for.
-const MAX_OPEN_ANOMALIES: usize = 3;
 /// A table with more faults is collapsed.
 const MAX_OPEN_FAULTS: usize = 5;
 
-/// An interactive section, which the script fills.
-struct Section {
+/// A part of the report that fills the screen beside the causes.
+struct Tab {
     id: &'static str,
     title: &'static str,
-    description: &'static str,
+    content: Markup,
 }
 
-/// Whether a section shows its content when the page opens.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Disclosure {
-    Open,
-    Collapsed,
-}
-
-impl Section {
-    fn render(&self, disclosure: Disclosure) -> Markup {
-        let label = format!("{}-title", self.id);
-        html! {
-            section.interactive id=(self.id) aria-labelledby=(label) {
-                details open[disclosure == Disclosure::Open] {
-                    summary { h2 id=(label) { (self.title) } " " span.description { (self.description) } }
-                    div.plot {}
-                }
-            }
-        }
-    }
-
-    fn link(&self) -> Markup {
-        html! { a href={ "#" (self.id) } { (self.title) } }
+impl Tab {
+    fn new(id: &'static str, title: &'static str, content: Markup) -> Tab {
+        Tab { id, title, content }
     }
 }
-
-const DIAGRAM: Section = Section {
-    id: "diagram",
-    title: "Timeline",
-    description: "A space-time diagram of messages and log lines, and the list of all events.",
-};
-
-/// The script hides this section unless the workload has values that a node can lose.
-const FINAL_STATE: Section = Section {
-    id: "matrix",
-    title: "Final state",
-    description: "The values that each node had at the end of the run. Gaps are missing values.",
-};
-
-/// The sections that describe performance. They are collapsed if the run has a failure to explain.
-const STATISTICS: [Section; 6] = [
-    Section {
-        id: "propagation",
-        title: "Propagation",
-        description: "The time that each value took to reach all nodes.",
-    },
-    Section {
-        id: "operations",
-        title: "Operations",
-        description: "The operations of each client and their outcomes.",
-    },
-    Section {
-        id: "latency",
-        title: "Latency",
-        description: "Operation latency and throughput.",
-    },
-    Section {
-        id: "network",
-        title: "Network",
-        description: "Message rate, bandwidth, drops and messages in flight.",
-    },
-    Section {
-        id: "links",
-        title: "Links",
-        description: "Traffic between each pair of nodes.",
-    },
-    Section {
-        id: "topology",
-        title: "Topology",
-        description: "The nodes and their neighbors.",
-    },
-];
 
 /// Renders the complete HTML document.
 pub(super) fn render(report: &Report, data: &ReportData) -> String {
-    let statistics = if has_failure(report) {
-        Disclosure::Collapsed
-    } else {
-        Disclosure::Open
-    };
+    let tabs = tabs(report, data);
     let body = html! {
-        (Anomalies::of_run(report).section())
-        @if !has_failure(report) { (result_section(report)) }
-        (notes(report, data))
-        (flame_graph(report, data))
-        (DIAGRAM.render(Disclosure::Open))
-        (faults(&report.faults))
-        (FINAL_STATE.render(Disclosure::Open))
-        @if has_failure(report) { (result_section(report)) }
-        @for section in &STATISTICS { (section.render(statistics)) }
-        (metrics_section(&report.metrics))
+        aside {
+            div #summary { (summary(report, data)) }
+            div #details aria-live="polite" {}
+        }
+        nav.tabs aria-label="Views" {
+            @for tab in &tabs { a href={ "#" (tab.id) } { (tab.title) } }
+            button #whole-run type="button" { "Show the whole run" }
+        }
+        @for tab in &tabs {
+            section.tab id=(tab.id) aria-label=(tab.title) { h2 { (tab.title) } (tab.content) }
+        }
     };
 
     let page = Page {
@@ -132,7 +70,7 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
         badge: Some(Badge::for_run(report)),
         subject: format!("{} on {}", report.spec.workload(), report.spec.target()),
         headline: report.headline.clone(),
-        facts: run_facts(report, data),
+        facts: Vec::new(),
         body,
     };
     page.render_with(&Additions {
@@ -140,15 +78,86 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
             meta http-equiv="Content-Security-Policy" content=(ASSETS.policy);
             style { (PreEscaped(page::STYLE)) (PreEscaped(ASSETS.style)) }
         },
-        header: navigation(report),
-        end: html! {
-            footer {
-                p { "Generated by Swelkie " (safe_line(&report.run.swelkie)) " on " (safe_line(&report.run.host)) "." }
+        header: html! {
+            @if !report.run.command.is_empty() {
+                button #copy type="button" { "Copy reproduce command" }
             }
+            p #status role="status" {}
+            noscript {
+                p { "Diagrams and charts need JavaScript, which is disabled. The rest of the report works without it." }
+            }
+        },
+        end: html! {
             (embedded_data(data))
             script type="module" { (PreEscaped(&ASSETS.script)) }
         },
     })
+}
+
+/// Renders what stays in view beside every tab: the causes or else the main numbers, and any notes.
+fn summary(report: &Report, data: &ReportData) -> Markup {
+    let mut warnings: Vec<String> = report.warnings.iter().map(ToString::to_string).collect();
+    warnings.extend_from_slice(&report.run.render_errors);
+    let omissions = html! {
+        ul { @for sentence in &data.omissions { li { (safe_line(sentence)) } } }
+    };
+
+    html! {
+        @if report.anomalies.is_empty() {
+            (metrics::main_numbers(report))
+        } @else {
+            (Findings::of_run(report).causes())
+        }
+        (findings::violations(&report.violations))
+        (page::warnings(&warnings))
+        @if !data.omissions.is_empty() {
+            (page::collapsed_section("omissions", "Omitted from this report", omissions))
+        }
+    }
+}
+
+/// Returns the tabs. The script removes those for which it has nothing to draw.
+fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
+    let mut tabs = Vec::new();
+
+    // A valid run has no missing values to show, so its chart comes first.
+    let mut values = ["propagation", "matrix"];
+    if !report.anomalies.is_empty() {
+        values.reverse();
+        let evidence = Findings::of_run(report).evidence();
+        tabs.push(Tab::new("anomalies", "Anomaly", evidence));
+    }
+
+    let operations = html! {
+        (metrics::operations_table(&report.metrics))
+        (plots(&["latency", "clients"]))
+    };
+    tabs.extend([
+        Tab::new("timeline", "Timeline", plots(&["diagram"])),
+        Tab::new("values", "Values", plots(&values)),
+        Tab::new("operations", "Operations", operations),
+        Tab::new("network", "Network", plots(&["rates", "links", "topology"])),
+    ]);
+    if let Some(graph) = flame_graph(report, data) {
+        tabs.push(Tab::new("flame", "Flame graph", graph));
+    }
+
+    let run = html! {
+        (page::facts(&run_facts(report, data)))
+        (page::section("result", "Result", metrics::key_metrics(report)))
+        (faults(&report.faults))
+        (metrics_section(&report.metrics))
+        footer {
+            p { "Generated by Swelkie " (safe_line(&report.run.swelkie)) " on " (safe_line(&report.run.host)) "." }
+        }
+    };
+    tabs.push(Tab::new("run", "Run", run));
+    tabs
+}
+
+/// Renders the containers with these ids, which `assets/main.js` fills.
+fn plots(ids: &[&str]) -> Markup {
+    html! { @for id in ids { div.plot id=(id) {} } }
 }
 
 /// Renders the document for a checked history. It has no interactive sections, and no script.
@@ -158,14 +167,15 @@ pub(super) fn render_history(
     verdict: &Verdict,
     cluster: Cluster,
 ) -> String {
-    let anomalies = Anomalies {
-        all: &verdict.anomalies,
+    let findings = Findings {
+        anomalies: &verdict.anomalies,
         causes: &group_by_kind(&verdict.anomalies),
         cluster,
-        has_diagram: false,
     };
     let body = html! {
-        (anomalies.section())
+        @if !verdict.anomalies.is_empty() {
+            (page::section("anomalies", "Anomalies", findings.evidence()))
+        }
         (page::warnings(&verdict.warnings))
         (faults(cluster.faults))
         (metrics_section(&verdict.metrics))
@@ -189,46 +199,17 @@ fn metrics_section(all: &Metrics) -> Markup {
     page::collapsed_section("metrics", "All metrics", metrics::all_metrics(all))
 }
 
-fn result_section(report: &Report) -> Markup {
-    page::section("result", "Result", metrics::key_metrics(report))
-}
-
 /// Renders the profile of a run with `--trace flame`.
 ///
 /// The graph is embedded as an image, which runs no scripts, because the link works only next to
 /// the run's files.
-fn flame_graph(report: &Report, data: &ReportData) -> Markup {
-    let (Some(trace), Some(svg)) = (&report.run.trace, &data.flame_graph) else {
-        return html! {};
-    };
-    let content = html! {
+fn flame_graph(report: &Report, data: &ReportData) -> Option<Markup> {
+    let trace = report.run.trace.as_ref()?;
+    let svg = data.flame_graph.as_ref()?;
+    Some(html! {
         img src={ "data:image/svg+xml;base64," (BASE64_STANDARD.encode(svg)) } alt=(safe_line(&trace.description));
         p { "To zoom and search, open " a href=(MergedTrace::FILE_NAME) { (MergedTrace::FILE_NAME) } " from the run's directory." }
-    };
-    page::section("flame", "Flame graph", content)
-}
-
-/// Returns `true` if the reader's first question is what went wrong.
-fn has_failure(report: &Report) -> bool {
-    !report.anomalies.is_empty() || !report.violations.is_empty()
-}
-
-fn navigation(report: &Report) -> Markup {
-    html! {
-        nav.bar aria-label="Sections" {
-            @if !report.anomalies.is_empty() { a href="#anomalies" { "Anomalies" } }
-            @if !has_failure(report) { a href="#result" { "Result" } }
-            (DIAGRAM.link())
-            (FINAL_STATE.link())
-            @if has_failure(report) { a href="#result" { "Result" } }
-            @for section in &STATISTICS { (section.link()) }
-            a href="#metrics" { "All metrics" }
-        }
-        p #status role="status" {}
-        noscript {
-            p { "Diagrams and charts need JavaScript, which is disabled. The rest of the report works without it." }
-        }
-    }
+    })
 }
 
 /// Returns the parameters of a run, and how to reproduce it.
@@ -259,6 +240,7 @@ fn run_facts(report: &Report, data: &ReportData) -> Vec<Fact> {
         facts.push(Fact::new("client", client.to_string_lossy()));
     }
 
+    // The button in the header copies the first command.
     if !report.run.command.is_empty() {
         facts.push(Fact::command("reproduce", &report.run.command));
     }
@@ -302,193 +284,6 @@ fn describe_load(report: &Report) -> String {
     }
 }
 
-/// The anomalies of a run or of a checked history.
-struct Anomalies<'a> {
-    all: &'a [Anomaly],
-    causes: &'a [Cause],
-    cluster: Cluster<'a>,
-    /// `true` if the page has a message diagram that anomalies can link to.
-    has_diagram: bool,
-}
-
-impl<'a> Anomalies<'a> {
-    fn of_run(report: &'a Report) -> Anomalies<'a> {
-        Anomalies {
-            all: &report.anomalies,
-            causes: &report.causes,
-            cluster: report.into(),
-            has_diagram: true,
-        }
-    }
-
-    fn section(&self) -> Markup {
-        html! {
-            @if !self.all.is_empty() {
-                section #anomalies aria-labelledby="anomalies-title" {
-                    h2 #anomalies-title { "Anomalies" }
-                    @for cause in self.causes { (self.cause(cause)) }
-                }
-            }
-        }
-    }
-
-    /// Renders a cause and its anomalies.
-    fn cause(&self, cause: &Cause) -> Markup {
-        let (open, collapsed) = cause.anomalies.split_at(self.open_count(cause));
-
-        // The report lists only some anomalies, so `not_open` can exceed `collapsed.len()`.
-        let total: u64 = cause.cases.values().sum();
-        let not_open = total.saturating_sub(open.len() as u64);
-
-        html! {
-            div.cause.diagnosed[cause.text.is_some()] data-key=(safe_line(&cause.key)) {
-                @if let Some(text) = &cause.text { (diagnosis(cause, text, self.all)) }
-                // An open anomaly has its own button.
-                @if open.is_empty() { (self.first_jump_button(collapsed)) }
-                (self.list(open))
-                @if !collapsed.is_empty() {
-                    details {
-                        summary {
-                            @if open.is_empty() { "Individual anomalies" }
-                            @else { (grouped(not_open)) " more" }
-                        }
-                        (self.list(collapsed))
-                    }
-                }
-            }
-        }
-    }
-
-    /// Returns the number of anomalies of `cause` that are not collapsed. Drawings are large, so one
-    /// is enough. A diagnosis is more informative than the text of any anomaly.
-    fn open_count(&self, cause: &Cause) -> usize {
-        let first = cause
-            .anomalies
-            .first()
-            .and_then(|&index| self.all.get(index));
-        if first.is_some_and(|first| first.counterexample.is_some()) {
-            1
-        } else if cause.text.is_some() {
-            0
-        } else {
-            cause.anomalies.len().min(MAX_OPEN_ANOMALIES)
-        }
-    }
-
-    fn first_jump_button(&self, indices: &[usize]) -> Markup {
-        if let Some(&index) = indices.first()
-            && let Some(anomaly) = self.all.get(index)
-        {
-            return jump_button(index, anomaly);
-        }
-        html! {}
-    }
-
-    fn list(&self, indices: &[usize]) -> Markup {
-        let items = indices
-            .iter()
-            .filter_map(|&index| Some((index, self.all.get(index)?)));
-        html! {
-            @if !indices.is_empty() {
-                ol { @for (index, anomaly) in items { (self.item(index, anomaly)) } }
-            }
-        }
-    }
-
-    fn item(&self, index: usize, anomaly: &Anomaly) -> Markup {
-        html! {
-            li.anomaly data-index=(index) {
-                @if let Some(figure) = counterexample::figure(anomaly, self.cluster) {
-                    (figure)
-                } @else {
-                    p { strong.kind { (safe_line(anomaly.kind.as_str())) } " " (first_line(&anomaly.text)) }
-                    (further_lines(&anomaly.text))
-                }
-                @if self.has_diagram { (jump_button(index, anomaly)) }
-            }
-        }
-    }
-}
-
-fn diagnosis(cause: &Cause, text: &str, anomalies: &[Anomaly]) -> Markup {
-    html! {
-        p { strong.kind { (safe_line(&cause.label(anomalies))) } " " (first_line(text)) }
-        (further_lines(text))
-        @if let Some(advice) = advice::for_cause(cause) { p.advice { (page::advice(advice)) } }
-    }
-}
-
-/// Renders a button that shows the time, node and value of an anomaly in the diagram.
-fn jump_button(index: usize, anomaly: &Anomaly) -> Markup {
-    let node = anomaly.node_name.as_deref().and_then(attribute_name);
-    let value = anomaly.value.as_deref().and_then(attribute_name);
-    let time = anomaly.time.map(|nanos| nanos.to_string());
-    let label = match anomaly.time {
-        Some(nanos) => format!("show at {}", Time(nanos)),
-        None => "show below".to_owned(),
-    };
-    html! {
-        @if anomaly.time.is_some() || anomaly.value.is_some() || node.is_some() {
-            button.jump type="button" data-time=[time] data-node=[node] data-value=[value] data-anomaly=(index) {
-                (label)
-            }
-        }
-    }
-}
-
-fn first_line(text: &str) -> String {
-    safe_line(text.lines().next().unwrap_or_default())
-}
-
-/// Renders each line after the first as a paragraph.
-fn further_lines(text: &str) -> Markup {
-    html! { @for line in text.lines().skip(1) { p.more { (safe_line(line)) } } }
-}
-
-/// Renders the sections for protocol violations, warnings and omitted data.
-fn notes(report: &Report, data: &ReportData) -> Markup {
-    let mut warnings: Vec<String> = report.warnings.iter().map(ToString::to_string).collect();
-    warnings.extend_from_slice(&report.run.render_errors);
-
-    html! {
-        @if !report.violations.is_empty() {
-            section #violations aria-labelledby="violations-title" {
-                h2 #violations-title { "Protocol violations" }
-                ul { @for violation in &report.violations { (violation_item(violation)) } }
-            }
-        }
-        (page::warnings(&warnings))
-        @if !data.omissions.is_empty() {
-            section #omissions aria-labelledby="omissions-title" {
-                h2 #omissions-title { "Omitted from this report" }
-                ul { @for sentence in &data.omissions { li { (safe_line(sentence)) } } }
-            }
-        }
-    }
-}
-
-fn violation_item(violation: &ViolationReport) -> Markup {
-    let occurrences = match violation.count {
-        1 => String::new(),
-        count => format!(" ({} times)", grouped(count)),
-    };
-    html! {
-        li.violation {
-            p {
-                strong.kind { (violation.kind.as_str()) } " " (safe_line(&violation.node)) ": "
-                (first_line(&violation.description)) (occurrences)
-            }
-            (further_lines(&violation.description))
-            @if !violation.stderr_tail.is_empty() {
-                pre { @for text in violation.stderr_tail.lines() { (safe_line(text)) "\n" } }
-            }
-            button.jump type="button" data-time=(violation.first_ns) data-node=[attribute_name(&violation.node)] {
-                "show at " (Time(violation.first_ns))
-            }
-        }
-    }
-}
-
 /// Renders the table of faults. A long table is collapsed, because the diagram shows the faults too.
 fn faults(faults: &[FaultRecord]) -> Markup {
     if faults.is_empty() {
@@ -520,7 +315,7 @@ fn faults(faults: &[FaultRecord]) -> Markup {
 
 fn fault_row(fault: &FaultRecord) -> Markup {
     html! {
-        tr data-fault=[attribute_name(&fault.name)] {
+        tr {
             th scope="row" { (safe_line(&fault.name)) }
             td {
                 (safe_line(&fault.summary))
@@ -548,11 +343,4 @@ fn embedded_data(data: &ReportData) -> Markup {
             }
         }
     }
-}
-
-/// Returns `name` for use in a `data-*` attribute, if it is short and has no characters that need
-/// escaping for display.
-fn attribute_name(name: &str) -> Option<&str> {
-    (name.len() <= MAX_NAME_BYTES && excerpt(name.as_bytes(), MAX_NAME_BYTES) == name)
-        .then_some(name)
 }

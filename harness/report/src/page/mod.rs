@@ -264,8 +264,12 @@ pub fn collapsed_section(id: &str, title: &str, content: Markup) -> Markup {
 
 /// Renders a sentence of advice, in which backticks enclose code.
 pub(crate) fn advice(text: &str) -> Markup {
+    html! { strong { "Likely cause: " } (with_code(text)) }
+}
+
+/// Renders text in which backticks enclose code.
+pub(crate) fn with_code(text: &str) -> Markup {
     html! {
-        strong { "Likely cause: " }
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 1 { code { (part) } } @else { (part) }
         }
@@ -289,10 +293,15 @@ pub fn warnings(warnings: &[impl ToString]) -> Markup {
 /// `store`. The run may be outside the store. Returns `None` if the run has no report.
 #[must_use]
 pub fn run_url(store: &Path, run: &Report) -> Option<String> {
-    let file = run.run.report.as_ref()?.canonicalize().ok()?;
+    file_url(store, run.run.report.as_ref()?)
+}
+
+/// Returns the URL of `file`, like [`run_url`]. Returns `None` if the file does not exist.
+pub(crate) fn file_url(store: &Path, file: &Path) -> Option<String> {
+    let file = file.canonicalize().ok()?;
     let store = store.canonicalize().ok()?;
 
-    // Go up from the store to the first directory that also contains the report.
+    // Go up from the store to the first directory that also contains the file.
     let levels_up = store
         .ancestors()
         .position(|ancestor| file.starts_with(ancestor))?;

@@ -70,7 +70,7 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
 }
 
 /// Returns the lines of a brief summary. Performance matters only if the run is valid.
-pub(super) fn brief_facts(report: &Report) -> Vec<Fact> {
+pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
     let metrics = &report.metrics;
     let mut facts = Vec::new();
     add_outcomes(&mut facts, report);

@@ -2,7 +2,7 @@
 // uncaught exceptions, dialogs, popups and network requests.
 //
 //     const report = await open(path);              // { page, problems, close }
-//     await report.page.click("#anomalies .jump");
+//     await report.page.click(".cause.current .jump");
 //     await report.close();                         // throws if there were problems
 //
 // One browser is launched per test file. It is $CHROMIUM if set, and otherwise Debian's Chromium.
@@ -83,7 +83,7 @@ export async function saveScreenshot(target, name) {
   await target.screenshot({ path: join(process.env.SHOTS, `${name}.png`) });
 }
 
-/** Waits until the report has mounted all sections. */
+/** Waits until the report has mounted all plots. */
 export const ready = (page) => page.waitForSelector("body[data-ready]", { state: "attached" });
 
 /**
@@ -91,6 +91,19 @@ export const ready = (page) => page.waitForSelector("body[data-ready]", { state:
  * 120 ms. A longer timer that starts later also fires later, however slow the machine is.
  */
 export const settled = (page) => page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done, 130)))));
+
+/** Shows a tab, and waits until it is drawn. */
+export async function openTab(page, id) {
+  await page.click(`nav a[href="#${id}"]`);
+  await settled(page);
+}
+
+/** Shows the timeline of the whole run, without an excerpt or a followed value. */
+export async function showWholeRun(page) {
+  await openTab(page, "timeline");
+  await page.click("#whole-run");
+  await settled(page);
+}
 
 /** Expands the charts that are collapsed because they are flat. */
 export const expandFlatCharts = (page) => page.locator("details.flat").evaluateAll((charts) => charts.forEach((chart) => (chart.open = true)));

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { saveScreenshot, textOf, withPage } from "./browser.mjs";
+import { ready, saveScreenshot, textOf, withPage } from "./browser.mjs";
 import { reportPath, runDirectory, runSwelkie, scratch } from "./runs.mjs";
 
 const anomaliesOf = (kind) => JSON.parse(readFileSync(join(runDirectory(kind), "results.json"), "utf8")).anomalies;
@@ -22,6 +22,16 @@ function checkedReport(workload, events, ...args) {
 const operation = (process, f, value, fields = {}) => ["invoke", "ok"].map((type) => ({ process, type, f, value, ...fields }));
 
 const expandAll = (page) => page.evaluate(() => document.querySelectorAll("details").forEach((details) => (details.open = true)));
+
+/** Selects an anomaly in the report of a run, and returns its figure. */
+async function selectFigure(page, index) {
+  await ready(page);
+  await page.locator(`.cause a[href="#anomaly-${index}"]`).first().dispatchEvent("click");
+  const figure = page.locator(`#anomaly-${index} .counterexample`);
+  await figure.waitFor();
+  await assertLegible(page);
+  return figure;
+}
 
 /** Returns the bounding boxes of the elements that match `selector`. */
 const boxes = (parent, selector) => parent.locator(selector).evaluateAll((all) => all.map((element) => element.getBoundingClientRect().toJSON()));
@@ -52,9 +62,8 @@ async function assertLegible(page) {
 
 test("timeline agrees with results.json", async () => {
   await withPage(reportPath("staleReads"), {}, async (page) => {
-    await assertLegible(page);
     for (const [index, { counterexample }] of anomaliesOf("staleReads").entries()) {
-      const figure = page.locator(`.anomaly[data-index="${index}"] .counterexample`);
+      const figure = await selectFigure(page, index);
       const bar = async (id) => (await boxes(figure, `.operation[data-index="${id}"]`))[0];
       const { operations, order, offender } = counterexample;
       const points = (await boxes(figure, ".step circle")).map(center);
@@ -81,11 +90,10 @@ test("timeline agrees with results.json", async () => {
 
 test("graph agrees with results.json", async () => {
   await withPage(reportPath("lostUpdates"), {}, async (page) => {
-    await assertLegible(page);
     const seen = { graphs: 0, tables: 0 };
     for (const [index, { counterexample }] of anomaliesOf("lostUpdates").entries()) {
       if (!counterexample) continue;
-      const figure = page.locator(`.anomaly[data-index="${index}"] .counterexample`);
+      const figure = await selectFigure(page, index);
       const [cycle] = counterexample.cycles;
       seen[cycle ? "graphs" : "tables"] += 1;
       if (!cycle) {
@@ -108,11 +116,11 @@ test("graph agrees with results.json", async () => {
 
 test("offender is in view in a narrow dark window", async () => {
   await withPage(reportPath("staleReads"), { viewport: { width: 390, height: 800 }, colorScheme: "dark" }, async (page) => {
+    await ready(page);
     const figure = page.locator(".counterexample").first();
     const [[view], [offender]] = [await boxes(figure, ".pan"), await boxes(figure, ".operation.offender")];
     assert.ok(view.left <= offender.left && offender.right <= view.right && view.right <= 390);
-    const background = (element) => getComputedStyle(element).backgroundColor;
-    assert.equal(await figure.evaluate(background), await page.locator("body").evaluate(background));
+    assert.equal(await figure.evaluate((element) => getComputedStyle(element).color), await page.locator("body").evaluate((body) => getComputedStyle(body).color));
     await saveScreenshot(figure, "timeline-narrow");
   });
 });

@@ -11,10 +11,10 @@ import { logMarks } from "../../src/html/assets/logs.js";
 import { makeFrame } from "../../src/html/assets/timeline.js";
 import { layOutTracks } from "../../src/html/assets/tracks.js";
 import { parseHash } from "../../src/html/assets/view.js";
-import { ready, saveScreenshot, settled, textOf, withPage } from "./browser.mjs";
+import { openTab, ready, saveScreenshot, settled, textOf, withPage } from "./browser.mjs";
 import { load, reportPath, runDirectory, runSwelkie } from "./runs.mjs";
 
-const NO_FILTER = { kind: -1, endpoint: -1, dropped: false, rows: null, events: null, clients: "each" };
+const NO_FILTER = { endpoint: -1, rows: null, events: null };
 
 /** Returns the node or client, and the label, of each line that `swelkie show --timeline` prints. */
 function printedEntries(kind, ...filters) {
@@ -28,11 +28,11 @@ function listedEntries(run, filter) {
   return Array.from(events, (event) => describeEvent(run, event)).map(({ source, label }) => `${source} ${label}`);
 }
 
-/** Opens the report of a fixture run, scrolls to its diagram and calls `action` with the page. */
+/** Opens the report of a fixture run, shows its timeline and calls `action` with the page. */
 function withDiagram(kind, action) {
   return withPage(reportPath(kind), {}, async (page) => {
     await ready(page);
-    await page.click('nav a[href="#diagram"]');
+    await openTab(page, "timeline");
     await page.locator(".entry").first().waitFor();
     await action(page);
   });
@@ -40,7 +40,8 @@ function withDiagram(kind, action) {
 
 /** Searches for `text`, and returns the summary of the results. */
 async function search(page, text) {
-  await page.click("text=clear");
+  await page.fill("input[type=search]", "");
+  await page.locator("#diagram .announcement:empty").waitFor({ state: "attached" });
   await page.fill("input[type=search]", text);
   await page.locator("#diagram .announcement", { hasText: "contain this text" }).waitFor();
   await settled(page);
@@ -77,14 +78,14 @@ test("in event order, causes come before their effects", async () => {
 test("failure opens at the events of its first anomaly", async () => {
   await withDiagram("logged", async (page) => {
     assert.equal(await page.getByLabel("axis").inputValue(), "order");
-    assert.match(await textOf(page, "#diagram .note"), /\(\d\d events\)/);
+    assert.match(await textOf(page, "#diagram .period"), /\(\d\d events\)/);
     assert.match(await textOf(page, ".entry.evidence"), /broadcast 4$/);
     assert.match(await textOf(page, ".entry.dropped"), /gossip to n4, dropped: blocked by nemesis-partition-1/);
     await saveScreenshot(page, "events-logged");
 
     await page.getByLabel("axis").selectOption("time");
     await settled(page);
-    assert.match(await textOf(page, "#diagram .note"), /^1\.\d+ s to 1\.\d+ s \(\d+ ms\)/);
+    assert.match(await textOf(page, "#diagram .period"), /^1\.\d+ s to 1\.\d+ s \(\d+ ms\)/);
   });
 });
 
@@ -95,27 +96,24 @@ test("report opens on the whole timeline of its first anomaly", async () => {
   await withDiagram("lostUpdates", async (page) => {
     const listed = async () => Number(await page.locator(".entry").first().getAttribute("aria-setsize"));
     assert.equal(await listed(), expected);
-    assert.equal(await page.locator(".entry").first().getAttribute("aria-posinset"), "1");
-    assert.match(await textOf(page, "#diagram .note"), new RegExp(`: ${messages} messages, filtered`));
-    assert.equal(await page.evaluate(() => location.hash), "#diagram");
+    assert.match(await textOf(page, "#diagram .period"), new RegExp(`: ${messages} messages, filtered`));
 
     await page.click("text=show unrelated events");
     await settled(page);
     await page.reload();
     await ready(page);
-    await page.locator(".event-list").scrollIntoViewIfNeeded();
     const all = await listed();
     assert.ok(all > expected, "a link keeps the unrelated events");
 
-    await page.click("#anomalies .jump >> nth=0");
+    await page.click(".cause.current > a");
     await page.locator(`.entry[aria-setsize="${expected}"]`).first().waitFor();
     assert.match(await textOf(page, ".entry.evidence .time"), /^\d+\.\d{6}s$/);
-    assert.match(await textOf(page, "#diagram .note"), new RegExp(`: ${messages} messages, filtered`));
+    assert.match(await textOf(page, "#diagram .period"), new RegExp(`: ${messages} messages, filtered`));
     await saveScreenshot(page, "events-excerpt");
+    await settled(page);
 
     await page.reload();
     await ready(page);
-    await page.locator(".event-list").scrollIntoViewIfNeeded();
     assert.equal(await listed(), expected, "a link keeps the excerpt");
     await page.click("text=show unrelated events");
     await page.locator(`.entry[aria-setsize="${all}"]`).first().waitFor();
@@ -124,9 +122,9 @@ test("report opens on the whole timeline of its first anomaly", async () => {
 
 test("dense messages are drawn as their density", async () => {
   await withDiagram("allFaults", async (page) => {
-    await page.click("text=whole run");
+    await page.click("#whole-run");
     await settled(page);
-    assert.match(await textOf(page, "#diagram .note"), /zoom in to see individual messages$/);
+    assert.match(await textOf(page, "#diagram .period"), /zoom in to see individual messages$/);
     await saveScreenshot(page, "events-dense");
   });
 });
@@ -148,7 +146,7 @@ test("log line is on its node's track and in the list", async () => {
 
     const { events, selection } = parseHash(await page.evaluate(() => location.hash));
     const stage = await page.locator("#diagram .timeline").boundingBox();
-    const layout = layOutTracks(run, "together");
+    const layout = layOutTracks(run, stage.height - makeFrame(new OrderAxis(run), 0, 0).height);
     const frame = makeFrame(new OrderAxis(run), stage.width, layout.height, events);
     const mark = logMarks(frame, layout, null).find(({ event }) => event === selection.event);
     assert.equal(mark.y, frame.top + layout.tracks[run.endpointIndex("n1")].middle);
@@ -172,7 +170,7 @@ test("one search finds messages and log lines", async () => {
 
     assert.match(await search(page, '"message": 4}'), /^5 messages and 0 other events/);
     assert.equal(await page.locator(".entry", { hasText: "send" }).count(), 5);
-    assert.match(await textOf(page, "#diagram .note"), /: 5 messages, filtered/);
+    assert.match(await textOf(page, "#diagram .period"), /: 5 messages, filtered/);
 
     await search(page, "learned 9 from c");
     assert.equal(await page.locator(".entry:not(.outside)").count(), 1, "the diagram moves to the result");
@@ -201,7 +199,7 @@ test("heavy logs stay usable", async () => {
   assert.ok(events.columnTimes.length < events.count / 20, "bursts of lines share columns");
 
   await withDiagram("noisy", async (page) => {
-    await page.click("text=whole run");
+    await page.click("#whole-run");
     await page.focus(".event-list");
     await page.keyboard.press("End");
     await settled(page);

@@ -4,25 +4,25 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { expandFlatCharts, ready, settled, textOf, withPage } from "./browser.mjs";
+import { openTab, ready, settled, showWholeRun, textOf, withPage } from "./browser.mjs";
 import { load, reportPath } from "./runs.mjs";
 
 test("anomaly links to the path of the lost value", async () => {
   const path = reportPath("lost");
   await withPage(path, {}, async (page) => {
     await ready(page);
-    await page.click("#anomalies .jump >> nth=0");
+    await page.click(".cause.current .jump");
     await settled(page);
     assert.match(await textOf(page, ".path h3"), /^Path of value 4/);
     assert.deepEqual(await page.locator(".path ol li").allTextContents(), ["c3 → n2 at 1.609 s broadcast", "n2 → n1 at 1.709 s broadcast", "n1 → n0 at 1.809 s broadcast", "n0 → n3 at 1.909 s broadcast"]);
-    assert.match(await textOf(page, ".path"), /to n4, blocked by nemesis-partition-1: from n1 at 1\.809 s from n3 at 2\.009 s.*The value never reached n4/);
-    assert.match(await textOf(page, ".details h3"), /^broadcast: n3 → n4/, "the last dropped message to n4 is selected");
+    assert.match(await textOf(page, ".path"), /The value never reached n4.*to n4, blocked by nemesis-partition-1: from n1 at 1\.809 s, from n3 at 2\.009 s/);
+    await page.click("text=from n3 at 2.009 s");
+    await settled(page);
+    assert.match(await textOf(page, ".details h3"), /^broadcast: n3 → n4/);
     assert.match(await textOf(page, ".details dl"), /dropped at 2\.009 s, 100 ms later: blocked by nemesis-partition-1/);
     await page.waitForFunction(() => document.querySelector(".details pre").textContent === '{\n  "type": "broadcast",\n  "message": 4\n}');
-    const [stage, panel] = await Promise.all([".timeline", ".panel"].map((selector) => page.locator(selector).first().boundingBox()));
-    assert.ok(panel.y >= stage.y + 20 + 5 * 64, "the panel does not cover n4");
     const fragment = await page.evaluate(() => location.hash);
-    assert.match(fragment, /^#t=[\d.]+-[\d.]+&row=\d+&value=\d+&node=4$/);
+    assert.match(fragment, /^#tab=timeline&t=[\d.]+-[\d.]+&row=\d+&value=\d+&node=4&anomaly=0$/);
 
     await page.click(".details .link >> nth=0");
     await settled(page);
@@ -35,6 +35,7 @@ test("anomaly links to the path of the lost value", async () => {
     await ready(page);
     await settled(page);
     assert.equal(await page.evaluate(() => location.hash), fragment);
+    await page.click(".details >> text=close");
     assert.match(await textOf(page, ".path h3"), /^Path of value 4/);
   });
 });
@@ -42,48 +43,44 @@ test("anomaly links to the path of the lost value", async () => {
 /** Returns the current window in seconds, read from the URL. The run is 20 seconds long. */
 async function currentWindow(page) {
   await settled(page);
-  const found = /t=([\d.]+)-([\d.]+)/.exec(await page.evaluate(() => location.hash));
+  const found = /&t=([\d.]+)-([\d.]+)/.exec(await page.evaluate(() => location.hash));
   return found ? { from: Number(found[1]), to: Number(found[2]) } : { from: 0, to: 20 };
 }
 
 test("all zoom and pan gestures move the window", async () => {
   await withPage(reportPath("lost"), { hasTouch: true }, async (page) => {
     await ready(page);
-    await expandFlatCharts(page);
-    for (const id of ["diagram", "latency"]) {
-      await page.click(`nav a[href="#${id}"]`);
-      const stage = page.locator(`#${id} .timeline`).first();
-      const box = await stage.boundingBox();
-      const pointAt = (seconds) => [box.x + 66 + ((box.width - 80) * seconds) / 20, box.y + 60];
-      await stage.focus();
-      await page.keyboard.press("+");
-      assert.deepEqual(await currentWindow(page), { from: 4, to: 16 });
-      await page.keyboard.press("ArrowRight");
-      assert.deepEqual(await currentWindow(page), { from: 5.8, to: 17.8 });
-      await page.keyboard.press("0");
-      await settled(page);
-      await page.mouse.move(...pointAt(10));
-      await page.mouse.wheel(0, -240);
-      const zoomed = await currentWindow(page);
-      assert.ok(Math.abs(zoomed.from + zoomed.to - 20) < 0.1 && zoomed.to - zoomed.from < 13, JSON.stringify(zoomed));
-      await page.mouse.down();
-      await page.mouse.move(...pointAt(12), { steps: 3 });
-      await page.mouse.up();
-      assert.ok((await currentWindow(page)).from < zoomed.from - 0.9, "dragging to the right pans back in time");
-      await page.keyboard.press("0");
-      await settled(page);
-      await page.keyboard.down("Shift");
-      await page.mouse.move(...pointAt(2));
-      await page.mouse.down();
-      await page.mouse.move(...pointAt(4), { steps: 3 });
-      await page.mouse.up();
-      await page.keyboard.up("Shift");
-      const brushed = await currentWindow(page);
-      assert.ok(Math.abs(brushed.from - 2) < 0.1 && Math.abs(brushed.to - 4) < 0.1, JSON.stringify(brushed));
-      await page.keyboard.press("0");
-      await settled(page);
-    }
-    await page.click('nav a[href="#diagram"]');
+    await showWholeRun(page);
+    const stage = page.locator("#diagram .timeline");
+    const box = await stage.boundingBox();
+    const pointAt = (seconds) => [box.x + 66 + ((box.width - 80) * seconds) / 20, box.y + 60];
+    await stage.focus();
+    await page.keyboard.press("+");
+    assert.deepEqual(await currentWindow(page), { from: 4, to: 16 });
+    await page.keyboard.press("ArrowRight");
+    assert.deepEqual(await currentWindow(page), { from: 5.8, to: 17.8 });
+    await page.keyboard.press("0");
+    await settled(page);
+    await page.mouse.move(...pointAt(10));
+    await page.mouse.wheel(0, -240);
+    const zoomed = await currentWindow(page);
+    assert.ok(Math.abs(zoomed.from + zoomed.to - 20) < 0.1 && zoomed.to - zoomed.from < 13, JSON.stringify(zoomed));
+    await page.mouse.down();
+    await page.mouse.move(...pointAt(12), { steps: 3 });
+    await page.mouse.up();
+    assert.ok((await currentWindow(page)).from < zoomed.from - 0.9, "dragging to the right pans back in time");
+    await page.keyboard.press("0");
+    await settled(page);
+    await page.keyboard.down("Shift");
+    await page.mouse.move(...pointAt(2));
+    await page.mouse.down();
+    await page.mouse.move(...pointAt(4), { steps: 3 });
+    await page.mouse.up();
+    await page.keyboard.up("Shift");
+    const brushed = await currentWindow(page);
+    assert.ok(Math.abs(brushed.from - 2) < 0.1 && Math.abs(brushed.to - 4) < 0.1, JSON.stringify(brushed));
+    await page.keyboard.press("0");
+    await settled(page);
     const minimap = await page.locator(".overview").boundingBox();
     await page.mouse.move(minimap.x + 66 + (minimap.width - 80) / 2, minimap.y + 10);
     await page.mouse.down();
@@ -91,7 +88,7 @@ test("all zoom and pan gestures move the window", async () => {
     await page.mouse.up();
     const selected = await currentWindow(page);
     assert.ok(Math.abs(selected.from - 10) < 0.2 && Math.abs(selected.to - 15) < 0.2, JSON.stringify(selected));
-    await page.click("text=whole run");
+    await page.click("#whole-run");
     const { x, y } = await page.locator("#diagram .timeline").boundingBox();
     const client = await page.context().newCDPSession(page);
     const touch = (type, ...points) => client.send("Input.dispatchTouchEvent", { type, touchPoints: points.map((dx, id) => ({ x: x + 500 + dx, y: y + 150, id })) });
@@ -103,45 +100,56 @@ test("all zoom and pan gestures move the window", async () => {
   });
 });
 
+test("charts zoom together, apart from the diagram", async () => {
+  await withPage(reportPath("lost"), {}, async (page) => {
+    await ready(page);
+    await openTab(page, "network");
+    const period = async () => (await settled(page), textOf(page, "#links .note"));
+    await page.locator("#links").scrollIntoViewIfNeeded();
+    assert.equal(await period(), "0.000 s to 20.000 s");
+    assert.ok(await page.locator("#whole-run").isHidden());
+
+    const diagram = await currentWindow(page);
+    await page.locator("#rates .timeline").last().press("+");
+    assert.equal(await period(), "4.000 s to 16.000 s");
+    assert.deepEqual(await currentWindow(page), diagram);
+    await page.click("#whole-run");
+    assert.equal(await period(), "0.000 s to 20.000 s");
+  });
+});
+
 test("filter bar filters, searches and follows values", async () => {
   await withPage(reportPath("lost"), {}, async (page) => {
     await ready(page);
-    const { messages, kinds, endpoints } = await load(reportPath("lost"));
+    const { messages } = await load(reportPath("lost"));
     const all = [...messages.sent.keys()];
-    await page.click('nav a[href="#diagram"]');
-    const shownCount = async () => (await settled(page), Number(/: ([\d,]+) message/.exec(await textOf(page, "#diagram .note"))[1]));
+    await showWholeRun(page);
+    const shownCount = async () => (await settled(page), Number(/: ([\d,]+) message/.exec(await textOf(page, "#diagram .period"))[1]));
     assert.equal(await shownCount(), messages.count);
-    await page.selectOption(".filter select >> nth=0", { label: "broadcast" });
-    assert.equal(await shownCount(), all.filter((row) => kinds[messages.kind[row]] === "broadcast").length);
-    await page.selectOption(".filter select >> nth=1", { label: "n4" });
-    const matches = (row) => kinds[messages.kind[row]] === "broadcast" && [messages.src[row], messages.dest[row]].some((endpoint) => endpoints[endpoint].name === "n4");
-    assert.equal(await shownCount(), all.filter(matches).length);
-    await page.click("text=clear");
-    await page.check("text=only dropped");
-    assert.equal(await shownCount(), all.filter((row) => messages.outcome[row] === 2).length);
-    await page.click("text=clear");
+    await page.selectOption(".filter select", { label: "n4" });
+    assert.equal(await shownCount(), all.filter((row) => messages.src[row] === 4 || messages.dest[row] === 4).length);
+    await page.selectOption(".filter select", { label: "all" });
     await page.focus("#diagram .timeline");
     await page.keyboard.press("/");
     await page.keyboard.type('"message":4}');
     await page.keyboard.press("Enter");
     await page.waitForFunction(() => / contain this text/.test(document.querySelector("#diagram .announcement").textContent));
     assert.equal(await shownCount(), Number(/^\d+/.exec(await textOf(page, "#diagram .announcement"))[0]));
-    await page.click("text=clear");
-    await page.fill("input[placeholder='17']", "no such value");
+    await page.getByLabel("follow value").fill("no such value");
     await page.keyboard.press("Enter");
     assert.match(await textOf(page, "#diagram .announcement"), /value no such value does not occur/);
-    await page.fill("input[placeholder='17']", "7");
+    await page.getByLabel("follow value").fill("7");
     await page.keyboard.press("Enter");
     await settled(page);
     assert.match(await textOf(page, ".path h3"), /^Path of value 7/);
+    assert.equal(await page.inputValue("input[type=search]"), "", "the search would hide the path");
   });
 });
 
 test("keyboard steps through messages and deselects", async () => {
   await withPage(reportPath("lost"), {}, async (page) => {
     await ready(page);
-    await page.fill("input[placeholder='17']", "4");
-    await page.keyboard.press("Enter");
+    await openTab(page, "timeline");
     await page.focus("#diagram .timeline");
     await page.keyboard.press("ArrowDown");
     assert.match(await textOf(page, "#diagram .announcement"), /^n0: left and right step through its messages/);
@@ -164,11 +172,10 @@ test("keyboard steps through messages and deselects", async () => {
 });
 
 test("hovering shows tooltips and clicking selects", async () => {
+  const { values } = (await load(reportPath("lost"))).propagation;
   await withPage(reportPath("lost"), {}, async (page) => {
     await ready(page);
-    await page.click('nav a[href="#diagram"]');
-    await page.fill("input[placeholder='17']", "4");
-    await page.keyboard.press("Enter");
+    await openTab(page, "timeline");
     const { from, to } = await currentWindow(page);
     const tooltipAt = async (selector, x, y) => {
       const box = await page.locator(selector).first().boundingBox();
@@ -176,28 +183,30 @@ test("hovering shows tooltips and clicking selects", async () => {
       await settled(page);
       return page.locator(`${selector} .tooltip`).first().textContent();
     };
-    const { width } = await page.locator("#diagram .timeline").boundingBox();
+    const { width, height } = await page.locator("#diagram .timeline").boundingBox();
     // The midpoint of the message from n1 to n0.
     const x = 66 + ((1.759 - from) / (to - from)) * (width - 80);
-    assert.match(await tooltipAt("#diagram .timeline", x, 20 + 4 + 64), /^broadcast from n1 to n0sent at 1\.709 s.*delivered.*values: 4$/);
+    assert.match(await tooltipAt("#diagram .timeline", x, 20 + 4 + (height - 50) / 6), /^broadcast from n1 to n0sent at 1\.709 s.*delivered.*values: 4$/);
     await page.mouse.down();
     await page.mouse.up();
     await settled(page);
     assert.match(await textOf(page, ".details h3"), /^broadcast: n1 → n0/);
     assert.match(await tooltipAt("#diagram .timeline", 300, 5), /^nemesis-partition-1: partition n4 \| n0 n1 n2 n3.*affected 11 messages/);
 
-    await page.click('nav a[href="#matrix"]');
-    assert.match(await tooltipAt("#matrix .grid", 66 + 18 * 4.5, 2 + 22 * 4.5), /^4 at n4: MISSING from the final read/);
+    await openTab(page, "values");
+    const cellWidth = Math.min(44, ((await page.locator("#matrix .grid").boundingBox()).width - 68) / values.count);
+    assert.match(await tooltipAt("#matrix .grid", 66 + cellWidth * 4.5, 20 + 26 * 4.5), /^4 at n4: MISSING from the final read/);
     await page.focus("#matrix .grid");
     await page.keyboard.press("ArrowRight");
     await page.keyboard.press("Enter");
     await settled(page);
     assert.match(await textOf(page, ".path h3"), /^Path of value 5/);
-    assert.ok(await page.locator(".path h3").evaluate((title) => title.getBoundingClientRect().top < innerHeight), "the panel is in the viewport");
+    assert.ok(await page.locator(".path h3").isVisible());
 
-    await page.click('nav a[href="#links"]');
-    await page.evaluate(() => (location.hash = "#t=0-20"));
-    assert.match(await tooltipAt("#links .grid", 66 + 64 * 4.5, 26 + 22 * 3.5), /^n3 → n4messages: 16drop rate: /);
+    await openTab(page, "network");
+    await page.locator("#links").scrollIntoViewIfNeeded();
+    await settled(page);
+    assert.match(await tooltipAt("#links .grid", 66 + 64 * 4.5, 20 + 26 * 3.5), /^n3 → n4messages: 16drop rate: /);
   });
 });
 
@@ -219,7 +228,8 @@ test("chart table matches the recorded messages", async () => {
 test("topology animates and marks nodes with the value", async () => {
   await withPage(reportPath("lost"), { hash: "#t=1.5-2.2&value=4" }, async (page) => {
     await ready(page);
-    await page.click('nav a[href="#topology"]');
+    await openTab(page, "network");
+    await page.locator("#topology").scrollIntoViewIfNeeded();
     const holders = async (time) => {
       await page.evaluate((seconds) => (location.hash = `#t=1.5-2.2&value=4&time=${seconds}`), time);
       await settled(page);
@@ -240,7 +250,7 @@ test("topology animates and marks nodes with the value", async () => {
   });
 });
 
-test("printing draws all sections in the light theme", async () => {
+test("printing draws all tabs in the light theme", async () => {
   await withPage(reportPath("lost"), { colorScheme: "dark" }, async (page) => {
     await ready(page);
     const pdf = await page.pdf();

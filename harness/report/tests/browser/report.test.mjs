@@ -6,13 +6,13 @@ import { spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { expandFlatCharts, ready, settled, saveScreenshot, textOf, withPage } from "./browser.mjs";
+import { expandFlatCharts, ready, settled, saveScreenshot, showWholeRun, textOf, withPage } from "./browser.mjs";
 import { runSwelkie, reportPath, runDirectory, RUNS, scratch, swelkie } from "./runs.mjs";
 
 const VERDICTS = { 0: "Valid", 1: "Invalid", 2: "Unknown" };
 
 /**
- * Visits each section through its link. Returns the number of distinct colors in each of its
+ * Visits each tab. Returns the number of distinct colors in each of its
  * canvases. A blank canvas has one color.
  */
 async function visitAll(page) {
@@ -22,9 +22,13 @@ async function visitAll(page) {
     await link.press("Enter");
     await settled(page);
     const id = (await link.getAttribute("href")).slice(1);
-    const top = await page.locator(`#${id}`).evaluate((item) => item.getBoundingClientRect().top);
-    const isLast = await page.evaluate(() => innerHeight + scrollY >= document.documentElement.scrollHeight - 2);
-    assert.ok(isLast || (top > 0 && top < 80), `section ${id} is at ${top} after following its link`);
+    assert.deepEqual(await page.locator(".tab:visible").evaluateAll((tabs) => tabs.map((tab) => tab.id)), [id]);
+    // Plots are drawn only when they are in view.
+    for (const plot of await page.locator(`#${id} :is(.timeline, .grid)`).all()) {
+      await plot.scrollIntoViewIfNeeded();
+      await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
+    }
+    await settled(page);
     colors[id] = await page.locator(`#${id} canvas:not(.overlay)`).evaluateAll((canvases) => canvases.map((canvas) => {
       const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
       return new Set(new Uint32Array(data.buffer)).size;
@@ -34,7 +38,7 @@ async function visitAll(page) {
 }
 
 for (const kind of ["valid", "lost", "unknown", "crashed", "inferred", "noMessages", "allFaults"]) {
-  test(`report shows the verdict and all sections (${kind})`, async () => {
+  test(`report shows the verdict and all tabs (${kind})`, async () => {
     await withPage(reportPath(kind), {}, async (page) => {
       await ready(page);
       assert.match(await textOf(page, "h1"), new RegExp(VERDICTS[RUNS[kind].status]));
@@ -50,42 +54,10 @@ for (const kind of ["valid", "lost", "unknown", "crashed", "inferred", "noMessag
   });
 }
 
-test("sections are ordered by verdict and linked", async () => {
-  for (const [kind, first] of [["valid", ["result", "diagram", "matrix"]], ["lost", ["anomalies", "diagram", "matrix", "result"]]]) {
-    await withPage(reportPath(kind), {}, async (page) => {
-      // Follow a link before the sections are mounted.
-      await page.evaluate(() => document.querySelector('nav a[href="#topology"]').click());
-      await ready(page);
-      const links = await page.locator("nav a").evaluateAll((anchors) => anchors.map((link) => link.hash.slice(1)));
-      assert.deepEqual(links.slice(0, first.length), first);
-      for (const id of ["topology", ...links.filter((other) => other !== "topology")]) {
-        if (id !== "topology") await page.click(`nav a[href="#${id}"]`);
-        await settled(page);
-        const top = await page.evaluate((target) => document.getElementById(target).getBoundingClientRect().top, id);
-        assert.ok(top > 20 && top < 80, `${id} is at ${top}`);
-        assert.equal(await page.locator("nav a[aria-current]").getAttribute("href"), `#${id}`);
-      }
-    });
-  }
-});
-
-test("failure collapses the sections that it does not need", async () => {
-  const openSections = (page) => page.locator("section:has(> details[open])").evaluateAll((sections) => sections.map(({ id }) => id));
-  await withPage(reportPath("lost"), {}, async (page) => {
-    await ready(page);
-    assert.deepEqual(await openSections(page), ["diagram", "matrix"]);
-    assert.ok((await page.evaluate(() => document.documentElement.scrollHeight)) < 2500);
-
-    await page.click('nav a[href="#latency"]');
-    assert.deepEqual(await openSections(page), ["diagram", "matrix", "latency"]);
-  });
-  await withPage(reportPath("valid"), {}, async (page) => assert.ok((await openSections(page)).includes("latency")));
-});
-
 test("invalid URL fragments are ignored", async () => {
   await withPage(reportPath("lost"), { hash: "#row=99999999&value=99999999&node=99" }, async (page) => {
     await ready(page);
-    for (const hash of ["#t=9-3", "#event=99999999&events=9-3&axis=order", "#metrics", "#t=1&%"]) {
+    for (const hash of ["#t=9-3", "#event=99999999&events=9-3&tab=none&anomaly=99&excerpt=99", "#metrics", "#t=1&%"]) {
       await page.evaluate((fragment) => (location.hash = fragment), hash);
       await settled(page);
     }
@@ -191,20 +163,22 @@ for (const [kind, text] of Object.entries(HOSTILE)) {
       await ready(page);
       assert.equal(await page.locator(".failure").count(), 0);
       await page.evaluate(() => document.querySelectorAll("main details").forEach((details) => (details.open = true)));
-      for (const button of await page.locator(".jump").all()) await button.click();
-      for (const section of await page.locator("section.interactive:not([hidden])").all()) await section.scrollIntoViewIfNeeded();
-      await page.locator("#topology, #metrics").last().scrollIntoViewIfNeeded();
-      const found = await page.evaluate(() => {
-        const content = document.body.innerText;
+      let content = "";
+      for (const link of await page.locator(".cause li a, .violation .jump, nav a").all()) {
+        await link.click();
+        await settled(page);
+        const shown = await page.locator("body").innerText();
+        assert.ok(shown.length < 400000, `${shown.length} characters`);
+        content += shown;
+      }
+      const found = await page.evaluate((content) => {
         return {
           markup: document.querySelectorAll("img, svg image, b, iframe, [onclick], [onload], [onerror]").length,
           scripts: document.querySelectorAll("script:not([type='application/octet-stream'])").length,
           unsafe: /[\u0000-\u0008\u001b\u0085\u202a-\u202e\u2066-\u2069\ufeff]/.exec(content)?.[0] ?? null,
-          length: content.length,
         };
-      });
-      assert.deepEqual({ ...found, length: 0 }, { markup: 0, scripts: 1, unsafe: null, length: 0 });
-      assert.ok(found.length < 400000, `${found.length} characters`);
+      }, content);
+      assert.deepEqual(found, { markup: 0, scripts: 1, unsafe: null });
       await saveScreenshot(page, `page-hostile-${kind}`);
     });
   });
@@ -216,9 +190,9 @@ test("windowed report lists its omissions", async () => {
   runSwelkie(["report", runDirectory("lost"), "--from", "3s", "--to", "6s", "--out", path], 0);
   await withPage(path, {}, async (page) => {
     await ready(page);
-    assert.match(await page.locator("#omissions").innerText(), /3\.000 s to 6\.000 s.*swelkie report/);
+    assert.match(await textOf(page, "#omissions"), /3\.000 s to 6\.000 s.*swelkie report/);
     assert.equal(await page.locator(".failure").count(), 0);
-    await page.locator("#anomalies .jump").first().click();
+    await page.click(".cause.current .jump");
   });
 });
 
@@ -227,7 +201,7 @@ test("report with 100,000 messages stays responsive", async (context) => {
   await withPage(path, {}, async (page) => {
     await ready(page);
     const opened = await page.evaluate(() => performance.now());
-    await page.click('nav a[href="#diagram"]');
+    await showWholeRun(page);
     await page.focus("#diagram .timeline");
     const frames = await page.evaluate(async () => {
       const stage = document.activeElement;

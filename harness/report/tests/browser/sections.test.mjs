@@ -7,6 +7,7 @@ import { TimeAxis } from "../../src/html/assets/axis.js";
 import { makeBins, quantilesPerBin, niceTicks } from "../../src/html/assets/bins.js";
 import { findCauses, findEffects } from "../../src/html/assets/causes.js";
 import { prettyJson } from "../../src/html/assets/details.js";
+import { payloadText } from "../../src/html/assets/event-text.js";
 import { faultModel, isPartitioned, statesAt } from "../../src/html/assets/faults.js";
 import { filterMask } from "../../src/html/assets/filter.js";
 import { linksWithin } from "../../src/html/assets/links.js";
@@ -22,7 +23,7 @@ const rowsWhere = ({ messages }, predicate) => Array.from(messages.sent.keys()).
 test("window queries match a linear scan", async () => {
   const run = await load(reportPath("large"));
   const { sent, endTime, src } = run.messages;
-  const mask = filterMask(run, { kind: -1, endpoint: 3, dropped: false, rows: null, clients: "each" });
+  const mask = filterMask(run, { endpoint: 3, rows: null });
   for (const window of [{ from: 0, to: run.end }, { from: 4e9, to: 4.02e9 }, { from: 19e9, to: 20e9 }]) {
     for (const activeMask of [null, mask]) {
       const isIn = (row) => sent[row] <= window.to && !(endTime[row] < window.from) && (!activeMask || activeMask[row]);
@@ -37,7 +38,7 @@ test("window queries match a linear scan", async () => {
 
 test("both sides of a disagreement are marked on their tracks", async () => {
   const run = await load(reportPath("disagreed"));
-  const layout = layOutTracks(run, "each");
+  const layout = layOutTracks(run, 400);
   const frame = { run, axis: new TimeAxis(run), from: 0, to: run.end, left: 0, right: 1000, top: 0, pixel: (time) => (1000 * time) / run.end };
   const marks = assertionMarks(frame, layout).sort((a, b) => a.y - b.y);
   assert.deepEqual(marks.map(({ y }) => y), layout.tracks.slice(0, 2).map(({ middle }) => middle));
@@ -48,14 +49,11 @@ test("both sides of a disagreement are marked on their tracks", async () => {
 
 test("each filter selects the matching messages", async () => {
   const run = await load(reportPath("lost"));
-  const { kind, src, dest, outcome } = run.messages;
-  const noFilter = { kind: -1, endpoint: -1, dropped: false, rows: null, clients: "each" };
+  const { src, dest } = run.messages;
+  const noFilter = { endpoint: -1, rows: null };
   const passing = (filter) => rowsWhere(run, (row) => filterMask(run, { ...noFilter, ...filter })[row]);
   assert.equal(filterMask(run, noFilter), null);
-  assert.deepEqual(passing({ kind: 2 }), rowsWhere(run, (row) => kind[row] === 2));
   assert.deepEqual(passing({ endpoint: 4 }), rowsWhere(run, (row) => src[row] === 4 || dest[row] === 4));
-  assert.deepEqual(passing({ dropped: true }), rowsWhere(run, (row) => outcome[row] === 2));
-  assert.deepEqual(passing({ clients: "hidden" }), rowsWhere(run, (row) => src[row] < 5 && dest[row] < 5));
   assert.deepEqual(passing({ rows: [3, 9] }), [3, 9]);
   const first = adjacentMessage(run, [4], -1, 1, null);
   assert.equal(first, passing({ endpoint: 4 })[0]);
@@ -149,6 +147,30 @@ test("pretty-printing preserves the JSON text", () => {
   assert.equal(pretty('{"s":"{,:\\"}","t":[["x"]]}'), '{|  "s": "{,:\\"}",|  "t": [|    [|      "x"|    ]|  ]|}');
   assert.equal(pretty('{"torn":"yes, i'), '{|  "torn": "yes, i');
   assert.equal(prettyJson(`"${"x".repeat(2e6)}"`).length, 2e6 + 2);
+});
+
+test("rows show the payload without the envelope", () => {
+  assert.equal(payloadText('{"msg_id": 3, "key": 12345678901234567890, "type": "cas", "to": [1, {"type": 2}], "in_reply_to": 1}'), 'key=12345678901234567890 to=[1,{"type":2}]');
+  assert.equal(payloadText('{"a b":"x, \\"}","torn":[1,2'), '"a b":"x, \\"}" torn=[1,2');
+  assert.equal(payloadText('{"type":"init_ok"}'), "");
+  assert.equal(payloadText("not JSON"), "not JSON");
+});
+
+test("partition is labeled in words on its smaller side", async () => {
+  const run = await load(reportPath("lost"));
+  const labels = ["n0", "n4"].map((name) => statesAt(run, run.endpointIndex(name), 2e9).map(({ label }) => label));
+  assert.deepEqual(labels, [[], ["cut off from n0, n1, n2, n3"]]);
+});
+
+test("a missed limit counts from the start of each value", async () => {
+  const run = await load(reportPath("slow"));
+  const time = run.propagation.values.invoked[2] + 550e6;
+  assert.deepEqual(valuePath(run, 2).deadlines, [{ condition: "broadcast.propagation.time-to-all.max < 550ms", time }]);
+
+  const limits = ["broadcast.stable-latency.max < 1m", "broadcast.stable-latency.max > 1m", "ops.read.latency.max < 0s"];
+  const args = "-w broadcast --builtin flood --sim --time-limit 2 --seed 1".split(" ");
+  const other = await load(reportPath(runWith([...args, ...limits.flatMap((limit) => ["--assert", limit])], { status: 1 })));
+  assert.deepEqual(other.latencyLimits, []);
 });
 
 test("lag chart agrees with the lag metrics", async () => {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
-import { launch } from "./browser.mjs";
+import { launch, ready } from "./browser.mjs";
 import { runSwelkie, scratch, swelkie } from "./runs.mjs";
 
 test("server lists a live run and links its report", { timeout: 120000 }, async () => {
@@ -26,7 +26,7 @@ test("server lists a live run and links its report", { timeout: 120000 }, async 
     await page.waitForFunction((text) => document.getElementById("live").innerText !== text, before);
     await page.locator("h1 .verdict.good").waitFor();
     await page.getByRole("link", { name: "Report", exact: true }).click();
-    await page.locator("#diagram").waitFor();
+    await ready(page);
     assert.deepEqual(errors, []);
   } finally {
     await page.close();
@@ -53,7 +53,7 @@ test("links lead from the index through a hunt to its run", { timeout: 120000 },
 
     // The browser must send the token's cookie, although the hunt's page is sandboxed.
     await page.locator(".card .action").first().click();
-    await page.locator("#diagram").waitFor();
+    await ready(page);
     assert.equal(await mastheadColor(), indexColor);
   } finally {
     await page.close();

@@ -88,8 +88,7 @@ test("window in event order follows the time window, and is in the URL fragment"
   const { view } = manualView(30e9);
   view.setColumnTimes(Float64Array.from({ length: 300 }, (_, event) => Math.floor(event / 10) * 1e9));
   view.setAxis("order");
-  view.markInitial();
-  assert.equal(formatHash(view), "");
+  assert.equal(formatHash(view), "events=0.0-300.0");
 
   view.setWindow(5e9, 6e9);
   assert.deepEqual(view.order.window, { from: 49, to: 70 });
@@ -98,7 +97,7 @@ test("window in event order follows the time window, and is in the URL fragment"
   assert.deepEqual(parseHash(formatHash(view)).events, { from: 100, to: 120 });
 
   view.switchAxis("time");
-  assert.equal(formatHash(view), "t=9.9-12.1&axis=time");
+  assert.equal(formatHash(view), "t=9.9-12.1");
 });
 
 test("unsafe text is escaped and truncated", () => {

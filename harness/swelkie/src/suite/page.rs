@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use swelkie_report::suite::{FailedRun, FailedTest, SuiteSummary};
+use swelkie_report::suite::{FailedRun, FailedTest, ListedRun, PassedTest, SuiteSummary};
 
 use super::failures::{describe_failures, describe_skipped};
 use super::scorecard::scorecard;
@@ -11,7 +11,7 @@ use super::table::{Table, format_failure_rate, headline};
 use super::{Results, RunResult, TestResults};
 use crate::paths::create_numbered_directory;
 
-/// The maximum number of failed runs that the page lists for each test.
+/// The maximum number of failed runs, and of passed runs, that the page lists for each test.
 const MAX_LISTED_RUNS: usize = 50;
 
 /// Saves the page of `results` in a new directory of `store`, such as `suite/ci-1`. Returns the
@@ -49,6 +49,7 @@ pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> Suit
         text_columns: table.text_columns,
         notes: table.notes,
         failed: results.tests.iter().filter_map(failed_test).collect(),
+        passed: results.tests.iter().filter_map(passed_test).collect(),
         skipped: results.tests.iter().filter_map(skipped_line).collect(),
         warnings: results.warnings(),
     }
@@ -69,10 +70,29 @@ fn failed_test<'a>(test: &TestResults<'a>) -> Option<FailedTest<'a>> {
 
 fn failed_run(run: &RunResult) -> FailedRun<'_> {
     FailedRun {
-        name: run.name(),
-        description: run.description(),
+        listed: listed_run(run),
         command: &run.command,
         report: run.report(),
+    }
+}
+
+fn passed_test<'a>(test: &TestResults<'a>) -> Option<PassedTest<'a>> {
+    let passed = test.runs.iter().filter(|run| run.passed());
+    let run_count = passed.clone().count() as u64;
+    (run_count > 0).then(|| PassedTest {
+        name: &test.test.name,
+        runs: passed.take(MAX_LISTED_RUNS).map(listed_run).collect(),
+        run_count,
+    })
+}
+
+fn listed_run(run: &RunResult) -> ListedRun<'_> {
+    ListedRun {
+        name: run.name(),
+        description: run.description(),
+        directory: run
+            .summary()
+            .and_then(|summary| summary.directory.as_deref()),
     }
 }
 

@@ -2,12 +2,24 @@
 
 import { lowerBound, upperBound } from "./bins.js";
 import { EVENT } from "./events.js";
+import { computeReach } from "./reach.js";
 
-/** Returns the index of the first anomaly with a time, preferably a conclusive one, or -1. */
+/** Returns the index of the anomaly with which the report opens, or -1. */
 export function firstAnomaly({ report }) {
-  const anomalies = report.anomalies ?? [];
-  const conclusive = anomalies.findIndex((anomaly) => anomaly.time_ns != null && !anomaly.inconclusive);
-  return conclusive >= 0 ? conclusive : anomalies.findIndex((anomaly) => anomaly.time_ns != null);
+  return report.causes?.[0]?.anomalies[0] ?? -1;
+}
+
+/**
+ * Returns the value whose path shows the anomaly with this index, or -1. For a missed latency limit
+ * that names no value, that is the slowest value that reached all nodes.
+ */
+export function anomalySubject(run, index) {
+  const value = run.anomalyValue(index);
+  const isLate = run.report.anomalies[index].kind === "assertion" && run.latencyLimits.length > 0;
+  if (value >= 0 || !isLate || !run.propagation) return value;
+
+  const { timeToAll } = computeReach(run);
+  return timeToAll.reduce((slowest, time, other) => (time < Infinity && !(time <= timeToAll[slowest]) ? other : slowest), -1);
 }
 
 /**
@@ -15,6 +27,8 @@ export function firstAnomaly({ report }) {
  * its time, that is the last one that is evidence for it, or else the last one of all.
  */
 export function anomalyEvent(run, anomaly) {
+  if (anomaly.time_ns == null) return -1;
+
   const first = lowerBound(run.events.time, anomaly.time_ns);
   const last = upperBound(run.events.time, anomaly.time_ns) - 1;
   for (let event = last; event >= first; event -= 1) {

@@ -138,7 +138,7 @@ export function drawArrowLabels(context, { run, left, right }, arrows, boxes) {
  * Draws a histogram along each track: sent messages above the line, received messages below it,
  * and dropped messages in red on top of the received ones.
  */
-export function drawDensity(context, { left, right, top }, { tracks }, density, fade) {
+export function drawDensity(context, { left, right, top }, { tracks }, density) {
   const { bins } = density;
   const width = (right - left) / bins;
   // Scale nodes and clients separately, because a track shared by many clients would dwarf the
@@ -153,7 +153,7 @@ export function drawDensity(context, { left, right, top }, { tracks }, density, 
     const layers = [["sent", -1, "--fg", 0.5], ["received", 1, "--accent", 0.45], ["dropped", 1, "--bad", 1]];
     for (const [name, direction, colorName, alpha] of layers) {
       context.fillStyle = color(colorName);
-      context.globalAlpha = alpha * fade;
+      context.globalAlpha = alpha;
       trackCounts(density[name], i).forEach((count, bin) => {
         // A logarithmic scale keeps small counts visible next to large ones.
         const barHeight = direction * track.height * 0.46 * (Math.log1p(count) / Math.log1p(max[group(track)]));

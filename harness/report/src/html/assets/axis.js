@@ -15,10 +15,9 @@ const TICK_SPACING = 100;
 
 /** The axis in time, which all charts use. */
 export class TimeAxis {
-  viewport = view;
-
-  constructor(run) {
+  constructor(run, viewport = view) {
     this.run = run;
+    this.viewport = viewport;
     this.end = run.end;
     /** The messages and operations, with positions in `sent` and `endTime`. */
     this.messages = run.messages;

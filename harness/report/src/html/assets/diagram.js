@@ -1,11 +1,11 @@
-// The space-time diagram (Lamport, 1978), with the list of events beside it. Each node, service and
+// The space-time diagram (Lamport, 1978), with the list of events below it. Each node, service and
 // client has a track, and each message is an arrow from its send to its delivery.
 //
 //   filter ─────────┐    arrows, or a density plot if there are too many
 //   axis, window ───┼─►  log lines, and the list of events
 //   view.selection ─┘    the path of a value, and the details of a message or event
 
-import { anomalyEvent, firstAnomaly } from "./anomalies.js";
+import { anomalyEvent } from "./anomalies.js";
 import { arrowAt, messageArrow, drawArrowLabels, drawArrows, drawHighlighted, drawDensity } from "./arrows.js";
 import { assertionLegend, assertionMarks, assertionTooltip, drawAssertionMarks } from "./assertions.js";
 import { diagramAxis, hasEventOrder } from "./axis.js";
@@ -15,20 +15,21 @@ import { findCauses, findEffects } from "./causes.js";
 import { detailsPanel, eventPanel } from "./details.js";
 import { build, button, dropdown } from "./dom.js";
 import { EventList, listedEvents } from "./event-list.js";
+import { isDrop } from "./events.js";
 import { statesAt } from "./faults.js";
 import { filterBar, filterEvents, filterMask } from "./filter.js";
-import { endpointName, messageLines } from "./labels.js";
+import { endpointName, messageLines, valueText } from "./labels.js";
 import { drawLogLabels, drawLogMarks, logLegend, logMarkAt, logMarkLines, logMarks } from "./logs.js";
 import { messageDensity, adjacentMessage, rowsInWindow } from "./messages.js";
-import { selectEvent, selectMessage, selectOperation, showEvent, showExcerpt } from "./navigation.js";
+import { selectEvent, selectMessage, selectOperation, showAllEvents, showEvent, showExcerpt } from "./navigation.js";
 import { drawOperation, operationLines, operationLegend, operationSpan } from "./operations.js";
 import { overview } from "./overview.js";
-import { valuePath } from "./path.js";
+import { pathMask, valuePath } from "./path.js";
 import { drawPath, pathPanel } from "./path-panel.js";
 import { escapeText, pluralize, formatTime } from "./text.js";
-import { drawCursor, timeline } from "./timeline.js";
-import { drawStateLabels, drawTrackNames, drawTracks, layOutTracks } from "./tracks.js";
-import { formatHash, view } from "./view.js";
+import { drawCursor, makeFrame, timeline } from "./timeline.js";
+import { drawStateLabels, drawTrackNames, drawTracks, layOutTracks, stateLegend } from "./tracks.js";
+import { view } from "./view.js";
 
 /** Messages are drawn as a density plot if each would get fewer pixels of the width than this. */
 const MIN_ARROW_PIXELS = 2.5;
@@ -41,67 +42,68 @@ const MAX_LABELED_LOGS = 50;
 const DENSITY_BIN_PIXELS = 2;
 /** The opacity of everything else while the path of a value is shown. */
 const FADED = 0.16;
+/** The height of the plot on paper, in pixels. */
+const PRINTED_HEIGHT = 420;
 
-/** Appends the diagram to `container`. The list starts at `openingEvent`, unless that is -1. */
-export function mountDiagram(run, container, openingEvent) {
-  const diagram = new Diagram(run, container);
-  if (openingEvent >= 0 && formatHash(view) === "") diagram.list.reveal(openingEvent);
+/** Appends the diagram to `container`. */
+export function mountDiagram(run, container) {
+  new Diagram(run, container);
 }
 
 class Diagram {
   /** The filter's masks of messages and of events. A mask is null if everything passes. */
   mask = null;
   eventMask = null;
-  /** The index of the anomaly whose excerpt the masks reflect, or -1. */
-  excerpt = -1;
+  /** The selection that the masks reflect. */
+  shown = { excerpt: -1, value: -1, anomaly: -1 };
   /** The path of the followed value, or null. */
   path = null;
   /** The index of the track with keyboard focus, or -1. */
   focusedTrack = -1;
   /** What the last paint drew, for hit tests. See `readScene`. */
   scene = { arrows: [], operations: [], assertions: [], logs: [], density: null };
-  /** True if the next paint must check that the panel does not cover the selected message. */
-  needsScroll = false;
 
   constructor(run, container) {
     this.run = run;
     this.axis = diagramAxis(run);
-    this.anomaly = run.report.anomalies?.[firstAnomaly(run)] ?? null;
 
-    this.status = build("p", { class: "note" });
-    this.announcement = build("p", { class: "announcement", "aria-live": "polite" });
-    this.panel = build("div", { class: "panel", hidden: true });
+    this.status = build("p", { class: "note period" });
+    this.announcement = build("p", { class: "note announcement", "aria-live": "polite" });
+    this.panel = document.getElementById("details");
     this.bar = filterBar(run, () => this.onFilter(), (text) => this.announce(text));
-    this.layout = layOutTracks(run, this.bar.filter.clients);
-    this.minimap = overview(run, () => this.axis);
-    this.list = new EventList(run, this.anomaly);
-    this.list.setEvents(listedEvents(run, null));
+    this.axisField = dropdown("axis", [["time", "time"], ["order", "event order"]], (name) => view.switchAxis(name));
+    this.allEvents = button("Show unrelated events", () => showAllEvents(run), { hidden: true });
+    this.minimap = overview(run);
+    this.list = new EventList(run);
+    this.drawing = build("div", { class: "drawing" });
 
-    const drawing = build("div", { class: "drawing" }, this.minimap.canvas);
-    const split = build("div", { class: "split" }, drawing, run.events.count > 0 ? this.list.element : null);
-    container.append(this.bar.bar, this.windowControls(), split, this.announcement, this.panel);
-    this.plot = timeline(run, drawing, this.plotOptions());
-    this.allEvents = button("show unrelated events", () => showExcerpt(run, -1), { hidden: true });
-    drawing.append(legend(legendEntries(run)), this.allEvents);
+    container.append(
+      build("div", { class: "toolbar" }, this.bar.bar, hasEventOrder(run) ? this.axisField : null),
+      this.minimap.canvas,
+      this.drawing,
+      legend(legendEntries(run)),
+      build("div", { class: "list-head" }, this.announcement, this.status, this.allEvents),
+    );
+    if (run.events.count > 0) container.append(this.list.element);
+    this.plot = timeline(run, this.drawing, this.plotOptions());
+    new ResizeObserver(this.plot.redraw).observe(this.drawing);
 
     for (const element of [this.panel, this.list.element]) {
       element.addEventListener("keydown", (event) => event.key === "Escape" && this.deselect(element));
     }
     for (const event of ["window", "diagram"]) view.on(event, () => this.onWindow());
     view.on("select", () => this.onSelect());
+    this.applyFilter();
     this.onWindow();
     this.onSelect();
   }
 
-  windowControls() {
-    const showWholeRun = () => {
-      showExcerpt(this.run, -1);
-      view.reset();
-      view.order.reset();
-    };
-    this.axisField = dropdown("axis", [["time", "time"], ["order", "event order"]], (name) => view.switchAxis(name));
-    const axisField = hasEventOrder(this.run) ? this.axisField : null;
-    return build("div", { class: "controls" }, axisField, button("whole run", showWholeRun, { title: "0" }), this.status);
+  /** Lays out the tracks to fill the room that the screen leaves them, and returns their height. */
+  fitTracks() {
+    const margins = makeFrame(this.axis, 0, 0).height;
+    const isPrinting = document.documentElement.classList.contains("printing");
+    this.layout = layOutTracks(this.run, isPrinting ? PRINTED_HEIGHT : this.drawing.clientHeight - margins - 1);
+    return this.layout.height;
   }
 
   plotOptions() {
@@ -109,7 +111,7 @@ class Diagram {
       label: "Messages and log lines. Up and down select a track, then left and right step through its messages",
       bands: false,
       axis: () => this.axis,
-      height: () => this.layout.height,
+      height: () => this.fitTracks(),
       paint: (context, frame) => this.paint(context, frame),
       margin: (context, frame) => drawTrackNames(context, frame, this.layout, this.focusedTrack),
       hitTest: (x, y, frame) => this.hitTest(x, y, frame),
@@ -136,54 +138,56 @@ class Diagram {
     this.plot.redraw();
   }
 
+  /** Handles a change that the user made to the filter. */
   onFilter() {
     const { run, list } = this;
-    const { filter } = this.bar;
+    const { rows } = this.bar.filter;
     // A search covers the whole run.
-    if (filter.rows) showExcerpt(run, -1);
-    this.axis = diagramAxis(run);
-    this.mask = filterMask(run, filter);
-    this.eventMask = filterEvents(run, filter, this.mask);
-    this.layout = layOutTracks(run, filter.clients);
-    list.setEvents(listedEvents(run, this.eventMask));
-    this.minimap.redraw(this.mask);
-    this.plot.redraw();
+    if (rows) showAllEvents(run);
+    this.onSelect();
+    this.applyFilter();
+    if (!rows) return;
 
     // If a search has no result in the window, move to the next one, or else to the last.
     const { first, end } = this.axis.eventsIn(this.axis.viewport.window);
     const nearest = list.events[lowerBound(list.events, first)] ?? list.events.at(-1) ?? first;
-    if (filter.rows && (nearest < first || nearest >= end)) showEvent(run, nearest);
-
-    list.reveal(list.selected >= 0 ? list.selected : nearest);
+    if (nearest < first || nearest >= end) showEvent(run, nearest);
+    list.reveal(nearest);
   }
 
-  /** Shows the excerpt of the anomaly with this index, or all events for -1. */
-  onExcerpt(index) {
-    const { run } = this;
-    showExcerpt(run, index);
-    this.excerpt = index;
-    this.allEvents.hidden = index < 0;
-    if (index >= 0) this.anomaly = this.list.anomaly = run.report.anomalies[index];
-    this.onFilter();
+  applyFilter() {
+    const { run, path } = this;
+    const { filter } = this.bar;
+    this.axis = diagramAxis(run);
+    this.mask = filterMask(run, filter);
+    this.eventMask = filterEvents(run, filter, this.mask);
+    // The list leaves out what does not concern a followed value, while the diagram only fades it.
+    if (path) this.eventMask = pathMask(run, path).map((isOnPath, event) => isOnPath && (this.eventMask?.[event] ?? !isDrop(run, event)));
+
+    this.list.setEvents(listedEvents(run, this.eventMask), this.axis.eventsIn(this.axis.viewport.window));
+    this.plot.redraw();
   }
 
   onSelect() {
-    const { run, panel } = this;
-    const { row, value, event, anomaly } = view.selection;
-    if (anomaly !== this.excerpt) this.onExcerpt(anomaly);
-    if (value !== (this.path?.value ?? -1)) this.path = value >= 0 ? valuePath(run, value) : null;
+    const { run, panel, shown } = this;
+    const { row, value, event, excerpt, anomaly } = view.selection;
+    if (excerpt !== shown.excerpt || value !== shown.value || anomaly !== shown.anomaly) {
+      const isFocused = excerpt >= 0 || value >= 0;
+      // An earlier search or filter could hide what the user has asked to see.
+      if (isFocused) this.bar.reset();
+      showExcerpt(run, excerpt);
+      this.shown = { excerpt, value, anomaly };
+      this.path = value >= 0 ? valuePath(run, value) : null;
+      this.allEvents.hidden = !isFocused;
+      this.applyFilter();
+    }
 
     const hadFocus = panel.contains(document.activeElement);
-    panel.replaceChildren();
-    if (this.path) panel.append(pathPanel(run, this.path));
-    if (row >= 0) panel.append(detailsPanel(run, row));
-    if (event >= 0) panel.append(eventPanel(run, event));
-    panel.hidden = panel.childElementCount === 0;
+    if (row >= 0) panel.replaceChildren(detailsPanel(run, row));
+    else if (event >= 0) panel.replaceChildren(eventPanel(run, event));
+    else if (this.path) panel.replaceChildren(pathPanel(run, this.path));
+    else panel.replaceChildren(build("p", { class: "note" }, "Select a message or an event to see its details."));
     if (hadFocus) (panel.querySelector("h3") ?? this.plot.stage).focus({ preventScroll: true });
-
-    if (row >= 0) this.announce(messageLines(run, row).join(", "));
-    // Scrolling the page would move the list away under the pointer.
-    this.needsScroll = row >= 0 && document.activeElement !== this.list.element;
 
     const { selected } = this.list;
     if (selected >= 0) this.list.reveal(selected);
@@ -194,7 +198,7 @@ class Diagram {
   readScene(frame) {
     const { axis, layout, mask } = this;
     // An excerpt is short, and its point is the individual messages.
-    const isExcerpt = this.excerpt >= 0;
+    const isExcerpt = this.shown.excerpt >= 0;
     const maxArrows = isExcerpt ? Infinity : (frame.right - frame.left) / MIN_ARROW_PIXELS;
     const { rows, count } = rowsInWindow(axis.messages, frame, mask, maxArrows);
     const scene = {
@@ -219,31 +223,33 @@ class Diagram {
     this.scene = this.readScene(frame);
     const { run, layout, path, scene } = this;
     const { row, node, event } = view.selection;
+    const anomaly = run.report.anomalies?.[view.selection.anomaly];
     const fade = path ? FADED : 1;
 
     drawTracks(context, frame, layout, node);
     context.globalAlpha = fade;
     for (const { index, box } of scene.operations) drawOperation(context, run, index, box);
-    if (scene.density) drawDensity(context, frame, layout, scene.density, fade);
-    else drawArrows(context, frame, scene.arrows, fade);
-    const stateLabels = drawStateLabels(context, frame, layout);
-    if (!path && scene.arrows.length <= MAX_LABELED_ARROWS) drawArrowLabels(context, frame, scene.arrows, stateLabels);
+    if (!scene.density) drawArrows(context, frame, scene.arrows, fade);
+    else if (!path) drawDensity(context, frame, layout, scene.density);
     drawLogMarks(context, scene.logs);
 
-    if (this.anomaly) drawAnomalyLine(context, frame, this.anomaly);
+    if (anomaly && !path) drawAnomalyLine(context, frame, anomaly);
     if (path) drawPath(context, frame, layout, path, row);
     else drawRelated(context, frame, layout, row);
-    if (!scene.density && scene.logs.length <= MAX_LABELED_LOGS) drawLogLabels(context, run, scene.logs);
+
+    const stateLabels = drawStateLabels(context, frame, layout);
+    if (!path && scene.arrows.length <= MAX_LABELED_ARROWS) drawArrowLabels(context, frame, scene.arrows, stateLabels);
+    if ((path || !scene.density) && scene.logs.length <= MAX_LABELED_LOGS) drawLogLabels(context, run, scene.logs);
     drawAssertionMarks(context, frame, scene.assertions);
     if (event >= 0) drawCursor(context, frame, frame.axis.positionOfEvent(event), "--accent");
 
-    if (this.needsScroll) scrollAbovePanel(this.plot.stage, this.panel, frame, layout);
-    this.needsScroll = false;
     this.minimap.redraw();
     this.status.textContent = this.describeWindow(frame);
   }
 
   describeWindow(frame) {
+    if (this.path) return `${this.axis.describe(frame)}: following value ${valueText(this.run, this.path.value)}`;
+
     let text = `${this.axis.describe(frame)}: ${pluralize(this.scene.messageCount, "message")}`;
     if (this.run.messages.count === 0) text = `No messages were recorded in this run. ${text}`;
     if (this.mask) text += ", filtered";
@@ -307,8 +313,9 @@ class Diagram {
     else if (this.focusedTrack >= 0) this.focusedTrack = -1;
     else view.clear();
 
+    if (!this.bar.filter.rows) this.announce("");
     this.plot.redraw();
-    // The panel may be about to disappear.
+    // The element that has the focus is about to disappear.
     if (source === this.panel) this.plot.stage.focus({ preventScroll: true });
   }
 }
@@ -329,16 +336,6 @@ function drawAnomalyLine(context, frame, anomaly) {
   const isInLeftHalf = x < (frame.left + frame.right) / 2;
   const style = { color: "--bad", font: canvasFont(11, "bold"), align: isInLeftHalf ? "left" : "right", halo: true };
   if (x >= frame.left && x <= frame.right) drawText(context, escapeText(anomaly.kind, 40), x + (isInLeftHalf ? 5 : -5), frame.top + 9, style);
-}
-
-/** Scrolls the page if the bottom panel covers the sender or receiver of the selected message. */
-function scrollAbovePanel(stage, panel, { run, top }, { tracks, trackIndex }) {
-  const { row } = view.selection;
-  const endpoints = [run.messages.src[row], run.messages.dest[row]];
-  const bottoms = endpoints.map((endpoint) => tracks[trackIndex[endpoint]]).map((track) => (track ? track.middle + track.height / 2 : 0));
-  const stageTop = stage.getBoundingClientRect().top;
-  const covered = stageTop + top + Math.max(...bottoms) - panel.getBoundingClientRect().top;
-  if (stageTop > 0 && covered > 0) scrollBy(0, covered + 8);
 }
 
 /** Draws the selected message with its possible causes (dotted) and effects (dashed). */
@@ -381,14 +378,14 @@ function trackTooltip(frame, layout, density, x, y) {
   if (!track) return null;
   if (x < frame.left) return { lines: [track.endpoints.slice(0, 12).map((endpoint) => endpointName(run, endpoint)).join(" ")] };
   const time = frame.time(x);
-  const states = statesAt(run, track.endpoints[0], time).map(({ label, faultName, kind }) => [kind === "side" ? `side ${label}` : label, faultName].filter(Boolean).join(", "));
+  const states = statesAt(run, track.endpoints[0], time).map(({ label, faultName }) => [label, faultName].filter(Boolean).join(": "));
   if (!density) return { lines: states.length > 0 ? [track.label, ...states] : [] };
   const countAt = (counts) => counts[trackNumber * density.bins + Math.floor((x - frame.left) / DENSITY_BIN_PIXELS)] ?? 0;
   const counts = `sent ${pluralize(countAt(density.sent), "message")}, received ${countAt(density.received)}, ${countAt(density.dropped)} incoming dropped`;
   return { lines: [`${track.label} at ${formatTime(time)}`, counts, ...states], pick: () => frame.axis.viewport.zoom(0.25, frame.position(x)) };
 }
 
-/** Returns the legend entries for the kinds of arrows and operations that occur in the run. */
+/** Returns the legend entries for the unusual arrows, states and marks that occur in the run. */
 function legendEntries(run) {
   const { outcome, duplicate } = run.messages;
   const arrow = (colorName, dash, drawEnd) => (context) => {
@@ -400,9 +397,9 @@ function legendEntries(run) {
   };
   const head = (context) => strokeLine(context, [16, 3], [21, 7], [16, 11]);
   const cross = (context) => strokeCross(context, 21, 7, 3.5);
-  const entries = [["message", arrow("--fg", [], head)]];
+  const entries = [];
   if (duplicate.includes(1)) entries.push(["duplicate", arrow("--fg", [5, 3], head)]);
-  if (outcome.includes(1)) entries.push(["still in flight at the end", arrow("--fg", [1, 3], () => {})]);
+  if (outcome.includes(1)) entries.push(["in flight at the end", arrow("--fg", [1, 3], () => {})]);
   if (outcome.includes(2)) entries.push(["dropped", arrow("--bad", [], cross)]);
-  return [...entries, ...logLegend(run), ...operationLegend(run), ...assertionLegend(run)];
+  return [...entries, ...stateLegend(run), ...logLegend(run), ...operationLegend(run), ...assertionLegend(run)];
 }

@@ -1,4 +1,4 @@
-// The list of events beside the diagram. It has the entries of `swelkie show --timeline`, and one
+// The list of events below the diagram. It has the entries of `swelkie show --timeline`, and one
 // for each delivery.
 //
 // A run can have millions of events, so only the visible entries exist as elements:
@@ -10,7 +10,7 @@
 import { isEvidence } from "./anomalies.js";
 import { lowerBound } from "./bins.js";
 import { build, drawLazily } from "./dom.js";
-import { describeEvent } from "./event-text.js";
+import { describeEvent, payloadText } from "./event-text.js";
 import { isDrop, isMessageEvent } from "./events.js";
 import { selectEvent } from "./navigation.js";
 import { escapeText, formatExactTime } from "./text.js";
@@ -39,22 +39,20 @@ export class EventList {
   /** The listed events, in ascending order. */
   events = new Uint32Array(0);
   /** The events that the diagram shows. The list marks them with a bar. */
-  #inDiagram = { first: 0, end: 0 };
+  #inDiagram = null;
   /** The event to scroll to when the list is next drawn, and whether it must be the top entry. */
   #scrollTarget = null;
   /** The entry that the user picked last, which tells the two entries of a message apart. */
   #picked = -1;
 
-  /** `anomaly` is the anomaly whose evidence is highlighted, or null. */
-  constructor(run, anomaly) {
+  constructor(run) {
     this.run = run;
-    this.anomaly = anomaly;
     this.entries = build("div", { class: "entries" });
     this.extent = build("div", { class: "extent" }, this.entries);
     this.element = build("div", { class: "event-list", role: "listbox", tabindex: 0, "aria-label": "Events" }, this.extent);
 
     this.redraw = drawLazily(this.element, () => this.#draw());
-    // The height follows that of the diagram.
+    // The height follows that of the window.
     new ResizeObserver(this.redraw).observe(this.element);
     this.element.addEventListener("scroll", this.redraw, { passive: true });
     this.element.addEventListener("keydown", (event) => this.#onKey(event));
@@ -62,21 +60,28 @@ export class EventList {
     this.element.addEventListener("pointerup", (event) => this.#onPointerUp(event));
   }
 
-  /** Replaces the entries. */
-  setEvents(events) {
+  /** Replaces the entries, and scrolls to those that the diagram shows. */
+  setEvents(events, inDiagram) {
     this.events = events;
-    this.redraw();
+    this.#inDiagram = null;
+    this.follow(inDiagram);
   }
 
   /** Notes which events the diagram shows, and scrolls to the first of them if they changed. */
   follow(inDiagram) {
-    if (inDiagram.first === this.#inDiagram.first && inDiagram.end === this.#inDiagram.end) return;
+    if (inDiagram.first === this.#inDiagram?.first && inDiagram.end === this.#inDiagram.end) return;
     this.#inDiagram = inDiagram;
 
     const { selected } = this;
     if (selected >= inDiagram.first && selected < inDiagram.end) this.#scrollTarget = { event: selected, atTop: false };
-    else this.#scrollTarget = { event: inDiagram.first, atTop: true };
+    else this.#scrollTarget = { event: this.#skipStartup(inDiagram), atTop: true };
     this.redraw();
+  }
+
+  /** Returns the first event of a range that is not part of the startup, or else its first event. */
+  #skipStartup({ first, end }) {
+    const firstInvocation = this.run.events.operations.invoked[0];
+    return firstInvocation > first && firstInvocation < end ? firstInvocation : first;
   }
 
   /** Scrolls to `event` unless its entry is visible. */
@@ -161,7 +166,8 @@ export class EventList {
     );
 
     entry.classList.toggle("outside", event < this.#inDiagram.first || event >= this.#inDiagram.end);
-    entry.classList.toggle("evidence", this.anomaly !== null && isEvidence(run, this.anomaly, event));
+    const anomaly = run.report.anomalies?.[view.selection.anomaly];
+    entry.classList.toggle("evidence", anomaly !== undefined && isEvidence(run, anomaly, event));
     if (isMessageEvent(run.events.kind[event])) appendBody(run, run.events.subject[event], content);
     return entry;
   }
@@ -187,14 +193,9 @@ export class EventList {
 /** Appends the body of a message to `content`, once it has been loaded. */
 async function appendBody(run, row, content) {
   try {
-    const body = await run.body(row, MAX_ENTRY_CHARS);
-    if (body !== null) content.append(" ", build("span", { class: "body" }, escapeText(withoutType(body), MAX_ENTRY_CHARS)));
+    const body = await run.body(row, 2 * MAX_ENTRY_CHARS);
+    if (body !== null) content.append("  ", build("span", { class: "body" }, escapeText(payloadText(body).slice(0, MAX_ENTRY_CHARS), MAX_ENTRY_CHARS)));
   } catch {
     // The details panel explains why a body cannot be read.
   }
-}
-
-/** Removes a leading `type` from a JSON body, because the entry already shows the type. */
-function withoutType(body) {
-  return body.replace(/^\{\s*"type":\s*"[\w-]{1,40}"(?:,\s*|(?=\}))/, "{");
 }

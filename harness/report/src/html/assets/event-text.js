@@ -88,6 +88,29 @@ function noteTone(kind) {
   return isFaultEvent(kind) ? "fault" : "process";
 }
 
+/** The fields that every message can have. An entry shows the type, and the details the rest. */
+const ENVELOPE_FIELD = /^"(type|msg_id|in_reply_to)":/;
+
+/**
+ * Formats the fields of a JSON body other than its envelope, as in `key=1 value=[2,3]`. The text is
+ * not parsed, so numbers keep their digits and a truncated body is formatted as far as it goes.
+ */
+export function payloadText(body) {
+  if (!/^\s*\{/.test(body)) return body;
+
+  const fields = [""];
+  let depth = 0;
+  // The tokens are strings, and single characters other than whitespace.
+  for (const [token] of body.matchAll(/"(?:[^"\\]|\\[^])*"?|\S/g)) {
+    if (token === "}" || token === "]") depth -= 1;
+    if (token === "," && depth === 1) fields.push("");
+    else if (depth > 0) fields[fields.length - 1] += token;
+    if (token === "{" || token === "[") depth += 1;
+  }
+  const payload = fields.filter((field) => !ENVELOPE_FIELD.test(field));
+  return payload.map((field) => field.replace(/^"([\w.-]+)":/, "$1=")).join(" ");
+}
+
 /** Returns the heading of an event, such as `n1 log at 1.709 s`. */
 export function eventTitle(run, event) {
   const { source, label } = describeEvent(run, event);

@@ -1,4 +1,4 @@
-// Derives the fault intervals and node states that all sections of the report display.
+// Derives the fault intervals and node states that all plots display.
 
 import { faultEvents } from "./events.js";
 import { pluralize, formatTime, escapeText } from "./text.js";
@@ -8,6 +8,8 @@ const MAX_LANES = 5;
 /** The fraction of the run that the label of a brief fault needs, and the lanes that labels may add. */
 const LABEL_FRACTION = 0.17;
 const MAX_LABEL_LANES = 3;
+/** The label of a state counts more nodes than this, instead of naming them. */
+const MAX_NAMED_NODES = 5;
 
 const faultsByRun = new WeakMap();
 
@@ -21,7 +23,8 @@ const isPartition = (action) => action === "partition" || action === "one-way";
  * - `milestoneMarks`: labeled points in time, as `{ time, label }`.
  * - `states`: the intervals in which a node was impaired, as
  *   `{ endpoint, from, to, kind, label, faultName }`. `kind` is `down`, `paused`, `blocked` (by a
- *   one-way partition) or `side` (of a partition, with its index in `side`).
+ *   one-way partition) or `side` (cut off from the largest side of a partition, with the index
+ *   of its own in `side`).
  *
  * Faults and states also have `fromEvent` and `toEvent` if the events of their edges are known.
  */
@@ -60,11 +63,17 @@ function statesFromFault(run, fault) {
   const statesFor = (names, fields) => names.map((node) => ({ endpoint: run.endpointIndex(node), from, to, fromEvent, toEvent, faultName: name, ...fields })).filter(({ endpoint }) => endpoint >= 0);
   if (action === "pause") return statesFor(nodes, { kind: "paused", label: "paused" });
   if (!isPartition(action)) return [];
-  const blockedLabel = (names) => `cannot receive from ${names.map((node) => escapeText(node, 20)).join(" ")}`;
+  const largest = sides.reduce((found, side) => (side.length >= found.length ? side : found), []);
+  const sideLabel = (side) => `cut off from ${describeNodes(sides.filter((other) => other !== side).flat())}`;
+  const blockedLabel = (names) => `cannot receive from ${describeNodes(names)}`;
   return [
-    ...sides.flatMap((side, i) => statesFor(side, { kind: "side", side: i, label: String.fromCharCode(65 + (i % 26)) })),
+    ...sides.filter((side) => side !== largest).flatMap((side, i) => statesFor(side, { kind: "side", side: i, label: sideLabel(side) })),
     ...links.flatMap(([senders, receivers]) => statesFor(receivers, { kind: "blocked", label: blockedLabel(senders) })),
   ];
+}
+
+function describeNodes(names) {
+  return names.length > MAX_NAMED_NODES ? pluralize(names.length, "node") : names.map((name) => escapeText(name, 20)).join(", ");
 }
 
 /** Returns the intervals in which a node was down: from each exit until the next start. */
@@ -100,7 +109,8 @@ function downtimes(run, endpoint, faults) {
 function findMilestones({ report, end, timeLimit }) {
   const { milestones = {} } = report;
   const limit = milestones.zero_ns + timeLimit;
-  const milestoneMarks = [[milestones.healed_ns, "faults healed"], [limit, "time limit"], [milestones.recovered_ns, "recovered"]];
+  const healed = report.faults?.length > 0 ? milestones.healed_ns : NaN;
+  const milestoneMarks = [[healed, "faults healed"], [limit, "time limit"], [milestones.recovered_ns, "recovered"]];
   return milestoneMarks.map(([time, label]) => ({ time, label })).filter(({ time }) => time > 0 && time <= end);
 }
 

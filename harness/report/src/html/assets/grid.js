@@ -18,7 +18,7 @@ const MIN_STRIP_PIXELS = 2;
  * `read()` returns the contents:
  * - `rows`: the row labels.
  * - `columns`: the number of columns.
- * - `names`: the column labels, if any.
+ * - `name(column)`: returns the label of a column.
  * - `maxCellWidth`: the maximum width of a column in pixels.
  * - `cell(row, column)`: returns `{ rank, shade, marker, text }`. `shade` is 0 to 4 or a color
  *   variable, and `marker` is `cross`, `slash` or `dot`.
@@ -31,11 +31,14 @@ export function cellGrid(container, label, read) {
   container.append(host);
   const tip = tooltip(host);
   let cursor = null;
+  // The row and column to move the cursor to. Its strip is unknown while the grid is hidden.
+  let target = null;
   let grid = layOutGrid(read(), host.clientWidth);
   host.style.height = `${grid.height}px`;
   const redraw = drawLazily(host, () => {
     grid = layOutGrid(read(), host.clientWidth);
     host.style.height = `${grid.height}px`;
+    if (target) cursor = [target[0], Math.floor(target[1] / grid.stripColumns)];
     drawGrid(sizedContext(canvas, grid.width, grid.height), grid, cursor);
   });
   const showTooltip = ([row, strip]) => {
@@ -51,6 +54,7 @@ export function cellGrid(container, label, read) {
   const pick = () => grid.pick(cursor[0], topRankedColumn(grid, ...cursor));
   const moveTo = (cell) => {
     cursor = cell;
+    target = null;
     redraw();
   };
   host.addEventListener("pointermove", (event) => {
@@ -77,7 +81,13 @@ export function cellGrid(container, label, read) {
     showTooltip(cursor);
   });
   onThemeChange(redraw);
-  return { redraw, moveTo: (row, column) => moveTo([row, Math.floor(column / grid.stripColumns)]) };
+  return {
+    redraw,
+    moveTo(row, column) {
+      target = [row, column];
+      redraw();
+    },
+  };
 }
 
 /** Returns `grid` with its dimensions added. A row has `strips` cells of `stripColumns` columns. */
@@ -85,9 +95,9 @@ function layOutGrid(grid, width) {
   const available = Math.max(100, width - LEFT_MARGIN - 2);
   const stripColumns = Math.max(1, Math.ceil((grid.columns * MIN_STRIP_PIXELS) / available));
   const strips = Math.ceil(grid.columns / stripColumns);
-  const rowHeight = Math.max(4, Math.min(22, Math.floor(480 / grid.rows.length)));
+  const rowHeight = Math.max(4, Math.min(26, Math.floor(320 / grid.rows.length)));
   const cellWidth = Math.min(grid.maxCellWidth, available / strips);
-  const top = grid.names ? 26 + (cellWidth < 40 ? 34 : 0) : 2;
+  const top = 20;
   return { ...grid, width, strips, stripColumns, rowHeight, cellWidth, top, height: top + grid.rows.length * rowHeight + 1 };
 }
 
@@ -116,7 +126,7 @@ function drawGrid(context, grid, cursor) {
       drawCell(context, grid.cell(row, topRankedColumn(grid, row, strip)), { ...cellOrigin(grid, row, strip), width: cellWidth, height: rowHeight });
     }
   });
-  if (grid.names) drawColumnNames(context, grid);
+  drawColumnNames(context, grid);
   if (!cursor) return;
   const { x, y } = cellOrigin(grid, ...cursor);
   context.strokeStyle = color("--accent");
@@ -124,20 +134,20 @@ function drawGrid(context, grid, cursor) {
   context.strokeRect(x, y, Math.max(cellWidth, 3), rowHeight);
 }
 
-/** Draws the column labels: horizontal above wide columns, and slanted above narrow ones. */
-function drawColumnNames(context, { names, cellWidth, top }) {
+/** Draws as many column labels as fit. */
+function drawColumnNames(context, { name, strips, stripColumns, cellWidth, top, width }) {
   let nextFree = -Infinity;
-  names.forEach((name, column) => {
-    const x = LEFT_MARGIN + (column + 0.5) * cellWidth;
-    if (x < nextFree) return;
-    nextFree = x + 12;
-    const isHorizontal = cellWidth >= 40;
-    context.save();
-    context.translate(x, top - 7);
-    if (!isHorizontal) context.rotate(-Math.PI / 3);
-    drawText(context, fitText(context, name, isHorizontal ? cellWidth - 4 : 56), 0, 0, { align: isHorizontal ? "center" : "left" });
-    context.restore();
-  });
+  context.font = canvasFont();
+  for (let strip = 0; strip < strips; strip += 1) {
+    const text = fitText(context, name(strip * stripColumns), 60);
+    const half = context.measureText(text).width / 2;
+    const x = LEFT_MARGIN + (strip + 0.5) * cellWidth;
+    if (x - half < nextFree || x + half > width) continue;
+
+    // A label that is wider than its column needs more distance to be told from the next.
+    nextFree = x + half + (2 * half > cellWidth ? 24 : 2);
+    drawText(context, text, x, top - 9, { color: "--muted", align: "center" });
+  }
 }
 
 /** Draws one cell of the grid or its legend. */

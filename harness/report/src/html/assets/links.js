@@ -56,18 +56,18 @@ export function mountLinks(run, container) {
   const { figure, note } = buildFigure("Messages by link", "rows are senders, columns are receivers", controls);
   container.append(figure);
   const grid = cellGrid(figure, "Messages by link: senders are rows, receivers are columns", () => {
-    const links = linksWithin(run, view.window);
+    const links = linksWithin(run, view.charts.window);
     const endpoints = all.filter((endpoint) => run.endpoints[endpoint].role === "node" || (withClients && run.endpoints[endpoint].role !== "node"));
     const linkAt = (row, column) => links.get(endpoints[row] * all.length + endpoints[column]);
     const [, read, format] = metric;
     const metricValue = (link) => (link ? read(link) : NaN);
     const max = Math.max(...endpoints.flatMap((_sender, row) => endpoints.map((_, column) => metricValue(linkAt(row, column)) || 0)));
     const names = endpoints.map((endpoint) => endpointName(run, endpoint));
-    note.textContent = `${formatTime(view.window.from)} to ${formatTime(view.window.to)}`;
+    note.textContent = `${formatTime(view.charts.window.from)} to ${formatTime(view.charts.window.to)}`;
     return {
       rows: names,
       columns: endpoints.length,
-      names,
+      name: (column) => names[column],
       maxCellWidth: 64,
       cell(row, column) {
         const value = metricValue(linkAt(row, column));
@@ -82,5 +82,5 @@ export function mountLinks(run, container) {
       pick: (row) => view.select({ node: endpoints[row] }),
     };
   });
-  view.on("window", grid.redraw);
+  view.on("charts", grid.redraw);
 }

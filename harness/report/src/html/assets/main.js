@@ -1,147 +1,123 @@
-// The entry point: loads the run, mounts each section, and links anomalies to the diagram.
+// The entry point: loads the run, mounts each plot, and opens the report on its answer.
 
+import { firstAnomaly } from "./anomalies.js";
 import { defaultAxisName, hasEventOrder } from "./axis.js";
 import { onPrint } from "./canvas.js";
 import { build } from "./dom.js";
 import { mountDiagram } from "./diagram.js";
-import { followValue, showAnomaly, showExcerpt, showOpeningEvents } from "./navigation.js";
+import { showAnomaly, showExcerpt, showFirstOperations } from "./navigation.js";
 import { isMessageEvent } from "./events.js";
+import { mountFindings, proofTab } from "./findings.js";
 import { mountLatency } from "./latency.js";
 import { mountLinks } from "./links.js";
 import { mountMatrix } from "./matrix.js";
 import { loadRun } from "./model.js";
 import { mountNetwork } from "./network.js";
 import { mountOperations } from "./operations.js";
+import { hasPaths } from "./path.js";
 import { mountPropagation } from "./propagation.js";
+import { mountCopyButton, mountTabs, tabIds } from "./tabs.js";
 import { escapeText } from "./text.js";
 import { mountTopology } from "./topology.js";
 import { formatHash, parseHash, view } from "./view.js";
 
-/**
- * The interactive sections, as `[id, hasData(run), mount(run, container, openingEvent)]`. See
- * `template.rs`.
- */
-const SECTIONS = [
+/** The plots, as `[id, hasData(run), mount(run, container)]`. `template.rs` places them in tabs. */
+const PLOTS = [
   ["diagram", () => true, mountDiagram],
-  ["propagation", hasValues, mountPropagation],
-  ["matrix", hasValues, mountMatrix],
-  ["operations", (run) => run.operations.count > 0, mountOperations],
+  ["propagation", hasPaths, mountPropagation],
+  ["matrix", (run) => run.propagation?.values.count > 0, mountMatrix],
+  ["clients", (run) => run.operations.count > 0, mountOperations],
   ["latency", (run) => run.operations.count > 0, mountLatency],
-  ["network", (run) => run.messages.count > 0, mountNetwork],
+  ["rates", (run) => run.messages.count > 0, mountNetwork],
   ["links", (run) => run.messages.count > 0, mountLinks],
   ["topology", (run) => run.uptimes.length > 1, mountTopology],
 ];
 
-function hasValues(run) {
-  return run.propagation?.values.count > 0;
-}
-
 async function start() {
-  openSectionsOnDemand();
-
+  const root = document.documentElement;
   const status = document.getElementById("status");
+  root.classList.add("tabbed");
   status.textContent = "Loading messages…";
+  mountCopyButton();
+  onPrint(() => document.querySelectorAll("section > details:not(.further)").forEach((details) => (details.open = true)));
+
   let run;
   try {
     run = await loadRun();
   } catch (error) {
-    status.textContent = `Diagrams and charts cannot be shown: ${escapeText(error.message)}. The report needs a browser from 2023 or later, or the file may be truncated.`;
+    root.classList.remove("tabbed");
+    status.textContent = `Diagrams and charts cannot be shown: ${escapeText(error.message)}. The report needs a browser from 2024 or later, or the file may be truncated.`;
     console.error(error);
     return;
   }
 
-  view.setEnd(run.end);
-  view.setColumnTimes(run.events.columnTimes);
-  view.setAxis(defaultAxisName(run));
-  const openingEvent = showOpeningEvents(run);
-  view.markInitial();
+  for (const [id, hasData] of PLOTS) document.getElementById(id).hidden = !hasData(run);
+  const plots = PLOTS.filter(([, hasData]) => hasData(run));
+  mountTabs(run);
+  mountFindings(run);
+  showAnswer(run);
   syncWithUrl(run);
-  for (const button of document.querySelectorAll("button.jump")) button.addEventListener("click", () => jumpToTarget(run, button));
 
-  let userScrolled = false;
-  for (const kind of ["wheel", "touchmove"]) addEventListener(kind, () => (userScrolled = true), { once: true, passive: true });
-  for (const [id, hasData, mount] of SECTIONS) {
+  for (const [id, , mount] of plots) {
+    mountPlot(run, document.getElementById(id), mount);
     // Yield to the event loop, so that the page stays responsive.
     await new Promise((resolve) => setTimeout(resolve));
-    mountSection(run, id, hasData, (container) => mount(run, container, openingEvent));
   }
-
-  // Mounting shifts the layout, so scroll back to the section of a link that was followed
-  // meanwhile.
-  if (!userScrolled) document.querySelector(":target")?.scrollIntoView();
-  highlightCurrentSection(document.querySelector("nav"));
   status.textContent = "";
-  document.body.dataset.ready = "true";
+  requestAnimationFrame(() => (document.body.dataset.ready = "true"));
 }
 
-/** Opens a collapsed section when a link leads to it, and all sections before printing. */
-function openSectionsOnDemand() {
-  openSection(document.querySelector(":target"));
-  for (const link of document.querySelectorAll("nav a")) {
-    link.addEventListener("click", () => openSection(document.querySelector(link.hash)));
-  }
-  onPrint(() => document.querySelectorAll("main > section").forEach(openSection));
-}
+/** Shows the proof of the first cause, or else the chart of the main numbers. */
+function showAnswer(run) {
+  view.setEnd(run.end);
+  view.charts.setEnd(run.end);
+  view.setColumnTimes(run.events.columnTimes);
+  view.setAxis(defaultAxisName(run));
 
-function openSection(section) {
-  section?.querySelector(":scope > details")?.setAttribute("open", "");
-}
-
-/**
- * Mounts one section. A section without data is hidden, along with its navigation link. A section
- * that throws shows the error and does not affect the others.
- */
-function mountSection(run, id, hasData, mount) {
-  const section = document.getElementById(id);
-  const container = section.querySelector(".plot");
-  if (!hasData(run)) {
-    section.hidden = true;
-    document.querySelector(`nav a[href="#${id}"]`)?.remove();
+  const anomaly = firstAnomaly(run);
+  if (anomaly >= 0) {
+    showAnomaly(run, anomaly);
+    view.setTab(proofTab(run, anomaly));
     return;
   }
+
+  showFirstOperations(run);
+  if (hasPaths(run)) view.setTab("values");
+  else view.setTab(run.operations.count > 0 ? "operations" : "timeline");
+}
+
+/** Mounts one plot. A plot that throws shows the error and does not affect the others. */
+function mountPlot(run, container, mount) {
   try {
-    mount(container);
+    mount(run, container);
   } catch (error) {
-    container.replaceChildren(build("p", { class: "failure" }, `This section cannot be shown: ${escapeText(error.message)}`));
+    container.replaceChildren(build("p", { class: "failure" }, `This plot cannot be shown: ${escapeText(error.message)}`));
     console.error(error);
   }
 }
 
-/** Shows the value, node or time that the button of an anomaly or violation refers to. */
-function jumpToTarget(run, button) {
-  const { time, node, value } = button.dataset;
-  const anomaly = button.dataset.anomaly;
-  const endpoint = node === undefined ? -1 : run.endpointIndex(node);
-
-  let valueIndex = run.anomalyValue(Number(anomaly));
-  if (valueIndex < 0 && value !== undefined && run.propagation) valueIndex = run.propagation.indexOf(value);
-
-  view.clear();
-  if (valueIndex >= 0) followValue(run, valueIndex, endpoint);
-  else showAnomaly(run, run.report.anomalies?.[anomaly] ?? { time_ns: Number(time ?? 0), node }, endpoint);
-}
-
-/** Shows the view that the URL fragment describes. Ignores the fragment of a section. */
-function readUrl(run) {
-  const requested = location.hash === "" ? { selection: {} } : parseHash(location.hash);
+/** Shows the view that a URL fragment describes, if it describes one. */
+function showFragment(run, fragment) {
+  const requested = parseHash(fragment);
   if (!requested) return;
 
-  showExcerpt(run, requested.selection.anomaly ?? view.initial.anomaly);
+  const { row, value, node, operation, event, anomaly, excerpt = -1, time = NaN } = requested.selection;
+  if (tabIds().includes(requested.tab)) view.setTab(requested.tab);
+  showExcerpt(run, excerpt);
   if (requested.window) view.setWindow(requested.window.from, requested.window.to);
   else view.reset();
 
-  // Without a window of its own, the event order follows the time window.
-  const events = requested.events ?? (requested.window ? null : view.initial.events);
+  const events = hasEventOrder(run) ? requested.events : null;
   if (events) view.order.setWindow(events.from, events.to);
-  if (hasEventOrder(run)) view.setAxis(requested.axis ?? view.initial.axis);
+  view.setAxis(events ? "order" : "time");
 
-  const { row, value, node, operation, event, time = NaN } = requested.selection;
   const hasDetails = event < run.events.count && !isMessageEvent(run.events.kind[event]);
   view.select({
     row: validIndex(row, run.messages.count),
     value: validIndex(value, run.propagation?.values.count ?? 0),
     node: validIndex(node, run.endpoints.length),
     operation: validIndex(operation, run.operations.count),
+    anomaly: anomaly < run.report.anomalies?.length ? anomaly : firstAnomaly(run),
     event: hasDetails ? event : -1,
     time,
   });
@@ -154,40 +130,32 @@ function validIndex(index, count) {
 
 /**
  * Keeps the view and the URL fragment in sync, so that a view can be shared as a link and the back
- * button returns to the previously selected message.
+ * button returns to the previous tab or message. The view with which the page opens has no fragment.
  */
 function syncWithUrl(run) {
-  let lastRow = view.selection.row;
+  const opening = formatHash(view);
+  const currentStep = () => `${view.tab} ${view.selection.row}`;
+  let lastStep = currentStep();
+
+  const readUrl = () => {
+    showFragment(run, location.hash || opening);
+    lastStep = currentStep();
+  };
   const writeUrl = () => {
-    const hash = formatHash(view);
-    const rowChanged = view.selection.row !== lastRow;
-    lastRow = view.selection.row;
-    if (hash === location.hash.slice(1) || (hash === "" && !parseHash(location.hash))) return;
+    const fragment = formatHash(view);
+    const isNewStep = currentStep() !== lastStep;
+    lastStep = currentStep();
+    if (fragment === (location.hash.slice(1) || opening)) return;
     try {
-      history[rowChanged ? "pushState" : "replaceState"](null, "", `#${hash}`);
+      history[isNewStep ? "pushState" : "replaceState"](null, "", `#${fragment}`);
     } catch {
       // Browsers rate-limit history updates. The next update will catch up.
     }
   };
 
-  readUrl(run);
-  addEventListener("popstate", () => readUrl(run));
-  for (const event of ["window", "diagram", "select"]) view.on(event, writeUrl);
-}
-
-/** Highlights the navigation link of the section that is at the top of the viewport. */
-function highlightCurrentSection(nav) {
-  const links = [...nav.querySelectorAll('a[href^="#"]')];
-  const targetSection = (link) => document.querySelector(link.getAttribute("href"));
-  const update = () => {
-    const current = links.findLast((link) => targetSection(link).getBoundingClientRect().top < 2 * nav.offsetHeight) ?? links[0];
-    if (current.hasAttribute("aria-current")) return;
-    for (const link of links) link.toggleAttribute("aria-current", link === current);
-    // Scroll only the navigation bar. `scrollIntoView` would also move the page.
-    nav.scrollLeft = current.offsetLeft - nav.clientWidth / 2;
-  };
-  addEventListener("scroll", () => requestAnimationFrame(update), { passive: true });
-  update();
+  if (location.hash) readUrl();
+  addEventListener("popstate", readUrl);
+  for (const event of ["window", "diagram", "select", "tab"]) view.on(event, writeUrl);
 }
 
 if (typeof document !== "undefined") start();

@@ -38,22 +38,26 @@ export function mountMatrix(run, container) {
   // Shade the values that are present by the quintile of their arrival time.
   const bounds = [0.2, 0.4, 0.6, 0.8].map((q) => quantile(times, q));
   const cells = Array.from({ length: nodes }, (_, node) => Array.from({ length: values.count }, (_unused, value) => cellState(run, node, value)));
-  const shaded = (cell, delay) => (cell === CELLS.present ? { rank: 0, shade: delay > 0 ? upperBound(bounds, delay - 1) : 0 } : { ...cell, text: "" });
   const missing = Array.from(values.acked, (_, value) => value).filter((value) => cells.some((row) => row[value] === CELLS.missing));
+  // Dark shades would distract from missing values.
+  const isShaded = times.length > 0 && missing.length === 0;
+  const shaded = (cell, delay) => (cell === CELLS.present ? { rank: 0, shade: isShaded && delay > 0 ? upperBound(bounds, delay - 1) : 0 } : { ...cell, text: "" });
   const sample = (cell, delay) => (context) => drawCell(context, shaded(cell, delay), { x: 8, y: 0, width: 14, height: 14 });
   const occurs = Object.values(CELLS).filter((cell) => cell.rank > 0 && cells.some((row) => row.includes(cell)));
   const entries = occurs.map((cell) => [cell.text, sample(cell)]);
-  if (times.length > 0) entries.unshift([bounds[0] > 0 ? `arrived within ${formatDuration(bounds[0])}` : "arrived immediately", sample(CELLS.present, 0)], [`later than ${formatDuration(bounds[3])}`, sample(CELLS.present, Infinity)]);
-  const { figure, note } = buildFigure("Values on each node", `${pluralize(nodes, "node")} × ${pluralize(values.count, "value")}, in order of invocation`, legend(entries));
+  if (!isShaded) entries.unshift([CELLS.present.text, sample(CELLS.present, 0)]);
+  else entries.unshift([bounds[0] > 0 ? `arrived within ${formatDuration(bounds[0])}` : "arrived immediately", sample(CELLS.present, 0)], [`later than ${formatDuration(bounds[3])}`, sample(CELLS.present, Infinity)]);
+  const { figure, note } = buildFigure("Values on each node", "select a cell to follow its value", legend(entries));
   container.append(figure);
-  note.textContent = finalReads ? (missing.length > 0 ? `${pluralize(missing.length, "acknowledged value")} missing on at least one node` : "no acknowledged value is missing") : "no final reads: derived from messages only";
+  note.textContent = finalReads ? (missing.length > 0 ? `${pluralize(missing.length, "acknowledged value")} missing` : "no acknowledged value is missing") : "no final reads: derived from messages only";
   note.classList.toggle("bad", missing.length > 0);
   const names = Array.from({ length: nodes }, (_, node) => endpointName(run, node));
   const pick = (node, value) => followValue(run, value, node);
   const grid = cellGrid(figure, "Values on each node", () => ({
     rows: names,
     columns: values.count,
-    maxCellWidth: 18,
+    name: (value) => valueText(run, value),
+    maxCellWidth: 44,
     cell: (node, value) => shaded(cells[node][value], delays[value * nodes + node]),
     lines(node, value) {
       const delay = delays[value * nodes + node];
@@ -67,9 +71,11 @@ export function mountMatrix(run, container) {
     },
     pick,
   }));
-  // Move the cursor to a value that is selected in another section.
-  view.on("select", () => {
+  // Move the cursor to a value that is selected in another tab.
+  const moveToSelection = () => {
     const { value, node } = view.selection;
     if (value >= 0) grid.moveTo(Math.min(Math.max(0, node), nodes - 1), value);
-  });
+  };
+  view.on("select", moveToSelection);
+  moveToSelection();
 }

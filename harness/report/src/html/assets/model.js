@@ -1,4 +1,4 @@
-// Decodes the embedded run into the model that all sections use. Tables are objects of typed
+// Decodes the embedded run into the model that all plots use. Tables are objects of typed
 // arrays, indexed by row, and all times are in nanoseconds.
 //
 //   #data-run ──── base64, inflate ──► columns ──► run
@@ -43,6 +43,7 @@ export async function loadRun(read = embeddedReader()) {
     events,
     propagation: header.propagation && readPropagation(file, header),
     anomalyValue: (anomaly) => header.anomaly_values[anomaly] ?? -1,
+    latencyLimits: header.latency_limits,
     uptimes: readUptimes(events, nodes.length, header.end),
     topology: header.topology && readTopology(file, header),
     end: header.end,

@@ -1,10 +1,10 @@
 // Navigation: selects a value, message, operation, event or time, and moves the window to it.
 
-import { anomalyEvent, firstAnomaly } from "./anomalies.js";
-import { diagramAxis, hasEventOrder } from "./axis.js";
+import { anomalyEvent, anomalySubject } from "./anomalies.js";
+import { defaultAxisName, diagramAxis, hasEventOrder } from "./axis.js";
 import { lowerBound } from "./bins.js";
-import { EVENT, assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
-import { valuePath, mostRelevantRow, pathWindow } from "./path.js";
+import { assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
+import { hasPaths, valuePath, mostRelevantRow, pathWindow } from "./path.js";
 import { view } from "./view.js";
 
 /** The number of columns in event order that are legible in a diagram of the usual width. */
@@ -12,18 +12,36 @@ const LEGIBLE_COLUMNS = 48;
 /** A path's window is extended to related events only if that keeps it within this many columns. */
 const MAX_PATH_COLUMNS = 4 * LEGIBLE_COLUMNS;
 
-/** Follows a value and shows its whole path. `node` is the node of interest, or -1. */
+/**
+ * Opens the timeline on the path of a value, or on its anomaly if no paths are known. `node` is the
+ * node of interest, or -1.
+ */
 export function followValue(run, value, node = -1) {
+  const anomalies = run.report.anomalies ?? [];
+  const about = anomalies.map((_, index) => index).filter((index) => run.anomalyValue(index) === value);
+  const anomaly = about.find((index) => run.endpointIndex(anomalies[index].node) === node) ?? about[0];
+  if (anomaly !== undefined) view.select({ anomaly });
+
+  if (hasPaths(run)) showPath(run, value, node);
+  else if (anomaly !== undefined) showAnomaly(run, anomaly);
+  else return;
+  view.setTab("timeline");
+}
+
+function showPath(run, value, node) {
+  // An excerpt leaves the axis in event order, and a limit can only be drawn in time.
+  const hasLimits = run.latencyLimits.length > 0;
+  if (hasLimits || run.events.excerpt.mask) view.setAxis(hasLimits ? "time" : defaultAxisName(run));
   showExcerpt(run, -1);
   const path = valuePath(run, value);
   const row = node >= 0 ? mostRelevantRow(run, path, node) : -1;
   const { sent, endTime } = run.messages;
   const { from, to } = pathWindow(run, path, row >= 0 ? [sent[row], endTime[row]] : []);
 
-  view.select({ value, node, row, operation: -1, event: -1, time: NaN });
+  view.clear();
+  view.select({ value, node });
   view.setWindow(from, to);
   showPathInOrder(run, path, row);
-  scrollToDiagram();
 }
 
 /**
@@ -68,7 +86,7 @@ export function showExcerpt(run, index) {
   const { events } = run;
   const mask = hasEventOrder(run) ? excerptMask(events, index) : null;
   const anomaly = mask ? index : -1;
-  view.select({ anomaly });
+  view.select({ excerpt: anomaly });
   if (anomaly === events.excerpt.anomaly) return;
 
   const { from, to } = view.order.window;
@@ -79,67 +97,53 @@ export function showExcerpt(run, index) {
   view.order.setWindow(events.column[first], events.column[last] + 1);
 }
 
-/** Selects the event of an anomaly or violation, and shows what led up to it. */
-export function showAnomaly(run, anomaly, node) {
-  const time = anomaly.time_ns ?? 0;
-  const event = anomalyEvent(run, anomaly);
+/** Ends an excerpt, or stops following a value. The window keeps its period. */
+export function showAllEvents(run) {
+  showExcerpt(run, -1);
+  view.select({ value: -1, node: -1 });
+}
 
-  showExcerpt(run, run.report.anomalies?.indexOf(anomaly) ?? -1);
+/** Selects the anomaly with this index, and moves the diagram, the list and the details to it. */
+export function showAnomaly(run, index) {
+  const anomaly = run.report.anomalies[index];
+  const value = anomalySubject(run, index);
+  view.select({ anomaly: index });
+  if (value >= 0 && hasPaths(run)) showPath(run, value, run.endpointIndex(anomaly.node));
+  else if (anomaly.time_ns != null) showIncident(run, anomaly, index);
+  else showFirstOperations(run);
+}
+
+/**
+ * Selects the event of an anomaly or violation, and shows what led up to it. `index` is that of the
+ * anomaly, or -1 for a violation.
+ */
+export function showIncident(run, incident, index) {
+  const time = incident.time_ns;
+  const event = anomalyEvent(run, incident);
+
+  view.clear();
+  showExcerpt(run, index);
   if (run.events.excerpt.mask) view.setAxis("order");
-  view.reset();
-  view.zoom(0.2, time);
-  centerOnTime(time);
+  view.setWindow(time - 0.1 * run.end, time + 0.1 * run.end);
   if (event >= 0) {
     showLeadUp(run, event);
     selectEvent(run, event);
   }
-  view.select({ node });
-  scrollToDiagram();
+  view.select({ node: run.endpointIndex(incident.node) });
 }
 
 /**
- * Sets the first window in event order, because the arrows of a whole run would be as steep as
- * they are in time. It shows the excerpt of the first anomaly, or else the first operations.
- * Returns the event that the list should show, or -1.
+ * Shows the whole run in time. In event order, it shows the first operations, because the arrows of
+ * a whole run would be as steep as they are in time.
  */
-export function showOpeningEvents(run) {
-  const index = firstAnomaly(run);
-  if (index < 0) {
-    const { column, operations } = run.events;
-    const start = (column[operations.invoked[0]] ?? 0) - 1;
-    view.order.setWindow(start, start + LEGIBLE_COLUMNS);
-    return -1;
-  }
+export function showFirstOperations(run) {
+  view.clear();
+  showExcerpt(run, -1);
+  view.reset();
 
-  const event = anomalyEvent(run, run.report.anomalies[index]);
-  showExcerpt(run, index);
-  showLeadUp(run, event);
-  const { kind, excerpt } = run.events;
-  if (excerpt.mask) {
-    view.setAxis("order");
-    // What precedes the first fault is mostly the startup.
-    return kind.findIndex((code, other) => code === EVENT.faultStart && excerpt.mask[other] === 1);
-  }
-
-  const value = run.anomalyValue(index);
-  if (value >= 0) showPathInOrder(run, valuePath(run, value), -1);
-  // The list starts where the path does, unless the diagram shows the whole run in time.
-  return value >= 0 && view.axis === "order" ? -1 : event;
-}
-
-/** Scrolls the diagram to the top of the viewport, which leaves room for the panel below it. */
-export function scrollToDiagram() {
-  const section = document.getElementById("diagram");
-  section.querySelector("details").open = true;
-
-  const minimap = section.querySelector(".overview");
-  const { top } = minimap.getBoundingClientRect();
-  if (top > 0 && top < innerHeight / 3) return;
-
-  minimap.scrollIntoView({ block: "start" });
-  const title = document.getElementById("diagram-title");
-  title.tabIndex = -1;
-  title.focus({ preventScroll: true });
+  const { column, operations } = run.events;
+  const start = (column[operations.invoked[0]] ?? 0) - 1;
+  view.order.setWindow(start, start + LEGIBLE_COLUMNS);
 }
 
 /** Selects a message, and moves or widens the diagram's window if needed to show it. */
@@ -151,9 +155,13 @@ export function selectMessage(run, row) {
 
 /** Selects an operation, and moves or widens the diagram's window if needed to show it. */
 export function selectOperation(run, operation) {
-  const { invoked, node } = run.operations;
+  // A chart has all operations, including those that an excerpt or a path would hide.
+  if (view.tab !== "timeline") showAllEvents(run);
+
+  const { invoked, completed } = run.events.operations;
+  const event = [completed[operation], invoked[operation]].find(Number.isFinite) ?? -1;
   const { viewport, operations } = diagramAxis(run);
-  view.select({ operation, node: node[operation], row: -1, event: -1, time: invoked[operation] });
+  view.select({ operation, node: run.operations.node[operation], row: -1, event, time: run.operations.invoked[operation] });
   ensureVisible(viewport, operations.sent[operation], operations.endTime[operation]);
 }
 
@@ -175,13 +183,6 @@ export function showEvent(run, event) {
   const axis = diagramAxis(run);
   const position = axis.positionOfEvent(event);
   ensureVisible(axis.viewport, position, position);
-}
-
-/** Selects `time` and centers the window on it without zooming. */
-function centerOnTime(time) {
-  const half = (view.window.to - view.window.from) / 2;
-  view.select({ time });
-  view.setWindow(time - half, time + half);
 }
 
 /** Moves or widens the window of `viewport` to include `from..end`. `end` is NaN if unknown. */

@@ -64,7 +64,7 @@ function drawBar(context, { x, y, width, height }, outcome, name) {
 export function operationLegend(run) {
   const { f, outcome } = run.operations;
   const sample = (code, name) => (context) => drawBar(context, { x: 4, y: 3, width: 20, height: 8 }, code, name);
-  const labels = ["", "fail: did not take effect", "info: may have taken effect", "pending: no reply by the end of the run"];
+  const labels = ["", "fail: did not take effect", "info: indeterminate", "pending: no reply by the end of the run"];
   const occurs = [1, 2, 3].filter((code) => outcome.includes(code));
   return [
     ...f.map((name, i) => [escapeText(name, 30), sample(0, seriesColor(i))]),
@@ -115,7 +115,7 @@ export function mountOperations(run, container) {
   const lanes = operationLanes(run);
   const height = Math.max(1, Math.min(18, Math.floor(480 / lanes.length)));
   const announcement = build("p", { class: "announcement", role: "status" });
-  const { figure } = buildFigure("Timeline", `${pluralize(operations.count, "operation")}, one lane per client, grouped by node`, legend(operationLegend(run)));
+  const { figure } = buildFigure("Clients", `${pluralize(operations.count, "operation")}, one lane per client, grouped by node`, legend(operationLegend(run)));
   const next = (direction) => {
     const { operation } = view.selection;
     const lane = lanes.find((candidate) => candidate.rows.includes(operation)) ?? lanes[0];

@@ -1,22 +1,22 @@
 // Shows the path of a followed value, both in the diagram and as text in a panel.
 
 import { messageArrow, drawHighlighted } from "./arrows.js";
-import { canvasFont, color, drawText } from "./canvas.js";
+import { canvasFont, color, drawText, strokeLine } from "./canvas.js";
 import { build, button } from "./dom.js";
-import { selectMessage, followValue } from "./navigation.js";
-import { pluralize, formatTime, escapeText } from "./text.js";
-import { view } from "./view.js";
+import { selectMessage } from "./navigation.js";
+import { computeReach } from "./reach.js";
+import { pluralize, formatDuration, formatTime, escapeText } from "./text.js";
 import { valueText, endpointName, messageType, describeDrop } from "./labels.js";
 
 /** Maximum number of dropped messages to draw, and of items in a list. */
 const MAX_DRAWN_DROPS = 1000;
 const MAX_LIST_ITEMS = 60;
-const MAX_EXPLANATION_LENGTH = 1000;
 
 /** Draws the path of a value and the selected message on top of the faded diagram. */
-export function drawPath(context, frame, layout, { value, steps, drops, unreached, missing }, selectedRow) {
+export function drawPath(context, frame, layout, { value, steps, drops, unreached, missing, deadlines }, selectedRow) {
   const { run } = frame;
   const text = valueText(run, value);
+  deadlines.forEach((deadline, i) => drawDeadline(context, frame, deadline, i));
   const dropArrows = drops.slice(0, MAX_DRAWN_DROPS).map((row) => messageArrow(frame, layout, row));
   for (const arrow of dropArrows) drawHighlighted(context, run, arrow, { width: dropArrows.length < 12 ? 2 : 1 });
   for (const { row } of steps) if (row >= 0) drawHighlighted(context, run, messageArrow(frame, layout, row));
@@ -25,6 +25,25 @@ export function drawPath(context, frame, layout, { value, steps, drops, unreache
   const missingLabels = missing.map(({ endpoint }) => labelTrack(context, frame, layout, endpoint, `∅ ${text} arrived but is missing from the final read`));
   labelDrops(context, frame, dropArrows.filter(Boolean), [...unreachedLabels, ...missingLabels]);
   steps.forEach((step, i) => drawStepNumber(context, frame, layout, step, i + 1));
+}
+
+/** Draws a latency limit, and shades the time after it. `line` keeps the labels of several apart. */
+function drawDeadline(context, frame, { condition, time }, line) {
+  const x = frame.x(time);
+  if (x > frame.right) return;
+
+  context.fillStyle = context.strokeStyle = color("--bad");
+  context.globalAlpha = 0.08;
+  context.fillRect(x, frame.top, frame.right - x, frame.bottom - frame.top);
+  context.globalAlpha = 1;
+  context.lineWidth = 2;
+  strokeLine(context, [x, frame.top], [x, frame.bottom]);
+
+  const text = `limit: ${escapeText(condition, 80)}`;
+  const style = { color: "--bad", font: canvasFont(11, "bold"), halo: true };
+  context.font = style.font;
+  const left = Math.max(frame.left + 4, Math.min(x + 6, frame.right - 4 - context.measureText(text).width));
+  drawText(context, text, left, frame.top + 10 + 14 * line, style);
 }
 
 /** Labels dropped messages with their drop reason, avoiding the `occupied` boxes. */
@@ -54,9 +73,9 @@ function drawStepNumber(context, frame, { tracks, trackIndex }, { row, endpoint,
   const y = frame.top + track.middle;
   context.fillStyle = color("--accent");
   context.beginPath();
-  context.arc(x, y, Math.min(9, Math.max(6, track.height / 3)), 0, 2 * Math.PI);
+  context.arc(x, y, Math.min(9, Math.max(7.5, track.height / 3)), 0, 2 * Math.PI);
   context.fill();
-  drawText(context, String(number), x, y + 0.5, { color: "--bg", font: canvasFont(number > 99 ? 8 : 10.5, "bold"), align: "center" });
+  drawText(context, String(number), x, y + 0.5, { color: "--bg", font: canvasFont(number > 9 ? 8.5 : 10.5, "bold"), align: "center" });
 }
 
 /** Draws a label above the right end of a node's track. Returns the box that it occupies. */
@@ -73,24 +92,21 @@ export function pathPanel(run, path) {
   const text = valueText(run, value);
   const nodes = run.endpoints.filter((endpoint) => endpoint.role === "node").length;
   const names = (endpoints) => endpoints.map((endpoint) => endpointName(run, endpoint)).join(", ");
-  const anomalies = (run.report.anomalies ?? []).filter((_, index) => run.anomalyValue(index) === value);
-  const explanations = anomalies.flatMap((anomaly) => anomaly.text.split("\n"));
-  const stop = () => view.select({ value: -1, node: -1 });
+  const duration = formatDuration(computeReach(run).timeToAll[value]);
   return build(
     "section",
     { class: "path", "aria-label": `Path of value ${text}` },
-    build("h3", {}, `Path of value ${text} `, button("show whole path", () => followValue(run, value)), button("stop following", stop)),
-    run.propagation.exact ? null : build("p", { class: "inferred" }, "The values in each message are inferred, because these nodes use a custom protocol."),
+    build("h3", { tabindex: -1 }, `Path of value ${text}`),
+    unreached.length > 0
+      ? build("p", { class: "bad" }, `∅ The value never reached ${names(unreached)}.`)
+      : build("p", {}, `The value reached all ${pluralize(nodes, "node")} after ${duration}.`),
+    missing.length > 0 ? build("p", { class: "bad" }, `∅ The value is missing from the final read of ${names(missing.map(({ endpoint }) => endpoint))}.`) : null,
     build("p", {}, describeRequest(run, value)),
     build("ol", {}, ...truncateList(steps.map((step) => stepLine(run, step)))),
     drops.length > 0 ? build("h4", {}, "Dropped messages") : null,
     build("ul", {}, ...truncateList(dropLines(run, drops))),
-    run.propagation.drops.complete ? null : build("p", { class: "inferred" }, "The list of dropped messages is incomplete."),
-    unreached.length > 0
-      ? build("p", { class: "bad" }, `∅ The value never reached ${names(unreached)}.`)
-      : build("p", { class: "good" }, `✓ The value reached all ${pluralize(nodes, "node")}.`),
-    missing.length > 0 ? build("p", { class: "bad" }, `∅ The value is missing from the final read of ${names(missing.map(({ endpoint }) => endpoint))}.`) : null,
-    ...explanations.map((line) => build("p", {}, escapeText(line, MAX_EXPLANATION_LENGTH))),
+    run.propagation.drops.complete ? null : build("p", { class: "note" }, "The list of dropped messages is incomplete."),
+    run.propagation.exact ? null : build("p", { class: "note" }, "The values in each message are inferred, because these nodes use a custom protocol."),
   );
 }
 
@@ -126,7 +142,7 @@ function dropLines(run, drops) {
   const { src, dest, endTime } = run.messages;
   const titleFor = (row) => `× to ${endpointName(run, dest[row])}, ${describeDrop(run, row)}:`;
   return groupBy(drops.slice(0, MAX_DRAWN_DROPS), titleFor).map(([title, rows]) => {
-    const links = rows.slice(0, 12).flatMap((row) => [" ", messageLink(run, row, `from ${endpointName(run, src[row])} at ${formatTime(endTime[row])}`)]);
+    const links = rows.slice(0, 12).flatMap((row, i) => [i === 0 ? " " : ", ", messageLink(run, row, `from ${endpointName(run, src[row])} at ${formatTime(endTime[row])}`)]);
     return build("li", {}, title, ...links, rows.length > 12 ? ` and ${pluralize(rows.length - 12, "more message")}` : null);
   });
 }

@@ -3,7 +3,16 @@
 //   c3 ──①──► n2 ──②──► n1 ──③──► n0        arrivals, in time order
 //                         └──×  n4           a dropped message that contained the value
 
+import { EVENT, isFaultEvent, isLogEvent } from "./events.js";
 import { faultModel } from "./faults.js";
+
+/** A line that a node logs later than this after a delivery is not taken as a response to it. */
+const MAX_RESPONSE_NS = 50e6;
+
+/** Returns false if the messages were not analyzed, which would make every value look undelivered. */
+export function hasPaths(run) {
+  return run.propagation?.arrivals.time.length > 0;
+}
 
 /**
  * Returns the path of a value:
@@ -15,6 +24,7 @@ import { faultModel } from "./faults.js";
  * - `unreached`: the nodes that it never reached.
  * - `missing`: the nodes that received it but lack it in their final read, as
  *   `{ endpoint, since, down }`. `down` is the node's first downtime after the arrival, or null.
+ * - `deadlines`: the latency limits that the run missed, as `{ condition, time }` for this value.
  * - `from`, `to`: the time span in which it propagated.
  */
 export function valuePath(run, value) {
@@ -39,12 +49,59 @@ export function valuePath(run, value) {
     firstDrops,
     unreached: nodes.filter((endpoint) => !seen.has(endpoint)),
     missing: nodes.filter(isMissing).map((endpoint) => describeLoss(run, endpoint, steps)),
+    deadlines: deadlines(run, value),
     ...propagationSpan(run, value, steps, firstDrops),
   };
 }
 
 function indexRange({ offset }, value) {
   return Array.from({ length: offset[value + 1] - offset[value] }, (_, i) => offset[value] + i);
+}
+
+function deadlines({ latencyLimits, propagation: { values } }, value) {
+  const start = (limit) => (limit.from_acknowledgment ? values.acked : values.invoked)[value];
+  return latencyLimits.map((limit) => ({ condition: limit.condition, time: start(limit) + limit.nanos })).filter(({ time }) => Number.isFinite(time));
+}
+
+/**
+ * Returns a mask of the events that concern a path: its messages, what their receivers logged in
+ * response, the operation that added the value, and all faults, exits and restarts.
+ */
+export function pathMask(run, { value, steps, drops }) {
+  const { count, kind, subject, notes, time } = run.events;
+  const { invoked, input } = run.operations;
+  const { values } = run.propagation;
+  const rows = new Set([...steps.map((step) => step.row), ...drops]);
+  // For each endpoint, the time of its last delivery if that was on the path.
+  const reached = [];
+
+  const mask = new Uint8Array(count);
+  for (let event = 0; event < count; event += 1) {
+    const index = subject[event];
+    switch (kind[event]) {
+      case EVENT.send:
+        mask[event] = rows.has(index);
+        break;
+      case EVENT.arrival:
+        mask[event] = rows.has(index);
+        if (run.messages.outcome[index] === 0) reached[run.messages.dest[index]] = mask[event] ? time[event] : NaN;
+        break;
+      case EVENT.invocation:
+      case EVENT.completion:
+        mask[event] = invoked[index] === values.invoked[value] && input(index) === values.text(value);
+        break;
+      case EVENT.start:
+        mask[event] = notes.incarnation[index] > 0;
+        break;
+      case EVENT.exit:
+        // Every node exits at the end of the run.
+        mask[event] = time[event] < run.end;
+        break;
+      default:
+        mask[event] = isFaultEvent(kind[event]) || (isLogEvent(kind[event]) && time[event] - reached[notes.endpoint[index]] < MAX_RESPONSE_NS);
+    }
+  }
+  return mask;
 }
 
 function describeLoss(run, endpoint, steps) {

@@ -9,23 +9,22 @@ import { formatCount, formatDuration, formatTime, escapeText } from "./text.js";
 import { view } from "./view.js";
 import { valueText, endpointName } from "./labels.js";
 
-const SLOWEST_COUNT = 10;
+const SLOWEST_COUNT = 5;
 
 /** Appends the propagation chart and table to `container`. */
 export function mountPropagation(run, container) {
   const { values, exact, carriers } = run.propagation;
-  const { nodes, reached, timeToAll } = computeReach(run);
+  const { reached, timeToAll } = computeReach(run);
   // Skip values that reached no node, for example because the client's request was dropped.
   const delivered = Uint32Array.from(reached, (_, value) => value).filter((value) => reached[value] > 0);
   const fields = carriers.map((field) => escapeText(field, 60)).join(", ") || "(none found)";
-  if (!exact) container.append(build("p", { class: "description inferred" }, `Propagation is inferred from these message fields: ${fields}. A value that appears in them for another reason is also counted.`));
-  const inWindow = () => delivered.filter((value) => values.invoked[value] >= view.window.from && values.invoked[value] <= view.window.to);
+  const inWindow = () => delivered.filter((value) => values.invoked[value] >= view.charts.window.from && values.invoked[value] <= view.charts.window.to);
   chart(run, container, {
     title: "Time to reach all nodes",
     unit: "per value, by invocation time",
     format: formatDuration,
     log: true,
-    height: 150,
+    height: 180,
     series: [{ label: "reached all nodes", color: "--n0", marker: "dot" }, { label: "missed some nodes", color: "--bad", marker: "cross" }],
     points: {
       times: Float64Array.from(delivered, (value) => values.invoked[value]),
@@ -38,20 +37,19 @@ export function mountPropagation(run, container) {
   });
   const host = build("div", { class: "slowest" });
   container.append(host);
+  if (!exact) container.append(build("p", { class: "note" }, `Propagation is inferred from these message fields: ${fields}. A value that appears in them for another reason is also counted.`));
   const fill = () => {
     const slowest = Array.from(inWindow()).sort((a, b) => reached[a] - reached[b] || timeToAll[b] - timeToAll[a] || a - b).slice(0, SLOWEST_COUNT);
     const row = (value) => [
       button(valueText(run, value), () => followValue(run, value), { class: "link" }),
       formatTime(values.invoked[value]),
-      `${reached[value]} of ${nodes}`,
-      timeToAll[value] === Infinity ? "never" : formatDuration(timeToAll[value]),
-      unreachedNodes(run, value),
+      timeToAll[value] === Infinity ? `never reached ${unreachedNodes(run, value)}` : formatDuration(timeToAll[value]),
     ];
-    const headers = ["value", "invoked at", "nodes reached", "time to all nodes", "never reached"];
-    host.replaceChildren(table({ caption: "Slowest values in this window, starting with those that missed nodes", headers, rows: slowest.map(row) }));
+    const headers = ["value", "invoked at", "time to reach all nodes"];
+    host.replaceChildren(table({ caption: "Slowest values", headers, rows: slowest.map(row) }));
   };
   fill();
-  view.on("window", drawLazily(host, fill));
+  view.on("charts", drawLazily(host, fill));
 }
 
 function summarize(values, timeToAll) {
@@ -64,7 +62,7 @@ function summarize(values, timeToAll) {
     parts.push(`${formatCount(complete.length)} reached all nodes (median ${median}, slowest ${slowest})`);
   }
   if (incomplete > 0) parts.push(`${formatCount(incomplete)} did not reach all nodes`);
-  return `values in this window: ${parts.join("; ") || "none"}`;
+  return parts.join("; ") || "no values in this window";
 }
 
 /** Formats the list of nodes that a value never reached. */

@@ -65,7 +65,7 @@ export function visibleSpan(frame, interval) {
  *
  * Options:
  * - `label`: the accessible name.
- * - `axis()`: returns the horizontal axis. The default is time.
+ * - `axis()`: returns the horizontal axis. The default is time, in the window of the charts.
  * - `height()`: returns the height of the plot area.
  * - `paint(context, frame)`: draws the plot area.
  * - `margin(context, frame)`: draws the label area to its left.
@@ -83,11 +83,11 @@ export function timeline(run, container, options) {
   const tip = tooltip(stage);
   const self = { stage, frame: null };
   const measure = () => {
-    self.frame = makeFrame(options.axis?.() ?? new TimeAxis(run), Math.max(240, stage.clientWidth), options.height());
+    self.frame = makeFrame(options.axis?.() ?? new TimeAxis(run, view.charts), Math.max(240, stage.clientWidth), options.height());
     stage.style.height = `${self.frame.height}px`;
     return self.frame;
   };
-  // Reserve the height before the first lazy draw, so that links to later sections land correctly.
+  // The pointer can arrive before the first lazy draw.
   measure();
   const draw = () => {
     const frame = measure();
@@ -129,7 +129,7 @@ export function timeline(run, container, options) {
   };
   listenToPointer(stage, { frame: () => self.frame, hover, brush, click });
   listenToKeys(stage, () => self.frame.axis.viewport, options.keys ?? {});
-  view.on("window", self.redraw);
+  view.on("charts", self.redraw);
   view.on("select", self.redraw);
   onThemeChange(self.redraw);
   return self;

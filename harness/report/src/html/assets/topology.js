@@ -16,7 +16,7 @@ import { valueText, endpointName } from "./labels.js";
 const [GRAPH_SIZE, GRAPH_MARGIN] = [1000, 70];
 const MAX_EDGES = 800;
 const MAX_DOTS = 250;
-/** Duration of the playback of one window, and interval at which other sections are updated. */
+/** Duration of the playback of one window, and interval at which other plots are updated. */
 const PLAYBACK_MS = 20_000;
 const SYNC_INTERVAL_MS = 200;
 

@@ -6,39 +6,41 @@ import { escapeText } from "./text.js";
 import { visibleSpan } from "./timeline.js";
 import { endpointName } from "./labels.js";
 
-/** Up to this many clients get separate tracks by default. */
+/** Up to this many clients get separate tracks. */
 const MAX_SEPARATE_CLIENTS = 6;
-
-/** Returns the default display of clients: `each` on its own track, or all `together` on one. */
-export function defaultClientMode(run) {
-  const clients = run.endpoints.filter((endpoint) => endpoint.role === "client").length;
-  return clients <= MAX_SEPARATE_CLIENTS && run.endpoints.length <= 16 ? "each" : "together";
-}
+/** The range of the height of a node's track in pixels. Below it, the diagram scrolls. */
+const [MIN_TRACK_HEIGHT, MAX_TRACK_HEIGHT] = [6, 120];
+/** The room above the first track and below the last one, in pixels. */
+const TRACK_PADDING = 4;
 
 /**
- * Lays out the tracks: nodes, then services and unknown endpoints, then adapters and clients. Returns
- * `{ tracks, trackIndex, height }`. A track is `{ label, role, endpoints, middle, height }`, where
- * `middle` is in pixels from the top of the plot.
+ * Lays out the tracks to fill `available` pixels: nodes, then services and unknown endpoints, then
+ * adapters and clients. Returns `{ tracks, trackIndex, height }`. A track is
+ * `{ label, role, endpoints, middle, height }`, where `middle` is in pixels from the top of the plot.
  */
-export function layOutTracks(run, clients) {
+export function layOutTracks(run, available) {
   const order = { node: 0, service: 1, unknown: 2, adapter: 3, client: 4 };
   const endpoints = run.endpoints.map((_, endpoint) => endpoint).sort((a, b) => order[run.endpoints[a].role] - order[run.endpoints[b].role] || a - b);
   const makeTrack = (label, members) => ({ label, role: run.endpoints[members[0]].role, endpoints: members });
   const clientEndpoints = endpoints.filter((endpoint) => run.endpoints[endpoint].role === "client");
   const tracks = endpoints.filter((endpoint) => !clientEndpoints.includes(endpoint)).map((endpoint) => makeTrack(endpointName(run, endpoint), [endpoint]));
-  const nodes = tracks.length;
-  if (clients === "each") tracks.push(...clientEndpoints.map((endpoint) => makeTrack(endpointName(run, endpoint), [endpoint])));
-  if (clients === "together" && clientEndpoints.length > 0) tracks.push(makeTrack("clients", clientEndpoints));
-  const nodeHeight = Math.max(6000 / Math.max(300, tracks.length), Math.min(64, 420 / nodes));
-  let height = 4;
+  const areSeparate = clientEndpoints.length <= MAX_SEPARATE_CLIENTS && endpoints.length <= 16;
+  if (areSeparate) tracks.push(...clientEndpoints.map((endpoint) => makeTrack(endpointName(run, endpoint), [endpoint])));
+  else if (clientEndpoints.length > 0) tracks.push(makeTrack("clients", clientEndpoints));
+
+  // The track of a single client has no states or log lines, so it needs less room.
+  const share = (track) => (track.role === "client" && areSeparate ? 0.5 : 1);
+  const shares = tracks.reduce((sum, track) => sum + share(track), 0);
+  const nodeHeight = Math.max(MIN_TRACK_HEIGHT, Math.min((available - 2 * TRACK_PADDING) / shares, MAX_TRACK_HEIGHT));
+  let height = TRACK_PADDING;
   for (const track of tracks) {
-    track.height = track.role === "client" ? Math.min(nodeHeight, clients === "together" ? 44 : 28) : nodeHeight;
+    track.height = share(track) * nodeHeight;
     track.middle = height + track.height / 2;
     height += track.height;
   }
   const trackIndex = new Int32Array(run.endpoints.length).fill(-1);
   tracks.forEach((track, i) => track.endpoints.forEach((endpoint) => (trackIndex[endpoint] = i)));
-  return { tracks, trackIndex, height: height + 4 };
+  return { tracks, trackIndex, height: Math.floor(height + TRACK_PADDING) };
 }
 
 /** A lower track has no room for labels. */
@@ -56,13 +58,13 @@ export function drawTracks(context, frame, { tracks, trackIndex }, selectedNode)
     const [track, span] = [tracks[trackIndex[endpoint]], visibleSpan(frame, state)];
     if (!track || !span) continue;
     const [y, height] = [top + track.middle - track.height / 2, track.height];
-    fillHatched(context, SIDE_STYLES[side % SIDE_STYLES.length], { x: span.x, y, width: span.width, height }, 0.2);
+    fillHatched(context, SIDE_STYLES[side % SIDE_STYLES.length], { x: span.x, y, width: span.width, height }, 0.35);
   }
   for (const track of tracks) {
     const y = Math.round(top + track.middle) + 0.5;
     context.fillStyle = color("--selected");
     if (track.endpoints.includes(selectedNode)) context.fillRect(left, y - track.height / 2, right - left, track.height);
-    context.strokeStyle = color(track.role === "node" ? "--fg" : "--muted");
+    context.strokeStyle = color(track.role === "node" && track.height >= MIN_STATE_LABEL_HEIGHT ? "--muted" : "--line");
     context.lineWidth = 1;
     strokeLine(context, [left, y], [right, y]);
   }
@@ -122,7 +124,7 @@ export function drawStateLabels(context, frame, { tracks, trackIndex }) {
     const x = Math.max(span.x, frame.left) + 4;
     const room = span.x + span.width - x - 4;
     if (kind === "side") {
-      drawLabel(fitText(context, label, room), x, middle - track.height / 2 + 8, "--fg");
+      drawLabel(fitText(context, label, room), x, middle + track.height / 2 - 7, "--warn");
       continue;
     }
 
@@ -134,13 +136,24 @@ export function drawStateLabels(context, frame, { tracks, trackIndex }) {
   return boxes;
 }
 
+/** Returns the legend entries for the states that occur in the run, since short ones have no label. */
+export function stateLegend(run) {
+  const { states } = faultModel(run);
+  const names = { side: "cut off by a partition", blocked: "cannot receive from some nodes", down: "down", paused: "paused" };
+  const sample = (kind) => (context) => fillHatched(context, STATE_STYLES[kind] ?? SIDE_STYLES[0], { x: 2, y: 0, width: 24, height: 14 }, 0.7);
+  return Object.entries(names)
+    .filter(([kind]) => states.some((state) => state.kind === kind))
+    .map(([kind, name]) => [name, sample(kind)]);
+}
+
 /** Draws the track labels. `focusedTrack` is the index of the track with keyboard focus, or -1. */
 export function drawTrackNames(context, { left, top }, { tracks }, focusedTrack) {
   let nextFree = -Infinity;
   tracks.forEach(({ label, role, middle, height }, i) => {
     if (middle < nextFree) return;
-    nextFree = middle + 12;
-    const font = canvasFont(role === "node" ? 12.5 : 11, role === "node" ? "bold" : "");
+    const size = Math.max(9, Math.min(role === "node" ? 12.5 : 11, height - 1));
+    nextFree = middle + size;
+    const font = canvasFont(size, role === "node" ? "bold" : "");
     context.font = font;
     const colorName = i === focusedTrack ? "--accent" : role === "node" ? "--fg" : "--muted";
     // The name of an adapter is too long for the margin, so it breaks after the name of its server.

@@ -1,18 +1,22 @@
-// The view state that all sections share: one time window and one selection. The diagram adds its
-// axis, and a window in event order.
+// The view state that all parts of the report share: the current tab, the selection, and the
+// windows. The diagram has a window in time and one in event order. The charts have their own,
+// because the diagram opens on a few milliseconds, which are no use to a chart.
 //
-//   view.setWindow(…) ───────┐                   ┌─► view.on("window", …)   sections redraw
-//   view.order.setWindow(…) ─┼─► on next frame ──┼─► view.on("diagram", …)  the diagram redraws
-//   view.select(…) ──────────┘                   └─► view.on("select", …)   sections and URL update
+//   view.setWindow(…) ────────┐                   ┌─► view.on("window", …)
+//   view.order.setWindow(…) ──┤                   ├─► view.on("diagram", …)
+//   view.charts.setWindow(…) ─┼─► on next frame ──┼─► view.on("charts", …)
+//   view.select(…) ───────────┤                   ├─► view.on("select", …)
+//   view.setTab(…) ───────────┘                   └─► view.on("tab", …)
 //
 // Times are in nanoseconds since the start of the run. The window in event order follows the time
 // window, but not the reverse: a screenful of events often takes no time at all.
 
 import { lowerBound, upperBound } from "./bins.js";
 
-const EMPTY_SELECTION = { row: -1, value: -1, node: -1, operation: -1, event: -1, anomaly: -1, time: NaN };
+/** `excerpt` is the index of the anomaly whose events the diagram is limited to. */
+const EMPTY_SELECTION = { row: -1, value: -1, node: -1, operation: -1, event: -1, anomaly: -1, excerpt: -1, time: NaN };
 /** The fields of the selection that are indices, or -1 if nothing is selected. */
-const SELECTED_INDICES = ["row", "value", "node", "operation", "event", "anomaly"];
+const SELECTED_INDICES = ["row", "value", "node", "operation", "event", "anomaly", "excerpt"];
 
 /** The narrowest windows: one microsecond, and a few events. */
 const MIN_SPAN_NS = 1000;
@@ -77,11 +81,12 @@ class View extends Viewport {
   /** The axis of the diagram: `time` or `order`. */
   axis = "time";
   order = new Viewport(MIN_SPAN_COLUMNS, () => this.#notify("diagram"));
-  /** The axis, the window in event order and the excerpt with which the page opens. */
-  initial = { axis: this.axis, events: this.order.window, anomaly: -1 };
+  charts = new Viewport(MIN_SPAN_NS, () => this.#notify("charts"));
+  /** The id of the current tab. */
+  tab = "";
 
   #columnTimes = [];
-  #listeners = { window: new Set(), diagram: new Set(), select: new Set() };
+  #listeners = { window: new Set(), diagram: new Set(), charts: new Set(), select: new Set(), tab: new Set() };
   /** The events to dispatch in the next frame. */
   #pending = new Set();
 
@@ -94,6 +99,12 @@ class View extends Viewport {
   setColumnTimes(times) {
     this.#columnTimes = times;
     this.order.setEnd(times.length);
+  }
+
+  setTab(id) {
+    if (id === this.tab) return;
+    this.tab = id;
+    this.#notify("tab");
   }
 
   setAxis(name) {
@@ -114,11 +125,6 @@ class View extends Viewport {
     this.setAxis(name);
   }
 
-  /** Records the current axis, window in event order and excerpt as those with which the page opens. */
-  markInitial() {
-    this.initial = { axis: this.axis, events: this.order.window, anomaly: this.selection.anomaly };
-  }
-
   /** Updates the given fields of the selection. */
   select(change) {
     const next = { ...this.selection, ...change };
@@ -127,12 +133,13 @@ class View extends Viewport {
     this.#notify("select");
   }
 
+  /** Clears the selection, but for the anomaly, which the tabs continue to explain. */
   clear() {
-    this.select(EMPTY_SELECTION);
+    this.select({ ...EMPTY_SELECTION, anomaly: this.selection.anomaly });
   }
 
   /**
-   * Subscribes to the `window`, `diagram` or `select` event, which fires at most once per frame.
+   * Subscribes to an event, which fires at most once per frame.
    * Returns a function that unsubscribes.
    */
   on(event, callback) {
@@ -173,22 +180,14 @@ export function makeView(requestFrame = (callback) => requestAnimationFrame(call
 /** The view of this report. */
 export const view = makeView();
 
-/**
- * Formats a view as a URL fragment without `#`, such as `t=5.1-7.25&row=12`, in seconds. The
- * fragment is empty for the view with which the page opens.
- */
-export function formatHash({ window, selection, end, axis, order, initial }) {
-  const parts = [];
-  const isZoomed = window.from > 0 || window.to < end;
-  if (isZoomed) parts.push(`t=${formatSeconds(window.from)}-${formatSeconds(window.to)}`);
-  if (axis !== initial.axis) parts.push(`axis=${axis}`);
-
-  const { from, to } = order.window;
-  const hasMoved = from !== initial.events.from || to !== initial.events.to;
-  if (axis === "order" && (isZoomed || hasMoved)) parts.push(`events=${from.toFixed(1)}-${to.toFixed(1)}`);
+/** Formats a view as a URL fragment without `#`, such as `tab=timeline&t=5.1-7.25&row=12`, in seconds. */
+export function formatHash({ tab, window, selection, end, axis, order }) {
+  const parts = tab ? [`tab=${tab}`] : [];
+  if (window.from > 0 || window.to < end) parts.push(`t=${formatSeconds(window.from)}-${formatSeconds(window.to)}`);
+  if (axis === "order") parts.push(`events=${order.window.from.toFixed(1)}-${order.window.to.toFixed(1)}`);
 
   for (const key of SELECTED_INDICES) {
-    if (selection[key] !== (initial[key] ?? -1)) parts.push(`${key}=${selection[key] >= 0 ? selection[key] : "none"}`);
+    if (selection[key] >= 0) parts.push(`${key}=${selection[key]}`);
   }
   if (Number.isFinite(selection.time)) parts.push(`time=${formatSeconds(selection.time)}`);
   return parts.join("&");
@@ -199,11 +198,11 @@ function formatSeconds(ns) {
 }
 
 /**
- * Parses a URL fragment into `{ window, events, axis, selection }`. All but `selection` are null if
+ * Parses a URL fragment into `{ tab, window, events, selection }`. All but `selection` are null if
  * the fragment lacks them. Returns null if the fragment is not in the format of `formatHash`.
  */
 export function parseHash(text) {
-  const parsed = { window: null, events: null, axis: null, selection: {} };
+  const parsed = { tab: null, window: null, events: null, selection: {} };
   for (const part of text.replace(/^#/, "").split("&")) {
     const [, key, value] = /^(\w+)=(.*)$/.exec(part) ?? [];
     const range = /^(\d+(?:\.\d+)?)-(\d+(?:\.\d+)?)$/.exec(value);
@@ -211,10 +210,9 @@ export function parseHash(text) {
 
     if (key === "t" && range) parsed.window = { from: Number(range[1]) * 1e9, to: Number(range[2]) * 1e9 };
     else if (key === "events" && range) parsed.events = { from: Number(range[1]), to: Number(range[2]) };
-    else if (key === "axis" && (value === "time" || value === "order")) parsed.axis = value;
+    else if (key === "tab") parsed.tab = value;
     else if (key === "time" && isNumber) parsed.selection.time = Number(value) * 1e9;
     else if (SELECTED_INDICES.includes(key) && isNumber) parsed.selection[key] = Math.trunc(Number(value));
-    else if (key === "anomaly" && value === "none") parsed.selection.anomaly = -1;
     else return null;
   }
   return parsed;

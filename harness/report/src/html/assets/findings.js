@@ -1,0 +1,74 @@
+// Connects the causes and violations that `findings.rs` renders to the tabs that show them.
+
+import { anomalySubject } from "./anomalies.js";
+import { CELLS, cellState } from "./matrix.js";
+import { showAnomaly, showIncident } from "./navigation.js";
+import { hasPaths } from "./path.js";
+import { view } from "./view.js";
+
+const anomalyElement = (index) => document.getElementById(`anomaly-${index}`);
+const linkedAnomaly = (link) => Number(link.hash.slice("#anomaly-".length));
+
+/** Returns the id of the tab with the picture that proves the anomaly with this index. */
+export function proofTab(run, index) {
+  const value = anomalySubject(run, index);
+  if (value >= 0) {
+    const isMissing = run.uptimes.some((_, node) => cellState(run, node, value) === CELLS.missing);
+    if (isMissing) return "values";
+    if (hasPaths(run)) return "timeline";
+  }
+
+  const hasEvidence = anomalyElement(index).querySelector("figure, .quoted") !== null;
+  return hasEvidence || !isLocated(run, index) ? "anomalies" : "timeline";
+}
+
+/** Returns true if the timeline can show the anomaly with this index. */
+function isLocated(run, index) {
+  return run.report.anomalies[index].time_ns != null || (hasPaths(run) && anomalySubject(run, index) >= 0);
+}
+
+/** Makes the causes, their examples and the violations selectable. */
+export function mountFindings(run) {
+  const select = (index) => {
+    showAnomaly(run, index);
+    // A user who is reading the timeline stays there.
+    if (view.tab !== "timeline" || !isLocated(run, index)) view.setTab(proofTab(run, index));
+  };
+
+  for (const cause of document.querySelectorAll(".cause")) {
+    cause.addEventListener("click", (event) => {
+      // All of a cause that is not selected acts as its link.
+      const link = event.target.closest("a[href]") ?? cause.querySelector(".cause:not(.current) > a[href]");
+      if (!link) return;
+      event.preventDefault();
+      select(linkedAnomaly(link));
+    });
+    cause.querySelector(".jump").addEventListener("click", () => {
+      showAnomaly(run, view.selection.anomaly);
+      view.setTab("timeline");
+    });
+  }
+
+  for (const button of document.querySelectorAll(".violation .jump")) {
+    button.addEventListener("click", () => {
+      showIncident(run, { time_ns: Number(button.dataset.time), node: button.dataset.node }, -1);
+      view.setTab("timeline");
+    });
+  }
+  view.on("select", () => markSelectedAnomaly(run));
+}
+
+/** Expands the cause of the selected anomaly, and shows the anomaly in its tab. */
+function markSelectedAnomaly(run) {
+  const index = view.selection.anomaly;
+  const element = anomalyElement(index);
+  if (!element || element.classList.contains("current")) return;
+
+  const links = [...document.querySelectorAll(`.cause a[href="#${element.id}"]`)];
+  const cause = links[0].closest(".cause");
+  for (const other of document.querySelectorAll(".anomaly.current, .cause.current, .cause .current")) other.classList.remove("current");
+  for (const current of [element, cause, ...links]) current.classList.add("current");
+
+  element.closest("details")?.setAttribute("open", "");
+  cause.querySelector(".jump").hidden = !isLocated(run, index);
+}

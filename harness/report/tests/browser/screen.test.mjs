@@ -1,0 +1,127 @@
+// Tests that a report opens on its answer, and that its parts fit one screen.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { openTab, ready, saveScreenshot, settled, textOf, withPage } from "./browser.mjs";
+import { load, reportPath, runDirectory } from "./runs.mjs";
+
+const SCREENS = [{ width: 1400, height: 900 }, { width: 1000, height: 700 }];
+
+/** For each run, the sentence and the picture that its first screen must show. */
+const ANSWERS = {
+  lost: [".cause.current", "#matrix .grid"],
+  slow: [".cause.current", "#diagram .timeline"],
+  staleReads: [".cause.current", ".anomaly.current .operation.offender"],
+  lostUpdates: [".cause.current", ".anomaly.current table"],
+  crashed: [".cause.current", ".anomaly.current .quoted"],
+  valid: [".numbers", "#propagation .timeline"],
+};
+
+/** Asserts that all of an element can be seen without scrolling: nothing clips or covers its corners. */
+async function assertInView(page, selector) {
+  const hiddenCorners = await page.locator(selector).first().evaluate((element) => {
+    const { left, right, top, bottom } = element.getBoundingClientRect();
+    const corners = [left + 3, right - 3].flatMap((x) => [top + 3, bottom - 3].map((y) => [x, y]));
+    const owner = element.closest("svg") ?? element;
+    return corners.filter(([x, y]) => !owner.contains(document.elementFromPoint(x, y)));
+  });
+  assert.deepEqual(hiddenCorners, [], selector);
+}
+
+for (const [kind, answer] of Object.entries(ANSWERS)) {
+  test(`first screen has the answer, and the timeline fits the next (${kind})`, async () => {
+    for (const viewport of SCREENS) {
+      await withPage(reportPath(kind), { viewport }, async (page) => {
+        await ready(page);
+        await settled(page);
+        for (const selector of ["h1", "#copy", ...answer]) await assertInView(page, selector);
+        assert.equal(await page.evaluate(() => location.hash), "");
+        await saveScreenshot(page, `screen-${kind}-${viewport.width}`);
+
+        await openTab(page, "timeline");
+        for (const selector of [".overview", "#diagram .timeline", ".event-list", "#details"]) await assertInView(page, selector);
+        assert.doesNotMatch(await textOf(page, ".event-list"), /init/);
+        assert.equal(await page.evaluate(() => document.documentElement.scrollHeight), viewport.height);
+      });
+    }
+  });
+}
+
+test("missed limit opens on the path of the slowest value", async () => {
+  const { report } = await load(reportPath("slow"));
+  await withPage(reportPath("slow"), {}, async (page) => {
+    await ready(page);
+    await settled(page);
+    assert.match(await textOf(page, ".path"), new RegExp(`reached all 25 nodes after ${report.metrics["broadcast.propagation.time-to-all.max"]} ms`));
+
+    const value = /Path of value (\d+)/.exec(await textOf(page, ".path h3"))[1];
+    await page.locator(".entry .body").first().waitFor();
+    for (const text of await page.locator(".entry .content").allTextContents()) assert.match(text, new RegExp(`[ =]${value}$`));
+  });
+});
+
+test("selecting a cause moves the diagram, the list and the details", async () => {
+  const { report } = await load(reportPath("lostUpdates"));
+  const seconds = report.anomalies[report.causes[1].anomalies[0]].time_ns / 1e9;
+  await withPage(reportPath("lostUpdates"), {}, async (page) => {
+    await ready(page);
+    await openTab(page, "timeline");
+    await page.click(".cause >> nth=1");
+    await settled(page);
+
+    const isNear = (text, pattern, tolerance) => assert.ok(Math.abs(pattern.exec(text)[1] - seconds) < tolerance, text);
+    isNear(await textOf(page, "#diagram .period"), / to ([\d.]+) s/, 0.05);
+    isNear(await textOf(page, '.entry[aria-selected="true"]'), /^([\d.]+)s/, 1e-5);
+    isNear(await textOf(page, "#details h3"), / at ([\d.]+)s/, 1e-5);
+
+    await openTab(page, "anomalies");
+    assert.equal(await textOf(page, ".anomaly:visible h3"), await textOf(page, ".cause.current .heading"));
+    await page.goBack();
+    await page.locator("#timeline").waitFor();
+  });
+});
+
+test("minimap spans the whole run during an excerpt", async () => {
+  const { end } = await load(reportPath("lostUpdates"));
+  await withPage(reportPath("lostUpdates"), {}, async (page) => {
+    await ready(page);
+    await openTab(page, "timeline");
+    await page.click(".cause >> nth=1");
+    await settled(page);
+
+    const { x, y, width } = await page.locator(".overview").boundingBox();
+    const pointAt = (fraction) => [x + 66 + (width - 80) * fraction, y + 10];
+    await page.mouse.move(...pointAt(0.9));
+    await page.mouse.down();
+    await page.mouse.move(...pointAt(0.95));
+    await page.mouse.up();
+    await settled(page);
+    const period = await textOf(page, "#diagram .period");
+    assert.ok(Math.abs(parseFloat(period) / (end / 1e9) - 0.925) < 0.035 && !period.includes("filtered"), period);
+  });
+});
+
+test("run without messages claims no paths", async () => {
+  await withPage(reportPath("noMessages"), {}, async (page) => {
+    await ready(page);
+    await page.click(".cause.current .jump");
+    await settled(page);
+    assert.match(await textOf(page, "#details"), /broadcast 4$/);
+  });
+});
+
+test("one click copies the reproduce command", async () => {
+  const { command } = JSON.parse(readFileSync(join(runDirectory("lost"), "results.json"), "utf8")).run;
+  await withPage(reportPath("lost"), { permissions: ["clipboard-read", "clipboard-write"] }, async (page) => {
+    await ready(page);
+    await page.click("#copy");
+    await page.getByText("Copied").waitFor();
+    assert.equal(await page.evaluate(() => navigator.clipboard.readText()), command);
+
+    await page.evaluate(() => Object.defineProperty(navigator, "clipboard", { value: undefined }));
+    await page.click("#copy");
+    assert.equal(await page.evaluate(() => getSelection().toString()), command, "without a clipboard, the command is selected");
+  });
+});
