@@ -81,7 +81,7 @@ fn opening_line(spec: &RunSpec) -> String {
 }
 
 /// Formats a status line, such as
-/// `running 7.3s of 20s · 73 ok, 2 fail, 1 info · 1234 messages · 5 of 5 nodes up · kill n3`.
+/// `running 7.3s of 20s · 73 ok, 2 fail, 1 indeterminate · 1234 messages · 5 of 5 nodes up`.
 fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
     let elapsed = Duration::from_nanos(progress.elapsed.nanos());
     let clock = match progress.stage {
@@ -92,7 +92,7 @@ fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
 
     let mut parts = vec![
         format!("{} {clock}", progress.stage),
-        format!("{ok} ok, {fail} fail, {info} info"),
+        format!("{ok} ok, {fail} fail, {info} indeterminate"),
         format!("{} messages", progress.messages),
         format!("{} of {nodes} nodes up", progress.up),
     ];
@@ -118,7 +118,7 @@ mod tests {
         };
         assert_eq!(
             status_line(&progress, 5, Duration::from_secs(20)),
-            "running 7.3s of 20s · 73 ok, 2 fail, 1 info · 1234 messages · 4 of 5 nodes up · partition n0 | n1 n2; kill n3"
+            "running 7.3s of 20s · 73 ok, 2 fail, 1 indeterminate · 1234 messages · 4 of 5 nodes up · partition n0 | n1 n2; kill n3"
         );
     }
 

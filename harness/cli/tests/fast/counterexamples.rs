@@ -231,9 +231,13 @@ fn check_writes_a_report() {
             &["check", "-w", "lin-kv", "history", "--report", file],
         )
     };
-    assert_eq!(check("out.html").status.code(), Some(1));
+    let output = check("out.html");
+    assert_eq!(output.status.code(), Some(1));
     let html = fs::read_to_string(directory.path().join("out.html")).unwrap();
     assert_eq!(heading(&html), "Stale read on n2");
+    let summary = text(&output.stdout);
+    let first_item = summary.lines().nth(2);
+    assert_eq!(first_item, Some("  not-linearizable: Stale read on n2"));
 
     let output = check("missing/out.html");
     assert_eq!(output.status.code(), Some(254));

@@ -104,7 +104,7 @@ fn terminal_shows_anomaly_with_timeline() {
         text(&output.stderr)
     );
     // The run is live, so only the anomaly kind and the diagram's bars are stable.
-    assert!(stdout.contains("not-linearizable: n0 "), "{stdout}");
+    assert!(stdout.contains("  not-linearizable: "), "{stdout}");
     assert!(stdout.contains("|--|"), "{stdout}");
 }
 

@@ -88,8 +88,8 @@ fn lost_update_lists_its_transactions() {
     let text = String::from_utf8_lossy(&output.stdout);
     let lines = text
         .lines()
-        .skip_while(|line| !line.starts_with("  lost-update: T"));
-    insta::assert_snapshot!(lines.take(3).collect::<Vec<_>>().join("\n"));
+        .skip_while(|line| !line.starts_with("  lost-update: "));
+    insta::assert_snapshot!(lines.take(4).collect::<Vec<_>>().join("\n"));
 }
 
 #[test]

@@ -12,6 +12,7 @@ use swelkie_store::report::{Report, ViolationReport};
 
 use super::Detail;
 use super::style::{BAD, FAINT, HINT, SummaryWriter, TITLE, safe};
+use crate::counterexample::{self, Cluster};
 use crate::{advice, shell};
 
 /// Maximum number of causes to describe. The rest are only counted.
@@ -105,7 +106,7 @@ pub(super) fn write_further_anomalies(out: &mut SummaryWriter, report: &Report) 
     out.blank_line();
     out.line(&out.paint("Further anomalies", TITLE));
     for index in further {
-        write_anomaly(out, &report.anomalies[index]);
+        write_anomaly(out, &report.anomalies[index], report.into());
     }
 }
 
@@ -118,7 +119,8 @@ fn write_cause(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: 
     };
 
     let kinds = out.paint(&safe(&cause.label(&report.anomalies)), BAD);
-    write_item(out, &kinds, text);
+    let heading = counterexample::cause_heading(cause, &report.anomalies, report.into());
+    write_item(out, &kinds, heading.as_deref(), text);
     if let Some(advice) = advice::for_cause(cause) {
         out.wrapped(&format!("      likely cause: {advice}"), 6);
     }
@@ -164,7 +166,7 @@ fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detai
     let mut shown = 0;
     for &index in cause.anomalies.iter().take(max_examples) {
         let anomaly = &report.anomalies[index];
-        write_anomaly(out, anomaly);
+        write_anomaly(out, anomaly, report.into());
         // One entry can represent several anomalies.
         shown += anomaly.count();
     }
@@ -190,22 +192,29 @@ fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detai
 pub(crate) fn write_anomalies(out: &mut SummaryWriter, anomalies: &[Anomaly]) {
     out.blank_line();
     for anomaly in anomalies {
-        write_anomaly(out, anomaly);
+        write_anomaly(out, anomaly, Cluster::default());
     }
 }
 
-/// Writes the kind and the text of one anomaly.
-pub(crate) fn write_anomaly(out: &mut SummaryWriter, anomaly: &Anomaly) {
+/// Writes the kind, the heading and the text of one anomaly.
+pub(crate) fn write_anomaly(out: &mut SummaryWriter, anomaly: &Anomaly, cluster: Cluster) {
     let kind = out.paint(&safe(anomaly.kind.as_str()), BAD);
-    write_item(out, &kind, &anomaly.text);
+    let heading = counterexample::heading(anomaly, cluster);
+    write_item(out, &kind, heading.as_deref(), &anomaly.text);
 }
 
-/// Writes `  kind: text`, with any further lines of `text` indented below it.
-fn write_item(out: &mut SummaryWriter, kind: &str, text: &str) {
+/// Writes `  kind: text`, with any further lines of `text` indented below it. An escaped `heading`
+/// takes the place after the kind, and the text then starts on the next line.
+fn write_item(out: &mut SummaryWriter, kind: &str, heading: Option<&str>, text: &str) {
     let text = printable(text);
     let mut lines = text.lines();
     let first = lines.next().unwrap_or_default();
-    out.wrapped(&format!("  {kind}: {first}"), 4);
+    if let Some(heading) = heading {
+        out.wrapped(&format!("  {kind}: {}", out.paint(heading, TITLE)), 4);
+        out.wrapped(&format!("    {first}"), 4);
+    } else {
+        out.wrapped(&format!("  {kind}: {first}"), 4);
+    }
 
     for line in lines {
         // A traceback keeps its own indentation.
@@ -269,7 +278,7 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
             text.push_str("\n  ");
             text.push_str(&line.replace('\t', "    "));
         }
-        write_item(out, &label, &text);
+        write_item(out, &label, None, &text);
     }
     if !rest.is_empty() {
         let names: Vec<&str> = rest.iter().map(|kind| kind.as_str()).collect();

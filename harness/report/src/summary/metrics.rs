@@ -18,6 +18,10 @@ use crate::warnings::Coverage;
 /// A labeled line of the summary: the label and its text.
 pub(crate) type Fact = (&'static str, String);
 
+/// The outcomes of an operation: the word that summaries show, and the one in the names of metrics.
+const OUTCOMES: [(&str, &str); 3] = [("ok", "ok"), ("fail", "fail"), ("indeterminate", "info")];
+const PENDING: (&str, &str) = ("pending", "pending");
+
 /// Returns the table of operation outcomes and latencies: a header row, then one row per function.
 /// The table is empty if there were no operations.
 pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
@@ -33,9 +37,9 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
         .iter()
         .any(|kind| metrics.count_of(&format!("ops.{kind}.pending")) > 0);
     // Each column has a heading, and the end of the name of its metric.
-    let mut columns = vec![("ok", "ok"), ("fail", "fail"), ("info", "info")];
+    let mut columns = OUTCOMES.to_vec();
     if has_pending {
-        columns.push(("pending", "pending"));
+        columns.push(PENDING);
     }
     columns.extend([("p50", "latency.p50"), ("p99", "latency.p99")]);
 
@@ -96,12 +100,12 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
 fn add_outcomes(facts: &mut Vec<Fact>, report: &Report) {
     let metrics = &report.metrics;
     let mut parts = Vec::new();
-    for outcome in ["ok", "fail", "info", "pending"] {
+    for (word, outcome) in OUTCOMES.into_iter().chain([PENDING]) {
         let count = metrics.count_of(&format!("ops.{outcome}"));
         if count == 0 {
             continue;
         }
-        let mut part = format!("{} {outcome}", grouped(count));
+        let mut part = format!("{} {word}", grouped(count));
         let errors = largest_first(metrics, &format!("ops.{outcome}."));
         if !errors.is_empty() {
             let _ = write!(part, " ({errors})");

@@ -154,9 +154,9 @@ fn valid_run_has_a_short_summary() {
     let expected = "\
 Valid: all 52 acknowledged values reached all 5 nodes
 
-operations  ok  fail  info     p50      p99
-broadcast   52     0     0  500 µs  1.00 ms
-read        52     0     0  500 µs  1.00 ms
+operations  ok  fail  indeterminate     p50      p99
+broadcast   52     0              0  500 µs  1.00 ms
+read        52     0              0  500 µs  1.00 ms
 
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
 stable after  81.0 ms p50, 402 ms p99, 402 ms max
@@ -190,9 +190,9 @@ Maelstrom would reject this: not-json
 
 warning: the partitions of this run affected no message
 
-operations  ok  fail  info  pending     p50      p99
-broadcast   52     0     0        0  500 µs  1.00 ms
-read        52     3     0        1  500 µs  1.00 ms
+operations  ok  fail  indeterminate  pending     p50      p99
+broadcast   52     0              0        0  500 µs  1.00 ms
+read        52     3              0        1  500 µs  1.00 ms
 
 errors        timeout 2, node-down 1
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation

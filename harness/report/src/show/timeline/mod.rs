@@ -30,6 +30,7 @@ use swelkie_store::report::Report;
 use swelkie_store::timeline::{Event, EventKind};
 
 use super::{Terminal, ascii};
+use crate::counterexample::Cluster;
 use crate::shell;
 use crate::summary::{self, Detail, FAINT, SummaryWriter, safe};
 use digest::FocusSet;
@@ -114,7 +115,8 @@ pub fn write_default(out: &mut dyn Write, archive: &Archive, format: Format) -> 
             };
             printer.entry(entry, relevance)?;
         }
-        printer.paragraph(|out| summary::write_anomaly(out, anomaly))?;
+        let cluster = Cluster::from(&archive.report);
+        printer.paragraph(|out| summary::write_anomaly(out, anomaly, cluster))?;
         return printer.finish();
     }
 
@@ -198,7 +200,7 @@ fn write_heading(out: &mut SummaryWriter, focus: &Focus) {
 
 /// Writes the anomaly, and the command that shows all events of the excerpt's period.
 fn write_footer(out: &mut SummaryWriter, archive: &Archive, focus: &Focus, excerpt: &Excerpt) {
-    summary::write_anomaly(out, focus.anomaly);
+    summary::write_anomaly(out, focus.anomaly, Cluster::from(&archive.report));
     out.blank_line();
 
     let report = super::with_current_paths(archive);
