@@ -3,11 +3,9 @@
 import { lowerBound, upperBound } from "./bins.js";
 import { EVENT } from "./events.js";
 
-/** Returns the index of the first anomaly with a time, preferably a conclusive one, or -1. */
+/** Returns the index of the anomaly with which the report opens, or -1. */
 export function firstAnomaly({ report }) {
-  const anomalies = report.anomalies ?? [];
-  const conclusive = anomalies.findIndex((anomaly) => anomaly.time_ns != null && !anomaly.inconclusive);
-  return conclusive >= 0 ? conclusive : anomalies.findIndex((anomaly) => anomaly.time_ns != null);
+  return report.causes?.[0]?.anomalies[0] ?? -1;
 }
 
 /**
@@ -15,6 +13,8 @@ export function firstAnomaly({ report }) {
  * its time, that is the last one that is evidence for it, or else the last one of all.
  */
 export function anomalyEvent(run, anomaly) {
+  if (anomaly.time_ns == null) return -1;
+
   const first = lowerBound(run.events.time, anomaly.time_ns);
   const last = upperBound(run.events.time, anomaly.time_ns) - 1;
   for (let event = last; event >= first; event -= 1) {
