@@ -1,6 +1,5 @@
 // Connects the causes and violations that `findings.rs` renders to the tabs that show them.
 
-import { anomalySubject } from "./anomalies.js";
 import { CELLS, cellState } from "./matrix.js";
 import { showAnomaly, showIncident } from "./navigation.js";
 import { hasPaths } from "./path.js";
@@ -11,7 +10,7 @@ const linkedAnomaly = (link) => Number(link.hash.slice("#anomaly-".length));
 
 /** Returns the id of the tab with the picture that proves the anomaly with this index. */
 export function proofTab(run, index) {
-  const value = anomalySubject(run, index);
+  const value = run.anomalyValue(index);
   if (value >= 0) {
     const isMissing = run.uptimes.some((_, node) => cellState(run, node, value) === CELLS.missing);
     if (isMissing) return "values";
@@ -24,7 +23,7 @@ export function proofTab(run, index) {
 
 /** Returns true if the timeline can show the anomaly with this index. */
 function isLocated(run, index) {
-  return run.report.anomalies[index].time_ns != null || (hasPaths(run) && anomalySubject(run, index) >= 0);
+  return run.report.anomalies[index].time_ns != null || (hasPaths(run) && run.anomalyValue(index) >= 0);
 }
 
 /** Makes the causes, their examples and the violations selectable. */

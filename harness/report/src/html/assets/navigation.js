@@ -1,6 +1,6 @@
 // Navigation: selects a value, message, operation, event or time, and moves the window to it.
 
-import { anomalyEvent, anomalySubject } from "./anomalies.js";
+import { anomalyEvent } from "./anomalies.js";
 import { defaultAxisName, diagramAxis, hasEventOrder } from "./axis.js";
 import { lowerBound } from "./bins.js";
 import { assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
@@ -106,7 +106,7 @@ export function showAllEvents(run) {
 /** Selects the anomaly with this index, and moves the diagram, the list and the details to it. */
 export function showAnomaly(run, index) {
   const anomaly = run.report.anomalies[index];
-  const value = anomalySubject(run, index);
+  const value = run.anomalyValue(index);
   view.select({ anomaly: index });
   if (value >= 0 && hasPaths(run)) showPath(run, value, run.endpointIndex(anomaly.node));
   else if (anomaly.time_ns != null) showIncident(run, anomaly, index);
