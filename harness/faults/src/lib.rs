@@ -81,6 +81,7 @@ mod plan;
 mod reactive;
 mod read;
 mod resolve;
+mod resolved;
 mod restrict;
 mod scope;
 mod spec;
@@ -105,6 +106,7 @@ pub use plan::{
 };
 pub use reactive::{MessageFilter, Reactive, Trigger, TriggerEvent};
 pub use resolve::{resolve, resolve_with};
+pub use resolved::ResolvedFaults;
 pub use scope::Scope;
 pub use spec::{ScheduleSpec, parse};
 pub use write::to_toml;

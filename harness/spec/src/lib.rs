@@ -17,11 +17,13 @@
 mod arguments;
 mod builder;
 mod defaults;
+mod error;
 mod input;
 mod layers;
 mod options;
 pub mod parse;
 mod roles;
+mod schedule;
 mod serialization;
 mod syntax;
 #[cfg(test)]
@@ -30,6 +32,7 @@ mod unused;
 mod values;
 
 pub use builder::RunSpecBuilder;
+pub use error::UsageError;
 pub use input::InputFile;
 pub use options::{Key, RunSpec};
 pub use serialization::{RawValue, strip_context};

@@ -82,17 +82,14 @@
 
 mod dropped;
 mod environment;
-mod error;
 mod harness;
 mod host;
 mod inputs;
 pub mod names;
-mod paths;
 mod plan;
 mod portable;
 pub mod replay;
 mod run;
-mod scratch;
 pub mod search;
 pub mod shards;
 mod stored;
@@ -102,13 +99,12 @@ mod tests;
 
 pub use dropped::dropped_variables;
 pub use environment::Environment;
-pub use error::{RunError, UsageError};
 pub use harness::{Harness, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
 pub use plan::{Plan, ValueLabels, check_models, model_program, node_command};
-pub use run::{Watcher, run};
+pub use run::run;
 pub use stored::{
-    MissingInitialData, UnregisteredNode, changed_initial_data, check_registered, stored_harness,
-    stored_spec, update_moved_run,
+    MissingInitialData, changed_initial_data, check_registered, stored_harness, stored_spec,
+    update_moved_run,
 };
 
 pub use swelkie_checkers::availability::Availability;
@@ -121,14 +117,14 @@ pub use swelkie_faults::{self as faults, FaultKind, ScheduleSpec};
 pub use swelkie_network::{Latency, LatencyShape};
 pub use swelkie_nodes::{self as nodes, Registry, strategy};
 pub use swelkie_protocol::{Priority, Seed, Sensitivity, Time};
-pub use swelkie_report::summary;
+pub use swelkie_report::{UnregisteredNode, summary};
 pub use swelkie_spec::{
     Concurrency, Faults, InputFile, Keep, Key, LatencyDistribution, ModelName, NodeList, NodePath,
-    Role, RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat, Variable,
+    Role, RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat, UsageError, Variable,
 };
-pub use swelkie_store::ExitStatus;
 pub use swelkie_store::archive::Archive;
 pub use swelkie_store::report::{self, Report};
+pub use swelkie_store::{ExitStatus, RunError, Watcher};
 pub use swelkie_workloads::topology::{Shape, Topology};
 
 /// The crates whose types appear in the API of this one.
@@ -136,8 +132,8 @@ pub mod crates {
     pub use {
         swelkie_checkers as checkers, swelkie_drivers as drivers, swelkie_engine as engine,
         swelkie_lab as lab, swelkie_network as network, swelkie_protocol as protocol,
-        swelkie_report as report, swelkie_spec as spec, swelkie_store as store,
-        swelkie_workloads as workloads,
+        swelkie_report as report, swelkie_search as search, swelkie_spec as spec,
+        swelkie_store as store, swelkie_workloads as workloads,
     };
 }
 

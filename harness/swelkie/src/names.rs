@@ -75,10 +75,8 @@ pub fn workload_names() -> String {
         .join(", ")
 }
 
-/// Returns a few correct built-in nodes for `workload`, separated by commas.
-pub(crate) fn example_nodes(workload: &str) -> String {
-    const MAX_LISTED: usize = 4;
-
+/// Returns the correct built-in nodes for `workload`.
+pub(crate) fn example_nodes(workload: &str) -> Vec<&'static str> {
     let mut names: Vec<&str> = nodes::builtins()
         .filter(|entry| entry.workloads.contains(&workload))
         .filter(|entry| !entry.hidden && !entry.causes_storm)
@@ -86,10 +84,5 @@ pub(crate) fn example_nodes(workload: &str) -> String {
         .collect();
     // List the simplest nodes first.
     names.sort_by_key(|name| !name.starts_with("flood"));
-
-    if names.len() <= MAX_LISTED {
-        return names.join(", ");
-    }
-    let listed = names[..MAX_LISTED].join(", ");
-    format!("{listed}, …; see `swelkie list strategies`")
+    names
 }

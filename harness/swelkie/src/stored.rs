@@ -5,38 +5,16 @@ use std::path::{Path, PathBuf};
 
 use swelkie_drivers::programs::resolve_argument;
 use swelkie_nodes::Registry;
-use swelkie_report::shell::quote;
+use swelkie_report::UnregisteredNode;
 use swelkie_report::summary::safe;
 use swelkie_spec::{Faults, InputFile, NodePath, RunSpec, TopologyChoice};
 use swelkie_store::archive::Archive;
+use swelkie_store::paths::relative_to_current_dir;
 use swelkie_store::report::Report;
 
 use crate::harness::Harness;
 use crate::host;
-use crate::paths::relative_to_current_dir;
 use crate::portable::{local_arguments, local_programs, make_relative};
-
-/// The error for a stored run whose node is registered by another program than the running one.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the run tested `{}`, a custom node that this program does not have\n\
-     help: repeat the command with the program that registers the node{}",
-    .node.escape_debug(),
-    program_hint(.program.as_deref())
-)]
-pub struct UnregisteredNode {
-    /// The spec of the node.
-    pub node: String,
-    /// The program that executed the run, or `None` if it is unknown.
-    pub program: Option<String>,
-}
-
-fn program_hint(program: Option<&str>) -> String {
-    match program {
-        Some(program) => format!(": {}", quote(program)),
-        None => String::new(),
-    }
-}
 
 /// Checks that `registry` has the node of a stored run, if a user had registered that node.
 ///

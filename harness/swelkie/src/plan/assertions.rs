@@ -1,11 +1,9 @@
 //! The assertions on metrics.
 
 use swelkie_checkers::assertion::Assertion;
-use swelkie_spec::{Key, RunSpec};
+use swelkie_spec::{Key, RunSpec, UsageError};
 use swelkie_store::metric_catalog;
 use swelkie_workloads::Workload;
-
-use crate::error::UsageError;
 
 /// Parses the assertions, and checks that `workload` has their metrics.
 pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Assertion>, UsageError> {

@@ -1,141 +1,98 @@
 //! Reads the fault schedule of a run, and draws its random faults.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use itertools::Itertools as _;
 use swelkie_engine::Interface;
 use swelkie_faults::{
-    Action, FaultKind, Nemesis, NemesisError, Participants, RandomOptions, ScheduleSpec,
+    Action, FaultKind, Nemesis, NemesisError, Participants, RandomOptions, ResolvedFaults,
 };
 use swelkie_protocol::diagnostic::Diagnostic;
-use swelkie_spec::{Faults, Key, Role, RunSpec};
+use swelkie_spec::{Faults, Key, Role, RunSpec, UsageError};
 use swelkie_store::report::{Warning, WarningKind};
 
 use super::unused_option;
-use crate::error::UsageError;
 
-/// The faults of a run, with every target and time resolved.
-#[derive(Clone, Debug)]
-pub(crate) struct ResolvedFaults {
-    /// The faults and the network conditions. Both latencies are set.
-    pub plan: swelkie_faults::Plan,
-    /// The endpoints and the time limit that `plan` refers to.
-    pub cluster: Participants,
+/// Resolves the scheduled and the random faults of `spec`.
+pub(super) fn resolve(spec: &RunSpec, cluster: Participants) -> Result<ResolvedFaults, UsageError> {
+    let schedule = spec.read_schedule()?;
+    let random = random_options(spec)?;
+    let seed = spec.seed().child("faults");
+    let mut plan = swelkie_faults::resolve_with(&schedule, &random, &cluster, &roles(spec), seed)
+        .map_err(UsageError::Schedule)?;
+    check_supported(spec, &plan)?;
+    let mut faults = plan.schedule.faults.iter();
+    let mut interfaces = cluster
+        .nodes
+        .iter()
+        .map(|node| spec.interface(node.as_str()));
+    if interfaces.all(|interface| interface == Interface::None)
+        && faults.any(|fault| fault.scope.action == FaultKind::Operator)
+    {
+        return Err(UsageError::invalid(
+            Key::Server,
+            "an operator's requests reach a server through an adapter; pass one with --bin",
+        ));
+    }
+
+    if let Some(faults) = &spec.faults
+        && schedule.is_empty()
+    {
+        plan.warnings.push(empty_schedule_warning(faults));
+    }
+
+    // The options supply any latency that the schedule does not set, so that the stored
+    // schedule is complete.
+    plan.network.latency.get_or_insert(spec.latency());
+    plan.network
+        .client_latency
+        .get_or_insert(spec.client_latency());
+    if spec.fifo() {
+        plan.network.fifo.get_or_insert(true);
+    }
+
+    if plan.network.fifo == Some(true) && plan.has_duplication() {
+        let warning = "`duplicate` has no effect, because `fifo` links deliver at most once";
+        plan.warnings.push(Diagnostic::warning(warning));
+    }
+    Ok(ResolvedFaults { plan, cluster })
 }
 
-impl ResolvedFaults {
-    pub(super) fn new(spec: &RunSpec, cluster: Participants) -> Result<ResolvedFaults, UsageError> {
-        let schedule = read_schedule(spec)?;
-        let random = random_options(spec)?;
-        let seed = spec.seed().child("faults");
-        let mut plan =
-            swelkie_faults::resolve_with(&schedule, &random, &cluster, &roles(spec), seed)
-                .map_err(UsageError::Schedule)?;
-        check_supported(spec, &plan)?;
-        let mut faults = plan.schedule.faults.iter();
-        let mut interfaces = cluster
-            .nodes
-            .iter()
-            .map(|node| spec.interface(node.as_str()));
-        if interfaces.all(|interface| interface == Interface::None)
-            && faults.any(|fault| fault.scope.action == FaultKind::Operator)
-        {
-            return Err(UsageError::invalid(
-                Key::Server,
-                "an operator's requests reach a server through an adapter; pass one with --bin",
-            ));
-        }
+/// Warns about each option to which the schedule's `[network]` gives another value.
+pub(super) fn overridden_options(
+    faults: &ResolvedFaults,
+    spec: &RunSpec,
+) -> impl Iterator<Item = Warning> {
+    let network = &faults.plan.network;
+    let latency = network.latency.unwrap_or(spec.latency());
+    let differences = [
+        (Key::Latency, latency.mean != spec.latency().mean),
+        (Key::LatencyDist, latency.shape != spec.latency().shape),
+        (
+            Key::ClientLatency,
+            network.client_latency != spec.client_latency,
+        ),
+        (Key::Fifo, network.fifo.unwrap_or(false) != spec.fifo()),
+    ];
+    let reason = "the schedule's `[network]` overrides it";
+    differences
+        .into_iter()
+        .filter(|&(key, differs)| differs && spec.is_set(key))
+        .map(|(key, _)| unused_option(WarningKind::Option, key, reason))
+}
 
-        if let Some(faults) = &spec.faults
-            && schedule.is_empty()
-        {
-            plan.warnings.push(empty_schedule_warning(faults));
-        }
-
-        // The options supply any latency that the schedule does not set, so that the stored
-        // schedule is complete.
-        plan.network.latency.get_or_insert(spec.latency());
-        plan.network
-            .client_latency
-            .get_or_insert(spec.client_latency());
-        if spec.fifo() {
-            plan.network.fifo.get_or_insert(true);
-        }
-
-        if plan.network.fifo == Some(true) && plan.has_duplication() {
-            let warning = "`duplicate` has no effect, because `fifo` links deliver at most once";
-            plan.warnings.push(Diagnostic::warning(warning));
-        }
-        Ok(ResolvedFaults { plan, cluster })
-    }
-
-    /// Warns about each option to which the schedule's `[network]` gives another value.
-    pub(super) fn overridden_options(&self, spec: &RunSpec) -> impl Iterator<Item = Warning> {
-        let network = &self.plan.network;
-        let latency = network.latency.unwrap_or(spec.latency());
-        let differences = [
-            (Key::Latency, latency.mean != spec.latency().mean),
-            (Key::LatencyDist, latency.shape != spec.latency().shape),
-            (
-                Key::ClientLatency,
-                network.client_latency != spec.client_latency,
-            ),
-            (Key::Fifo, network.fifo.unwrap_or(false) != spec.fifo()),
-        ];
-        let reason = "the schedule's `[network]` overrides it";
-        differences
-            .into_iter()
-            .filter(|&(key, differs)| differs && spec.is_set(key))
-            .map(|(key, _)| unused_option(WarningKind::Option, key, reason))
-    }
-
-    /// Warns if `--wipe` applies to none of the faults.
-    pub(super) fn unused_wipe(&self, spec: &RunSpec) -> Option<Warning> {
-        let is_used = self.plan.schedule.faults.iter().any(|fault| {
-            matches!(
-                &fault.action,
-                Action::Process { fault, forever: false, wipe: None | Some(true), .. }
-                    if fault.can_wipe()
-            )
-        });
-        let reason = "no fault restarts a node and leaves wiping to this option";
-        (spec.engine_options().wipe && !is_used)
-            .then(|| unused_option(WarningKind::MissingFault, Key::Wipe, reason))
-    }
-
-    /// Returns the faults as a schedule file. `header` is the comment at its top, and `comment`
-    /// returns the comment above the fault with an index.
-    pub(crate) fn to_toml(
-        &self,
-        header: &str,
-        comment: impl Fn(usize) -> Option<String>,
-    ) -> String {
-        let plan = &self.plan;
-        swelkie_faults::to_toml(
-            &plan.schedule,
-            &plan.network,
-            &self.cluster,
-            header,
-            comment,
+/// Warns if `--wipe` applies to none of the faults.
+pub(super) fn unused_wipe(faults: &ResolvedFaults, spec: &RunSpec) -> Option<Warning> {
+    let is_used = faults.plan.schedule.faults.iter().any(|fault| {
+        matches!(
+            &fault.action,
+            Action::Process { fault, forever: false, wipe: None | Some(true), .. }
+                if fault.can_wipe()
         )
-    }
-}
-
-/// Returns the schedule of `spec`, which is empty if `spec` has none.
-pub(crate) fn read_schedule(spec: &RunSpec) -> Result<Cow<'_, ScheduleSpec>, UsageError> {
-    match &spec.faults {
-        None => Ok(Cow::Owned(ScheduleSpec::default())),
-        Some(Faults::Schedule(schedule)) => Ok(Cow::Borrowed(schedule)),
-        Some(Faults::File(file)) => {
-            let name = file.path().display().to_string();
-            let text = file
-                .text()
-                .map_err(|error| UsageError::invalid_value(Key::Faults, &name, error))?;
-            let schedule = swelkie_faults::parse(&name, text).map_err(UsageError::Schedule)?;
-            Ok(Cow::Owned(schedule))
-        }
-    }
+    });
+    let reason = "no fault restarts a node and leaves wiping to this option";
+    (spec.engine_options().wipe && !is_used)
+        .then(|| unused_option(WarningKind::MissingFault, Key::Wipe, reason))
 }
 
 /// Returns the indices of the nodes of each role.

@@ -9,10 +9,8 @@ use itertools::Itertools as _;
 use swelkie_nodes::registry::hierarchy_shape;
 use swelkie_protocol::hierarchy::HierarchyShape;
 use swelkie_protocol::{NodeId, Priority, Sensitivity};
-use swelkie_spec::{Key, RunSpec};
+use swelkie_spec::{Key, RunSpec, UsageError};
 use swelkie_workloads::labels::Labels;
-
-use crate::error::UsageError;
 
 /// Returns the labels for the workload, or `None` if values are not labeled.
 ///

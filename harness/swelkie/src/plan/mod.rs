@@ -22,23 +22,21 @@ use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::NodeCommand;
 use swelkie_drivers::traced::{self, DebuggedNode};
 use swelkie_engine::{Config, EngineOptions, JournalConfig, NetworkConfig, services};
-use swelkie_faults::{NetworkPlan, Participants, Schedule};
+use swelkie_faults::{NetworkPlan, Participants, ResolvedFaults, Schedule};
 use swelkie_network::Latency;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::short;
-use swelkie_spec::{Keep, Key, RunSpec, TopologyChoice};
+use swelkie_spec::{Keep, Key, RunSpec, TopologyChoice, UsageError};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::labels::Labels;
 use swelkie_workloads::topology::Topology;
 use swelkie_workloads::{Workload, registry};
 
 use self::timeouts::Timeouts;
-use crate::error::UsageError;
 use crate::harness::Harness;
 use crate::harness::container_command;
 
 pub(crate) use builtin::{ignored_options, ignores_topology};
-pub(crate) use faults::{ResolvedFaults, read_schedule};
 pub use labels::ValueLabels;
 pub(crate) use programs::{Nodes, passed_variables, user_commands};
 pub use programs::{model_program, node_command};
@@ -114,7 +112,7 @@ impl Plan {
         }
 
         let topology = build_topology(spec, &names)?;
-        let faults = ResolvedFaults::new(spec, participants(spec, names))?;
+        let faults = faults::resolve(spec, participants(spec, names))?;
         let operations = &faults.plan.schedule.operations;
         let mut operation_source = Source::Generator;
         if !operations.is_empty() {
@@ -341,8 +339,8 @@ fn warnings(
         .chain(about_variables)
         .chain(about_unused)
         .chain(builtin::warnings(spec, &harness.registry))
-        .chain(faults.overridden_options(spec))
-        .chain(faults.unused_wipe(spec))
+        .chain(faults::overridden_options(faults, spec))
+        .chain(faults::unused_wipe(faults, spec))
         .chain(timeouts.warning.clone())
         .collect()
 }

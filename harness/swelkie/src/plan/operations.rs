@@ -6,10 +6,8 @@ use swelkie_faults::ScheduledOperation;
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_protocol::text::short;
 use swelkie_protocol::units::exact_duration;
-use swelkie_spec::RunSpec;
+use swelkie_spec::{RunSpec, UsageError};
 use swelkie_workloads::{GeneratorContext, Workload};
-
-use crate::error::UsageError;
 
 /// Returns an error for the first of `operations` that could not be invoked. `workload` must be
 /// unused, and is not fit for a run afterwards.

@@ -12,9 +12,8 @@ use swelkie_drivers::programs::{
 use swelkie_engine::Interface;
 use swelkie_nodes::registry::{NodeEntry, ParsedSpec, SpecError};
 use swelkie_protocol::NodeId;
-use swelkie_spec::{Key, RunSpec, Variable};
+use swelkie_spec::{Key, RunSpec, UsageError, Variable};
 
-use crate::error::UsageError;
 use crate::harness::Harness;
 
 /// The way in which nodes are instantiated.

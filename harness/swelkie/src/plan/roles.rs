@@ -3,10 +3,9 @@
 use swelkie_engine::Interface;
 use swelkie_faults::is_reserved;
 use swelkie_protocol::text::short;
-use swelkie_spec::{Key, NodePath, RunSpec};
+use swelkie_spec::{Key, NodePath, RunSpec, UsageError};
 
 use super::validate::name_problem;
-use crate::error::UsageError;
 
 /// Checks that the options name existing nodes, and give each node what it needs exactly once.
 pub(super) fn validate(spec: &RunSpec, nodes: &[String]) -> Result<(), UsageError> {

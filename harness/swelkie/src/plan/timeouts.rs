@@ -7,12 +7,10 @@ use swelkie_engine::Recovery;
 use swelkie_faults::NetworkPlan;
 use swelkie_network::{Latency, LatencyShape, LinkFault};
 use swelkie_protocol::units::exact_duration;
-use swelkie_spec::RunSpec;
+use swelkie_spec::{RunSpec, UsageError};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
-
-use crate::error::UsageError;
 
 /// The number of sequential messages that every timeout allows for, because a node may have to
 /// contact other nodes before it replies.

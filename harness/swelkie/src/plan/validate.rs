@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use swelkie_engine::{Rate, services};
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::excerpt;
-use swelkie_spec::{Key, ModelName, RunSpec, Variable};
+use swelkie_spec::{Key, ModelName, RunSpec, UsageError, Variable};
 use swelkie_workloads::registry;
 
 use super::roles;
-use crate::error::UsageError;
 use crate::harness::Harness;
+use crate::names::example_nodes;
 
 /// The maximum number of clients. A larger number is almost certainly a typo.
 const MAX_CLIENTS: usize = 1_000_000;
@@ -55,7 +55,7 @@ fn check_target(spec: &RunSpec, harness: &Harness) -> Result<(), UsageError> {
                 "broadcast"
             };
             Err(UsageError::NothingToTest {
-                workload: workload.to_owned(),
+                examples: example_nodes(workload),
             })
         }
         (None, _) => Ok(()),

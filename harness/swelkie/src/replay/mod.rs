@@ -14,12 +14,11 @@ use std::path::PathBuf;
 use swelkie_drivers::traced::DebuggedNode;
 use swelkie_spec::Keep;
 use swelkie_store::archive::Archive;
+use swelkie_store::{RunError, Watcher};
 use tempfile::TempDir;
 
-use crate::error::RunError;
 use crate::harness::Harness;
 use crate::plan::{Nodes, Plan};
-use crate::run::Watcher;
 use crate::stored::{stored_harness, stored_spec};
 
 pub use changes::{ChangedInput, changed_inputs};

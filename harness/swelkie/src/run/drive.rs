@@ -11,13 +11,14 @@ use swelkie_drivers::trace::Trace;
 use swelkie_drivers::{live, traced};
 use swelkie_engine::{Config, Engine, EventCount, FinishedRun, Input, LoggedPanic, ProcessKind};
 use swelkie_nodes::registry::ParsedSpec;
+use swelkie_spec::UsageError;
 use swelkie_store::report::{MergedTrace, VirtualTime};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::Store;
+use swelkie_store::{RunError, Watcher};
 
 use super::console_log::ConsoleLog;
-use super::recorder::{Recorder, Watcher};
-use crate::error::{RunError, UsageError};
+use super::recorder::Recorder;
 use crate::plan::{Nodes, Resolved};
 
 /// The results of a run that has not been checked yet.

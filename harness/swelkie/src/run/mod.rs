@@ -23,15 +23,13 @@ use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::EndReason;
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
+use swelkie_store::{RunError, Watcher};
 use tracing::{debug, info, info_span};
 
 use self::drive::Execution;
 use self::files::RunFiles;
-use crate::error::RunError;
 use crate::harness::Harness;
 use crate::plan::{Plan, Resolved};
-
-pub use recorder::Watcher;
 
 /// Plans and executes a run. Blocks the calling thread, which may belong to a tokio runtime.
 ///

@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use swelkie_engine::{Engine, Input, Progress};
+use swelkie_engine::{Engine, Input};
 use swelkie_protocol::Time;
+use swelkie_store::Watcher;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::Store;
 
@@ -11,33 +12,6 @@ use super::console_log::ConsoleLog;
 
 /// The longest wall time between two flushes, and between two calls of the watcher.
 const INTERVAL: Duration = Duration::from_millis(100);
-
-/// An observer of a run, called at least every 100 ms while the run is in progress.
-///
-/// If a live run is started inside a tokio runtime, the calls come from another thread.
-pub trait Watcher: Send {
-    /// Receives the current progress of the run.
-    fn progress(&mut self, progress: &Progress) {
-        let _ = progress;
-    }
-
-    /// Returns a signal number to end the run early, for example when a time budget expires.
-    ///
-    /// The run ends as if that signal had interrupted it: its results are written and all nodes
-    /// are killed.
-    fn stop(&mut self) -> Option<i32> {
-        None
-    }
-
-    /// Receives a log line: a sent or delivered message (`--log-net-send`, `--log-net-recv`), or a
-    /// line from a node's stderr (`--log-stderr`). The text is already escaped for display.
-    fn line(&mut self, now: Time, line: &str) {
-        let _ = (now, line);
-    }
-}
-
-/// A watcher that ignores everything.
-impl Watcher for () {}
 
 /// Flushes the journal to the store and notifies the watcher.
 pub(super) struct Recorder<'a> {

@@ -12,12 +12,12 @@ use swelkie_checkers::Verdict;
 use swelkie_drivers::checker::Checker;
 use swelkie_engine::{EndReason, FaultRecord, FinishedRun};
 use swelkie_protocol::NodeId;
+use swelkie_store::Watcher;
 use swelkie_store::checker::{CheckerOutput, ModelOutput};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::Store;
 
 use super::drive::Execution;
-use super::recorder::Watcher;
 use super::timed;
 use crate::plan::Resolved;
 

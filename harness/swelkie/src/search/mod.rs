@@ -16,20 +16,48 @@
 //! # Ok::<(), swelkie::RunError>(())
 //! ```
 
-mod coverage;
 mod hunt;
-mod observer;
-mod profile;
-mod shrink;
-mod swarm;
-mod trial;
+mod runner;
 
-pub use coverage::{Coverage, KindCoverage, Undecided};
-pub use hunt::{
-    Finding, Hazard, Hunt, HuntError, HuntOptions, HuntReport, Reproduction, create_hunt_directory,
-    hunt,
+use swelkie_search::StoredFailure;
+use swelkie_store::archive::Archive;
+
+use crate::harness::Harness;
+use crate::stored::{check_registered, project_directory, stored_harness, stored_spec};
+
+pub use hunt::{Hunt, HuntOptions, HuntReport, hunt};
+pub use swelkie_search::{
+    Coverage, DEFAULT_RUNS, DRAWN_OPTIONS, Event, FailingRun, Finding, Hazard, HuntError,
+    KindCoverage, Observer, Reproduction, SearchOptions, ShrinkError, Shrunk, Undecided,
+    create_hunt_directory,
 };
-pub use observer::{Event, Observer};
-pub use shrink::{FailingRun, ShrinkError, Shrunk, shrink};
-pub use swarm::DRAWN_OPTIONS;
-pub use trial::{DEFAULT_RUNS, SearchOptions};
+
+/// Minimizes a stored run, which may have been started in any directory, in the run's
+/// [environment](crate::stored_harness).
+///
+/// The result fails with the most important cause of the run. It is also written as a suite file,
+/// `regression.toml` in the run's directory.
+///
+/// # Errors
+/// Returns an error if the run is not invalid, if its failure cannot be reproduced, or if the
+/// harness fails.
+pub fn shrink(
+    run: &Archive,
+    harness: &Harness,
+    options: &SearchOptions,
+    observer: &dyn Observer,
+) -> Result<Shrunk, ShrinkError> {
+    let Some(cause) = run.report.invalidating_causes().next() else {
+        return Err(ShrinkError::NotInvalid(run.directory.clone()));
+    };
+    check_registered(&run.report, &harness.registry)?;
+
+    let (harness, _) = &stored_harness(&run.report, harness);
+    let failure = StoredFailure {
+        directory: &run.directory,
+        cause: &cause.key,
+        spec: stored_spec(run),
+        project: project_directory(run),
+    };
+    swelkie_search::shrink(&failure, harness, options, observer)
+}

@@ -11,7 +11,6 @@
 //! when it starts and again when it ends. A shard that is killed therefore leaves a record that
 //! says so, instead of the results of an earlier attempt.
 
-pub(crate) mod embedded;
 mod problem;
 mod read;
 mod record;

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use serde::Deserialize;
+use swelkie_store::paths::relative_to_current_dir;
 use swelkie_store::regular_file;
 
 use super::record::{DEPTH_IN_STORE, FILE_NAME, VERSION};
 use super::relocate::Relocation;
 use super::{MergeError, ShardProblem, ShardRecord, ShardResults};
 use crate::harness::Harness;
-use crate::paths::relative_to_current_dir;
 use crate::suite::RunOutcome;
 
 /// A record, and the place where it was found.

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use rustc_hash::FxHasher;
 use serde::{Deserialize, Serialize};
+use swelkie_store::paths::slug;
 
 use super::ShardResults;
 use super::settings::Settings;
 use super::shard::Shard;
-use crate::paths::slug;
 use crate::portable::{local_programs, portable};
 
 /// The name of a record's file.

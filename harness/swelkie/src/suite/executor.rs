@@ -1,11 +1,10 @@
 //! The hook that lets a hunt use the runner for an open-ended search.
 
 use swelkie_store::report::Report;
+use swelkie_store::{RunError, Watcher};
 
 use super::TestCase;
-use crate::error::RunError;
 use crate::plan::Plan;
-use crate::run::Watcher;
 
 /// Executes the individual runs of a suite, on the runner's worker threads.
 pub(crate) trait Executor: Sync {

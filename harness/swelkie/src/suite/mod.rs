@@ -70,7 +70,6 @@ pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};
 pub use stress::Stress;
 pub use table::{format_run_line, write_suite, write_sweep};
-pub(crate) use worker::lock;
 pub use worst::{Worst, worst};
 
 /// The command that a list of tests comes from, which determines how its results are presented.

@@ -4,12 +4,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use swelkie_report::suite::{FailedRun, FailedTest, ListedRun, PassedTest, SuiteSummary};
+use swelkie_store::paths::create_numbered_directory;
 
 use super::failures::{describe_failures, describe_skipped};
 use super::scorecard::scorecard;
 use super::table::{Table, format_failure_rate, headline};
 use super::{Results, RunResult, TestResults};
-use crate::paths::create_numbered_directory;
 
 /// The maximum number of failed runs, and of passed runs, that the page lists for each test.
 const MAX_LISTED_RUNS: usize = 50;

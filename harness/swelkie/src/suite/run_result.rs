@@ -143,7 +143,7 @@ pub struct RunSummary {
     /// The run's directory, or `None` if the run was not stored.
     pub directory: Option<PathBuf>,
     /// The full report. Kept for a limited number of failed runs, or for all runs on request.
-    #[serde(with = "crate::shards::embedded::optional")]
+    #[serde(with = "swelkie_store::embedded::optional")]
     pub report: Option<Report>,
 }
 

@@ -11,21 +11,19 @@ use swelkie_engine::Progress;
 use swelkie_protocol::Time;
 use swelkie_protocol::text::panic_message;
 use swelkie_protocol::units::short_duration;
-use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
+use swelkie_store::{ExitStatus, RunError};
 
 use super::cancellation::{Cancellation, SIGTERM, budget_exhausted};
 use super::queue::{Deadline, Job, RunQueue};
 use super::{Executor, RunOutcome, RunResult, RunSummary, TestCase};
-use crate::error::RunError;
-use crate::run;
 
 /// The maximum number of full reports of failed runs to keep per test, unless all reports are
 /// requested.
 const MAX_KEPT_REPORTS: u64 = 200;
 
 /// Locks `mutex`, even if a thread panicked while holding it.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -180,7 +178,7 @@ impl RunWatcher<'_> {
     }
 }
 
-impl run::Watcher for RunWatcher<'_> {
+impl crate::Watcher for RunWatcher<'_> {
     fn progress(&mut self, progress: &Progress) {
         self.send(WorkerEvent::Progress(*self.job, progress.clone()));
     }

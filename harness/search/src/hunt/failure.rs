@@ -1,0 +1,437 @@
+//! Decides which causes of failure a hunt reports, and which of them are the same bug.
+//!
+//! A bug that shows in every run must not hide a rare one. Each safety violation is therefore
+//! reported whatever else went wrong in its run. It is merged only with another description of the
+//! same anomaly, or with a failure of the same runs, and the finding then still names it.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use swelkie_checkers::counterexample::Counterexample;
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Crash};
+use swelkie_engine::ViolationKind;
+use swelkie_store::ExitStatus;
+use swelkie_store::report::{Cause, Reason, Report};
+
+use super::hazard::Hazard;
+
+/// How bad a failure is, from worst to mildest. It follows from the [`Class`] of the failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Severity {
+    Safety,
+    /// The final state is wrong. That is a failure of liveness, but may mean that data is lost.
+    Divergence,
+    Crash,
+    /// Any other failure of liveness. It often follows from another failure of the same run.
+    Unavailability,
+}
+
+/// A group of anomalies among which the kind rarely tells two bugs apart.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Family {
+    /// The violations of isolation. One lost update shows as many different cycles.
+    Transactions,
+    /// The violations of linearizability.
+    Linearizability,
+    /// Any other kind of anomaly.
+    Kind(AnomalyKind),
+}
+
+/// A cause that made a run invalid.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Failure {
+    /// The key of the cause.
+    pub key: String,
+    /// The position among the causes of the run, of which the first is the most important.
+    pub rank: usize,
+    /// `true` if the cause was proved, and is not only a kind of anomaly.
+    pub is_explained: bool,
+    /// The hazard without which the run does not have this failure, if any.
+    pub hazard: Option<Hazard>,
+    /// `true` for a failure to converge, which a longer recovery might resolve.
+    pub may_be_late: bool,
+    /// The longer recovery time that did not resolve the failure, if one was tried.
+    pub outlasted_recovery: Option<Duration>,
+    class: Class,
+    /// `true` if the user's checker reported the failure.
+    from_checker: bool,
+    reason: Option<Reason>,
+    family: Family,
+    /// The name of the node assertion that failed.
+    assertion: Option<String>,
+    /// The crash, or the panic that preceded a stall.
+    crash: Option<Crash>,
+}
+
+impl Failure {
+    /// Returns the failures of a run, without those that may follow from a worse one.
+    ///
+    /// A violation of safety hides divergence, for whose end the hunt does not wait. Of the failures
+    /// of unavailability, one is returned if nothing worse has happened. A partial failure may be
+    /// harmless, so it hides nothing.
+    pub(super) fn reportable(report: &Report) -> Vec<Failure> {
+        let (outages, mut failures): (Vec<_>, Vec<_>) = Failure::all(report)
+            .partition(|failure| failure.is_unavailability() && !failure.is_partial());
+        if failures.iter().any(Failure::is_proved_unsafe) {
+            failures.retain(|failure| !failure.class.is_liveness());
+        }
+        if failures.iter().all(Failure::is_partial) {
+            failures.extend(outages.into_iter().min_by_key(Failure::vagueness));
+        }
+        failures
+    }
+
+    /// Removes and returns those `failures` of a run that are to be expected after a crash in it.
+    pub(super) fn split_off_consequences(failures: &mut Vec<Failure>) -> Vec<Failure> {
+        if !failures.iter().any(Failure::is_process_crash) {
+            return Vec::new();
+        }
+        let consequences = failures.extract_if(.., |failure| failure.may_follow_crash());
+        consequences.collect()
+    }
+
+    /// Returns `true` for a violation of safety. The user's checker may also reject a final state.
+    pub(super) fn is_proved_unsafe(&self) -> bool {
+        self.severity() == Severity::Safety && !self.from_checker
+    }
+
+    /// Returns `true` for a [partial failure](ViolationKind::is_partial_failure).
+    pub(super) fn is_partial(&self) -> bool {
+        self.is_dead_thread() || self.is_violation(ViolationKind::NotServing)
+    }
+
+    fn is_dead_thread(&self) -> bool {
+        self.is_violation(ViolationKind::DeadThread)
+    }
+
+    fn is_violation(&self, kind: ViolationKind) -> bool {
+        !self.from_checker && self.family == Family::Kind(kind.into())
+    }
+
+    /// Returns `true` if a process or one of its threads has died.
+    pub(super) fn is_crash(&self) -> bool {
+        self.is_process_crash()
+            || (self.crash.is_some() && !self.class.is_liveness())
+            || self.is_dead_thread()
+    }
+
+    pub(super) fn is_process_crash(&self) -> bool {
+        self.is_violation(ViolationKind::Crashed)
+    }
+
+    /// Returns `true` if the failure identifies a place in the node's code.
+    pub(super) fn is_reported_by_node(&self) -> bool {
+        self.is_crash() || self.family == Family::Kind(AnomalyKind::NodeAssertion)
+    }
+
+    /// Returns `true` if the failure is to be expected in a run in which a node has crashed.
+    fn may_follow_crash(&self) -> bool {
+        self.may_be_late
+            && !self.is_reported_by_node()
+            && matches!(
+                self.reason,
+                None | Some(Reason::NotReplicated | Reason::NoRoute)
+            )
+    }
+
+    /// Returns `true` if `other` may stand for this failure, provided that they share their runs.
+    pub(super) fn can_be_filed_under(&self, other: &Failure) -> bool {
+        let loses_reason =
+            self.reason.is_some() && self.reason != other.reason && !other.is_reported_by_node();
+        let has_own_location = self.is_reported_by_node() || self.crash.is_some();
+        self.hazard == other.hazard
+            && !has_own_location
+            && !loses_reason
+            && !self.is_graver_than(other)
+    }
+
+    fn is_graver_than(&self, other: &Failure) -> bool {
+        other.is_unavailability() && !self.is_unavailability()
+    }
+
+    /// Creates the failure of a kind of anomaly without a proved cause.
+    #[cfg(test)]
+    pub(super) fn of_kind(kind: &str) -> Failure {
+        let class = match AnomalyKind::from(kind) {
+            AnomalyKind::Lost => Class::Convergence,
+            AnomalyKind::NoProgress => Class::Stall,
+            _ => Class::Safety,
+        };
+        Failure {
+            key: kind.to_owned(),
+            rank: 0,
+            is_explained: false,
+            hazard: None,
+            may_be_late: class == Class::Convergence,
+            outlasted_recovery: None,
+            class,
+            from_checker: false,
+            reason: None,
+            family: Family::Kind(kind.into()),
+            assertion: None,
+            crash: None,
+        }
+    }
+
+    fn all(report: &Report) -> impl Iterator<Item = Failure> {
+        let causes = report.invalidating_causes();
+        causes.enumerate().map(|(rank, cause)| Failure {
+            key: cause.key.clone(),
+            rank,
+            is_explained: cause.text.is_some() || cause.is_node_assertion(),
+            hazard: None,
+            may_be_late: may_be_late(cause, report),
+            outlasted_recovery: None,
+            class: class_of(cause, report),
+            from_checker: anomalies_of(cause, report).any(|anomaly| anomaly.from_checker),
+            reason: cause.reason,
+            family: Family::of(cause, report),
+            assertion: anomalies_of(cause, report).find_map(|anomaly| anomaly.assertion.clone()),
+            crash: crash_of(cause, report),
+        })
+    }
+
+    pub(super) fn severity(&self) -> Severity {
+        // A segfault has the class `Safety`, because nothing excuses it.
+        if self.is_crash() || matches!(self.class, Class::Exit | Class::Panic) {
+            Severity::Crash
+        } else if self.class == Class::Convergence {
+            Severity::Divergence
+        } else if self.class.is_liveness() {
+            Severity::Unavailability
+        } else {
+            Severity::Safety
+        }
+    }
+
+    /// Orders the failures of unavailability. One that names a node says more than a stall of the
+    /// cluster, which says more than a low number of successes.
+    fn vagueness(&self) -> u8 {
+        match self.class {
+            Class::Timeout | Class::Silence => 0,
+            Class::Stall => 1,
+            _ => 2,
+        }
+    }
+
+    /// Returns `true` if the failure only shows that a node which stores nothing restarts empty.
+    pub(super) fn is_expected(&self) -> bool {
+        self.hazard == Some(Hazard::DisklessCrash)
+    }
+
+    pub(super) fn is_unavailability(&self) -> bool {
+        self.severity() == Severity::Unavailability
+    }
+
+    /// Returns the hazard that the search avoids once it has seen this failure.
+    pub(super) fn avoided_hazard(&self) -> Option<Hazard> {
+        match self.hazard? {
+            // Many nodes wait forever for a lost reply. That must not hide what late replies do.
+            Hazard::ServiceFault if self.is_unavailability() => None,
+            hazard => Some(hazard),
+        }
+    }
+
+    /// Returns `true` if both failures may describe the same anomaly.
+    fn resembles(&self, other: &Failure) -> bool {
+        // One exception can end the process in one run, and only a thread in another.
+        if self.crash.is_some() && other.crash.is_some() {
+            return self.crash == other.crash;
+        }
+        let have_proved_causes = self.is_explained && other.is_explained;
+        self.key == other.key || (self.family == other.family && !have_proved_causes)
+    }
+
+    /// Returns `true` if another run has this failure too.
+    pub(super) fn occurs_in(&self, report: &Report) -> bool {
+        Failure::all(report).any(|other| self.resembles(&other))
+    }
+
+    /// Returns `true` if another run has this failure too, but with an excuse.
+    pub(super) fn is_excused_in(&self, report: &Report) -> bool {
+        report.excused.iter().any(|anomaly| {
+            self.family == Family::Kind(anomaly.kind.clone()) && self.assertion == anomaly.assertion
+        })
+    }
+
+    /// Returns `true` if another run would have shown this failure, and does not. A run that is
+    /// undecided or fails in another way may only hide the failure.
+    pub(super) fn is_ruled_out_by(&self, report: &Report) -> bool {
+        let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
+        match report.exit_status {
+            ExitStatus::Success => true,
+            ExitStatus::Inconclusive => {
+                // These failures need no client, so their minimized runs may have no operations.
+                self.is_reported_by_node() && kinds.all(AnomalyKind::is_unexercised)
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns `true` if the failures are repetitions of one finding.
+    pub(super) fn is_same_finding(&self, other: &Failure) -> bool {
+        if self.hazard != other.hazard {
+            return false;
+        }
+        match self.hazard {
+            // A node that restarts empty can show any anomaly, and all have this one cause.
+            // Crashes at different places in its code are still told apart.
+            Some(Hazard::DisklessCrash) => {
+                self.is_unavailability() == other.is_unavailability() && self.crash == other.crash
+            }
+            // A node that waits for a lost reply can show any violation of liveness.
+            Some(Hazard::ServiceFault) if self.is_unavailability() => other.is_unavailability(),
+            Some(Hazard::Duplication | Hazard::ServiceFault) | None => self.key == other.key,
+        }
+    }
+
+    /// Returns `true` if the hazard was probably a coincidence, provided that the failure also occurs
+    /// without it. Removing link faults changes the course of a run, which can hide any rare failure.
+    pub(super) fn has_doubtful_hazard(&self) -> bool {
+        matches!(
+            self.hazard,
+            Some(Hazard::Duplication | Hazard::ServiceFault)
+        )
+    }
+
+    /// Returns `true` if this failure is probably the bug that `other` describes at least as well.
+    pub(super) fn is_symptom_of(&self, other: &Failure) -> bool {
+        if self.is_graver_than(other) {
+            return false;
+        }
+
+        let is_coincidence = self.has_doubtful_hazard() && other.hazard.is_none();
+        let is_same_crash = self.crash.is_some() && self.crash == other.crash;
+        is_same_crash || ((self.hazard == other.hazard || is_coincidence) && self.resembles(other))
+    }
+}
+
+/// Returns `true` if a run has a failure that no lack of time can explain.
+pub(crate) fn violates_safety(report: &Report) -> bool {
+    Failure::all(report).any(|failure| !failure.may_be_late && !failure.class.is_liveness())
+}
+
+/// Returns `true` if the cause of a run with this `key` is a violation of safety.
+pub(crate) fn is_safety_violation(report: &Report, key: &str) -> bool {
+    Failure::all(report).any(|failure| failure.key == key && failure.is_proved_unsafe())
+}
+
+/// Returns `true` if a run has a failure of its own that a longer recovery might resolve.
+pub(super) fn may_recover_later(report: &Report) -> bool {
+    let mut failures = Failure::reportable(report);
+    Failure::split_off_consequences(&mut failures);
+    failures.iter().any(|failure| failure.may_be_late)
+}
+
+fn anomalies_of<'a>(cause: &'a Cause, report: &'a Report) -> impl Iterator<Item = &'a Anomaly> {
+    cause
+        .anomalies
+        .iter()
+        .filter_map(|&index| report.anomalies.get(index))
+}
+
+/// Returns the class of a cause. It is one of liveness only if all of its anomalies are.
+fn class_of(cause: &Cause, report: &Report) -> Class {
+    anomalies_of(cause, report)
+        .filter(|anomaly| !anomaly.inconclusive)
+        .map(|anomaly| anomaly.class)
+        .min_by_key(|&class| (class.is_liveness(), class != Class::Convergence))
+        // A cause without listed anomalies explains missing values beyond the first few.
+        .unwrap_or(Class::Convergence)
+}
+
+/// Returns `true` if all anomalies of `cause` may concern only the state at the end of the run.
+fn may_be_late(cause: &Cause, report: &Report) -> bool {
+    anomalies_of(cause, report).all(|anomaly| {
+        // Only a fixed recovery waits on behalf of the user's checker.
+        if anomaly.from_checker {
+            return report.spec.recovery().fixed;
+        }
+        // The recovery time is also the time that a majority gets to notice a fault, and that a
+        // replica gets to catch up.
+        matches!(anomaly.class, Class::Convergence | Class::Silence)
+            || anomaly.kind == AnomalyKind::Unavailable
+            || anomaly.kind == AnomalyKind::Violation(ViolationKind::NotServing)
+    })
+}
+
+fn crash_of(cause: &Cause, report: &Report) -> Option<Crash> {
+    let anomaly = report.anomalies.get(*cause.anomalies.first()?)?;
+    anomaly.crash.as_deref().cloned()
+}
+
+impl Family {
+    fn of(cause: &Cause, report: &Report) -> Family {
+        let first = cause.anomalies.first();
+        let Some(anomaly) = first.and_then(|&index| report.anomalies.get(index)) else {
+            let kind = cause.cases.keys().next().cloned();
+            return Family::Kind(kind.unwrap_or_else(|| cause.key.as_str().into()));
+        };
+        match anomaly.counterexample.as_deref() {
+            Some(Counterexample::Transactions(_)) => Family::Transactions,
+            Some(Counterexample::Register(_)) => Family::Linearizability,
+            // An add that is applied twice shows in the early reads and in the final ones.
+            None if anomaly.kind == AnomalyKind::ImpossibleRead => {
+                Family::Kind(AnomalyKind::WrongSum)
+            }
+            None => Family::Kind(anomaly.kind.clone()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_spec::RunSpec;
+    use swelkie_store::report::RunInfo;
+
+    use super::*;
+
+    /// Returns the reportable failures of a stored run with one cause for each of the `anomalies`.
+    fn stored_failures(anomalies: Vec<Anomaly>) -> Vec<Failure> {
+        let spec = RunSpec {
+            recovery_fixed: Some(true),
+            ..RunSpec::builder("g-set").build()
+        };
+        let mut report = Report::in_progress(spec, RunInfo::default());
+        report.exit_status = ExitStatus::Failure;
+        for (index, anomaly) in anomalies.iter().enumerate() {
+            let cause = Cause::unexplained(anomaly.kind.clone(), 1, vec![index]);
+            report.causes.push(cause);
+        }
+        report.anomalies = anomalies;
+
+        let stored = Report::from_json(report.to_json().unwrap().as_bytes()).unwrap();
+        Failure::reportable(&stored)
+    }
+
+    #[test]
+    fn checker_is_recognized_at_any_position_and_under_any_name() {
+        let mut rejection = Anomaly::new("crashed", "");
+        rejection.from_checker = true;
+        let duplicate = Anomaly::new("duplicate", "");
+
+        for anomalies in [
+            vec![rejection.clone(), duplicate.clone()],
+            vec![duplicate, rejection],
+        ] {
+            let failures = stored_failures(anomalies);
+            assert_eq!(failures.len(), 2);
+            for failure in failures {
+                assert_eq!(failure.may_be_late, failure.key == "crashed");
+                assert_eq!(failure.severity(), Severity::Safety);
+            }
+        }
+    }
+
+    #[test]
+    fn class_decides_what_is_liveness() {
+        let shortfall = Anomaly::new("too-few", "").with_class(Class::Shortfall);
+        let stall = Anomaly::new("stuck", "").with_class(Class::Stall);
+        let failures = stored_failures(vec![shortfall, stall.clone()]);
+        assert!(failures.iter().map(|failure| &failure.key).eq(["stuck"]));
+
+        let failures = stored_failures(vec![stall, Anomaly::new("wrong", "")]);
+        assert!(failures.iter().map(|failure| &failure.key).eq(["wrong"]));
+    }
+}

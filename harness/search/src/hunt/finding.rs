@@ -1,0 +1,341 @@
+//! The last phase of a hunt: shrinks one run for each cause, and stores the minimized run.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+use swelkie_spec::RunSpec;
+use swelkie_store::RunError;
+use swelkie_store::paths::slug;
+use swelkie_store::report::{Determinism, Report};
+
+use super::HuntOutcome;
+use super::failure::Failure;
+use super::hazard::Hazard;
+use super::leads::{Lead, RunId};
+use super::ordering::OrderExperiment;
+use super::outcome::as_judged;
+use crate::observer::{Event, Observer, StopWatcher};
+use crate::runner::{Rules, Runner};
+use crate::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
+use crate::swarm::{Stage, Swarm};
+use crate::trial::lock;
+use crate::trial::{Limit, run_parallel, run_trial};
+
+/// The number of times that an unreliable finding is repeated, to measure how often it reproduces.
+const REPETITIONS: usize = 5;
+
+/// A cause of failure that a hunt found, with its minimized run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Finding {
+    pub(super) failure: Failure,
+    pub(super) first_run: RunId,
+    /// The runs with this cause.
+    pub(super) runs: BTreeSet<RunId>,
+    /// The name of the scenario or the shape of the first run, such as `bridge`.
+    pub pattern: String,
+    /// A description of the size of the first run, such as `7 faults, 5 nodes, 200 operations`.
+    pub original_size: String,
+    /// A description of the size of the minimized run.
+    pub minimized_size: String,
+    /// `false` if shrinking stopped early, so that a smaller run may exist.
+    pub is_minimized: bool,
+    /// The path of a self-contained suite file that repeats the minimized run.
+    pub regression_test: PathBuf,
+    /// The report of the minimized run, which is stored unless the hunt has an
+    /// [error](HuntOutcome::error). It has the reproduce command.
+    #[serde(with = "swelkie_store::embedded")]
+    pub report: Report,
+    /// The time until any run showed this cause.
+    pub found_after: Duration,
+    /// `true` if the minimized run still has a fault of the [hazard](Finding::hazard).
+    pub needs_hazard: bool,
+    /// `true` if repetitions of the minimized run showed that it does not fail with `--fifo`.
+    pub needs_reordering: bool,
+    /// The keys of related causes, which are similar or occurred in the same runs.
+    pub symptoms: BTreeSet<String>,
+    /// How often the run failed again. `None` for a simulation that repeats itself, or if the
+    /// repetitions were canceled.
+    pub reproduction: Option<Reproduction>,
+}
+
+impl Finding {
+    /// Returns the key of the cause, such as `lost/not-retried`.
+    #[must_use]
+    pub fn cause(&self) -> &str {
+        &self.failure.key
+    }
+
+    /// Returns `true` if the cause fails a single run only with `--strict`, as a dead thread does.
+    #[must_use]
+    pub fn needs_strict(&self) -> bool {
+        self.failure.is_partial()
+    }
+
+    /// Returns `true` if the cause is the death of a process or of one of its threads.
+    #[must_use]
+    pub fn is_crash(&self) -> bool {
+        self.failure.is_crash()
+    }
+
+    /// Returns the number of runs with this cause.
+    #[must_use]
+    pub fn run_count(&self) -> u64 {
+        self.runs.len() as u64
+    }
+
+    /// Returns the hazard without which the first run did not fail, if any.
+    #[must_use]
+    pub fn hazard(&self) -> Option<Hazard> {
+        self.failure.hazard
+    }
+
+    /// Returns the hazard that the search avoided after this finding, unless the user had chosen
+    /// the faults.
+    #[must_use]
+    pub fn avoided_hazard(&self) -> Option<Hazard> {
+        self.failure.avoided_hazard()
+    }
+}
+
+/// The results of repeating a run that is live, or otherwise not deterministic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reproduction {
+    /// The number of repetitions that failed with the same cause.
+    pub failed: usize,
+    /// The number of repetitions.
+    pub runs: usize,
+}
+
+/// Turns leads into findings.
+pub(super) struct Investigator<'a> {
+    pub swarm: Swarm<'a>,
+    pub stages: &'a [Stage],
+    pub leads: &'a [Lead],
+    /// The directory for the regression tests.
+    pub directory: &'a Path,
+    pub runner: &'a dyn Runner,
+    pub jobs: usize,
+    pub observer: &'a dyn Observer,
+}
+
+impl Investigator<'_> {
+    /// Shrinks the lead at `index` within the `limit`, stores the minimized run, and adds the
+    /// finding to `hunt` unless the lead turns out to repeat another one.
+    ///
+    /// Returns an error only if there is no regression test. Other errors are recorded in `hunt`.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    pub(super) fn investigate(
+        &self,
+        index: usize,
+        limit: Limit,
+        hunt: &mut HuntOutcome,
+    ) -> Result<(), RunError> {
+        let start = Instant::now();
+        let remaining = || limit.max.saturating_sub(start.elapsed());
+        let lead = &self.leads[index];
+        let cause = &lead.failure.key;
+        if self.observer.stop().is_none() && !limit.max.is_zero() {
+            let report = &lead.report;
+            self.observer
+                .on_event(Event::Investigating { cause, report });
+        }
+
+        // The number keeps the names distinct, because several leads can have the same cause.
+        let file_name = format!("{}-{}.toml", index + 1, slug(cause));
+        let (shrunk, error) = self.shrink(lead, limit, self.directory.join(file_name))?;
+        if let Some(error) = error {
+            hunt.record_error(&error);
+        }
+
+        // If shrinking removed all faults of the lead's hazard, the failure does not need them. The
+        // lead is then the same bug as a lead with this cause and no hazard.
+        let hazard = lead.failure.hazard;
+        let needs_hazard = hazard.is_some_and(|hazard| has_faults_of(&shrunk.minimized, hazard));
+        let is_hazard_disproved = hazard.is_some() && !needs_hazard;
+        if is_hazard_disproved && self.is_named_without_hazard(lead) {
+            return Ok(());
+        }
+
+        shrunk.save(&std::env::current_dir()?, self.runner)?;
+        let report = self.store(&shrunk).unwrap_or_else(|error| {
+            hunt.record_error(&error);
+            self.unstored_report(&shrunk)
+        });
+
+        let rules = Rules {
+            // A run that failed before the search cut it short might never end.
+            max_events: shrunk.minimized.report.run.events.exceeded_limit,
+            ends_at_violation: lead.failure.is_proved_unsafe(),
+            ..Rules::default()
+        };
+        let reproduction = self
+            .repeat(&shrunk, rules, remaining())
+            .unwrap_or_else(|error| {
+                hunt.record_error(&error);
+                None
+            });
+
+        // The note is worth less than shrinking the next lead.
+        let time = remaining().min(limit.min / 4);
+        let needs_reordering = self
+            .needs_reordering(&lead.failure, &shrunk, rules, time)
+            .unwrap_or_else(|error| {
+                hunt.record_error(&error);
+                false
+            });
+
+        let RunId { stage, seed } = lead.first_run;
+        hunt.findings.push(Finding {
+            failure: lead.failure.clone(),
+            first_run: lead.first_run,
+            runs: lead.runs.clone(),
+            pattern: self.swarm.draw(self.stages[stage], seed).pattern.to_owned(),
+            original_size: shrunk.original.to_string(),
+            minimized_size: shrunk.minimized.to_string(),
+            is_minimized: shrunk.is_complete,
+            regression_test: shrunk.regression_test,
+            report,
+            found_after: lead.found_after,
+            needs_hazard,
+            needs_reordering,
+            symptoms: lead.symptoms.clone(),
+            reproduction,
+        });
+        Ok(())
+    }
+
+    /// Stores the trial that has confirmed the minimized run, and returns its report.
+    fn store(&self, shrunk: &Shrunk) -> Result<Report, RunError> {
+        let evidence = shrunk.minimized.evidence.as_ref();
+        let evidence = evidence.expect("a confirmed failure has evidence");
+
+        // The search finds partial failures without `--strict`, but the reproduce command does not.
+        let spec = RunSpec {
+            strict: shrunk.spec.strict,
+            ..evidence.spec.clone()
+        };
+        self.runner.store(&spec, &evidence.report)
+    }
+
+    /// Returns the report of the last failing trial, of which only the regression test remains.
+    fn unstored_report(&self, shrunk: &Shrunk) -> Report {
+        let mut report = shrunk.minimized.report.clone();
+        report.run.command = self.runner.suite_command(&shrunk.regression_test);
+        report.run.directory = None;
+        report
+    }
+
+    fn shrink(
+        &self,
+        lead: &Lead,
+        limit: Limit,
+        file: PathBuf,
+    ) -> Result<(Shrunk, Option<RunError>), RunError> {
+        let run = lead.first_run;
+        let drawn = self.swarm.draw(self.stages[run.stage], run.seed).spec;
+        let mut spec = as_judged(drawn, &lead.report);
+        if lead.failure.is_partial() {
+            spec.strict = Some(true);
+        }
+
+        let original = FailingRun {
+            setup: Setup::plan(&spec, self.runner)?,
+            report: lead.report.clone(),
+            evidence: lead.evidence.clone(),
+        };
+        let mut trials = Trials::new(
+            &lead.failure.key,
+            self.runner,
+            self.jobs,
+            limit,
+            self.observer,
+        );
+        trials.long_recovery = lead.failure.outlasted_recovery;
+        Ok(Shrunk::find(original, trials, file))
+    }
+
+    /// Tests whether a minimized run needs reordering, for at most this `time`.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    fn needs_reordering(
+        &self,
+        failure: &Failure,
+        shrunk: &Shrunk,
+        rules: Rules,
+        time: Duration,
+    ) -> Result<bool, RunError> {
+        let start = Instant::now();
+        let is_over = || self.observer.stop().is_some() || start.elapsed() >= time;
+        if is_over() {
+            return Ok(false);
+        }
+        let mut watcher = StopWatcher(|| is_over().then_some(libc::SIGTERM));
+
+        let experiment = OrderExperiment {
+            failure,
+            failing: &shrunk.minimized,
+            original: &shrunk.original,
+            rules,
+            runner: self.runner,
+            watcher: &mut watcher,
+        };
+        experiment.needs_reordering()
+    }
+
+    /// Returns `true` if the leads without a hazard name every cause that `lead` names.
+    fn is_named_without_hazard(&self, lead: &Lead) -> bool {
+        let named: BTreeSet<&String> = self
+            .leads
+            .iter()
+            .filter(|other| other.failure.hazard.is_none())
+            .flat_map(Lead::keys)
+            .collect();
+        lead.keys().all(|key| named.contains(key))
+    }
+
+    /// Counts how many repetitions of a minimized run fail, unless it is certain to repeat itself.
+    /// Those of a simulation must fit into this `time`.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    fn repeat(
+        &self,
+        shrunk: &Shrunk,
+        rules: Rules,
+        time: Duration,
+    ) -> Result<Option<Reproduction>, RunError> {
+        let is_simulated = shrunk.spec.sim();
+        let mut programs = shrunk.minimized.report.run.virtual_time.iter();
+        if is_simulated && programs.all(|each| each.determinism != Determinism::BestEffort) {
+            return Ok(None);
+        }
+
+        let start = Instant::now();
+        let is_over =
+            || self.observer.stop().is_some() || (is_simulated && start.elapsed() >= time);
+        let results = Mutex::new(Vec::new());
+        run_parallel(self.jobs, &|index| {
+            if index >= REPETITIONS || is_over() {
+                return false;
+            }
+            let mut watcher = StopWatcher(|| is_over().then_some(libc::SIGTERM));
+            let result = run_trial(&shrunk.spec, rules, self.runner, &mut watcher);
+            lock(&results).push(result);
+            true
+        });
+
+        let reports = lock(&results).drain(..).collect::<Result<Vec<_>, _>>()?;
+        let failed = reports
+            .iter()
+            .filter(|report| shows_cause(report, &shrunk.cause));
+        Ok((!is_over()).then(|| Reproduction {
+            failed: failed.count(),
+            runs: REPETITIONS,
+        }))
+    }
+}
+
+/// Returns `true` if the schedule of `run` has a fault that belongs to `hazard`.
+fn has_faults_of(run: &FailingRun, hazard: Hazard) -> bool {
+    run.without(hazard).is_some()
+}

@@ -1,0 +1,55 @@
+//! The faults that a correct node may not be designed for.
+
+use serde::{Deserialize, Serialize};
+use swelkie_faults::{Action, Fault, FaultKind, Participants};
+use swelkie_spec::RunSpec;
+
+use crate::swarm::Draw;
+
+/// A fault that a node may not be designed to tolerate.
+///
+/// After a finding that needs such a fault, the hunt usually
+/// [avoids](super::Finding::avoided_hazard) that fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Hazard {
+    /// A crash of a node that uses neither its data directory nor a service.
+    DisklessCrash,
+    /// A duplicated message, which Maelstrom never produces.
+    Duplication,
+    /// A lost or late message between a node and a service, which Maelstrom never produces.
+    ServiceFault,
+}
+
+impl Hazard {
+    /// Returns `true` if `fault` exposes the nodes of `spec` and `cluster` to the hazard.
+    pub(crate) fn includes(self, fault: &Fault, spec: &RunSpec, cluster: &Participants) -> bool {
+        match self {
+            // Frontends lose nothing in a crash if there are other nodes to hold the data.
+            Hazard::DisklessCrash => {
+                let is_frontend = |&node: &usize| spec.is_frontend(cluster.nodes[node].as_str());
+                let has_backends = spec.frontends().len() < cluster.nodes.len();
+                let spares_backends = matches!(&fault.action, Action::Process { nodes, .. }
+                    if !nodes.is_empty() && nodes.iter().all(is_frontend));
+                fault.scope.action.terminates() && !(has_backends && spares_backends)
+            }
+            Hazard::Duplication => fault.scope.action == FaultKind::Duplicate,
+            Hazard::ServiceFault => match &fault.action {
+                Action::Link { links, .. } => {
+                    let mut services = cluster.layout().service_endpoints();
+                    services.any(|service| links.involves(service))
+                }
+                Action::Process { .. } | Action::Operator { .. } => false,
+            },
+        }
+    }
+
+    /// Returns `true` if a drawn run exposes its nodes to the hazard.
+    pub(super) fn is_in(self, draw: &Draw) -> bool {
+        match self {
+            Hazard::DisklessCrash => draw.kinds.iter().any(|kind| kind.terminates()),
+            Hazard::Duplication => draw.kinds.contains(&FaultKind::Duplicate),
+            Hazard::ServiceFault => draw.has_service_fault,
+        }
+    }
+}

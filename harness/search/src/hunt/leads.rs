@@ -1,0 +1,336 @@
+//! Groups the failures of a hunt's runs by cause.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use itertools::iproduct;
+use serde::{Deserialize, Serialize};
+use swelkie_store::report::Report;
+
+use super::failure::Failure;
+use super::suspicion::Signature;
+use crate::shrink::shows_cause;
+use crate::trial::Evidence;
+
+/// The position of a run in a hunt. Runs are ordered by stage, then by seed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct RunId {
+    /// The index of the stage.
+    pub stage: usize,
+    /// The seed from which the run is drawn.
+    pub seed: u64,
+}
+
+/// A cause of failure that has not been shrunk yet, and the first run that showed it.
+#[derive(Clone, Debug)]
+pub(super) struct Lead {
+    /// The failure in the first run.
+    pub failure: Failure,
+    pub first_run: RunId,
+    /// The report of the first run.
+    pub report: Report,
+    /// The trial that has confirmed the failure of the first run.
+    pub evidence: Option<Arc<Evidence>>,
+    /// The signatures of the confirmed failures.
+    pub signatures: BTreeSet<Signature>,
+    /// The time until any run showed this cause.
+    pub found_after: Duration,
+    /// The runs with this cause.
+    pub runs: BTreeSet<RunId>,
+    /// The keys of the leads that were merged into this one.
+    pub symptoms: BTreeSet<String>,
+}
+
+/// A run of the search that has failed.
+pub(super) struct Sighting {
+    pub run: RunId,
+    pub report: Report,
+    /// The time from the start of the search to the end of the run.
+    pub after: Duration,
+    /// The trials of the run that have failed, in order.
+    pub evidence: Vec<Arc<Evidence>>,
+}
+
+impl Sighting {
+    /// Returns the last trial that shows `failure`, which is the one that has confirmed it.
+    fn evidence_of(&self, failure: &Failure) -> Option<Arc<Evidence>> {
+        let mut trials = self.evidence.iter();
+        let last = trials.rfind(|trial| shows_cause(&trial.report, &failure.key));
+        last.cloned()
+    }
+}
+
+/// Adds the `failures` of a run to the leads. A crashed node takes its values with it, so their loss
+/// is a symptom of the crash.
+pub(super) fn record(leads: &mut Vec<Lead>, mut failures: Vec<Failure>, sighting: &Sighting) {
+    let run = sighting.run;
+    let consequences: BTreeSet<String> = Failure::split_off_consequences(&mut failures)
+        .into_iter()
+        .map(|failure| failure.key)
+        .collect();
+
+    for mut failure in failures {
+        // A coincidence must not make the rest of the search avoid the hazard.
+        let is_known_without_hazard = leads.iter().any(|lead| {
+            lead.first_run < run && lead.failure.key == failure.key && lead.failure.hazard.is_none()
+        });
+        if failure.has_doubtful_hazard() && is_known_without_hazard {
+            failure.hazard = None;
+        }
+
+        let symptoms = if failure.is_process_crash() {
+            consequences.clone()
+        } else {
+            BTreeSet::new()
+        };
+        record_failure(leads, failure, symptoms, sighting);
+    }
+}
+
+/// Adds a `failure` of a run to the lead with the same cause, or else appends a new lead.
+fn record_failure(
+    leads: &mut Vec<Lead>,
+    failure: Failure,
+    symptoms: BTreeSet<String>,
+    sighting: &Sighting,
+) {
+    let Sighting {
+        run, ref report, ..
+    } = *sighting;
+    let signature = Signature::new(&failure.key, report);
+    let known = leads
+        .iter_mut()
+        .find(|lead| lead.failure.is_same_finding(&failure));
+    let Some(lead) = known else {
+        leads.push(Lead {
+            evidence: sighting.evidence_of(&failure),
+            signatures: BTreeSet::from([signature]),
+            failure,
+            first_run: run,
+            report: report.clone(),
+            found_after: sighting.after,
+            runs: BTreeSet::from([run]),
+            symptoms,
+        });
+        return;
+    };
+
+    lead.runs.insert(run);
+    lead.signatures.insert(signature);
+    lead.symptoms.extend(symptoms);
+    lead.symptoms
+        .extend([lead.failure.key.clone(), failure.key.clone()]);
+    // A run that waited for the second pass can have an earlier id.
+    if run < lead.first_run {
+        lead.evidence = sighting.evidence_of(&failure);
+        lead.failure = failure;
+        lead.first_run = run;
+        lead.report = report.clone();
+    }
+    lead.symptoms.remove(&lead.failure.key);
+}
+
+/// A failure with the runs that showed it: a lead, or a finding of one shard.
+pub(super) trait Group {
+    fn failure(&self) -> &Failure;
+    fn first_run(&self) -> RunId;
+    fn runs(&self) -> &BTreeSet<RunId>;
+    /// Adds the runs of `other`, and lists its keys as symptoms.
+    fn absorb(&mut self, other: Self);
+}
+
+/// Keeps one group per bug, as far as that can be told. Returns the worst groups first, and
+/// otherwise in the order of their first runs. Expected failures come last.
+pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
+    // The best description of a bug comes first, so that it absorbs the others.
+    groups.sort_by_key(|group| {
+        let failure = group.failure();
+        (
+            failure.hazard.is_some(),
+            failure.is_unavailability(),
+            !failure.is_explained,
+            group.first_run(),
+            failure.rank,
+        )
+    });
+
+    let mut merged: Vec<G> = Vec::new();
+    for group in groups {
+        let failure = group.failure();
+        let similar = merged.iter_mut().find(|known| {
+            failure.is_same_finding(known.failure()) || failure.is_symptom_of(known.failure())
+        });
+        match similar {
+            Some(known) => known.absorb(group),
+            None => merged.push(group),
+        }
+    }
+
+    while let Some((head, companion)) = iproduct!(0..merged.len(), 0..merged.len())
+        .find(|&(head, other)| head != other && accompanies(&merged[other], &merged[head]))
+    {
+        let absorbed = merged.remove(companion);
+        merged[head - usize::from(companion < head)].absorb(absorbed);
+    }
+
+    merged.sort_by_key(|group| {
+        let failure = group.failure();
+        (
+            failure.is_expected(),
+            failure.severity(),
+            group.first_run(),
+            failure.rank,
+        )
+    });
+    merged
+}
+
+/// Returns `true` if `group` occurs in the runs of `head`, and can be filed under it.
+fn accompanies(group: &impl Group, head: &impl Group) -> bool {
+    // A failure that needs no fault is in every run, so sharing its runs means nothing.
+    let is_coincidence = head.first_run().is_fault_free() != group.first_run().is_fault_free();
+    if is_coincidence || !group.failure().can_be_filed_under(head.failure()) {
+        return false;
+    }
+
+    let shared = group.runs().intersection(head.runs()).count();
+    if head.failure().is_reported_by_node() {
+        // One run without the crash or the assertion shows that the anomaly has another cause.
+        shared == group.runs().len()
+    } else {
+        2 * shared > group.runs().len()
+    }
+}
+
+impl RunId {
+    fn is_fault_free(self) -> bool {
+        self.stage == 0
+    }
+}
+
+impl Lead {
+    /// Returns the key of the cause, and then those of its symptoms.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.failure.key).chain(&self.symptoms)
+    }
+}
+
+impl Group for Lead {
+    fn failure(&self) -> &Failure {
+        &self.failure
+    }
+
+    fn first_run(&self) -> RunId {
+        self.first_run
+    }
+
+    fn runs(&self) -> &BTreeSet<RunId> {
+        &self.runs
+    }
+
+    fn absorb(&mut self, other: Lead) {
+        self.runs.extend(other.runs);
+        self.found_after = self.found_after.min(other.found_after);
+        self.symptoms.extend(other.symptoms);
+        self.symptoms.insert(other.failure.key);
+        self.symptoms.remove(&self.failure.key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use itertools::Itertools as _;
+    use swelkie_spec::RunSpec;
+    use swelkie_store::report::RunInfo;
+
+    use super::*;
+    use crate::Hazard;
+
+    fn sighting(stage: usize, seed: u64) -> Sighting {
+        Sighting {
+            run: RunId { stage, seed },
+            report: Report::in_progress(RunSpec::default(), RunInfo::default()),
+            after: Duration::ZERO,
+            evidence: Vec::new(),
+        }
+    }
+
+    /// Returns the kinds in each finding, given those in each run. The first run has no faults.
+    fn findings(runs: &[&str]) -> Vec<String> {
+        let mut leads = Vec::new();
+        for (stage, kinds) in runs.iter().enumerate() {
+            let failures = kinds.split_whitespace().map(Failure::of_kind).collect_vec();
+            record(&mut leads, failures, &sighting(stage, 0));
+        }
+        merge(leads)
+            .iter()
+            .map(|lead| lead.keys().join(" "))
+            .collect()
+    }
+
+    #[test]
+    fn anomalies_of_the_same_runs_are_one_finding() {
+        let runs = [
+            "",
+            "unseen lost-write",
+            "lost-write",
+            "lost-write poll-skip",
+            "duplicate",
+        ];
+        assert_eq!(
+            findings(&runs),
+            ["lost-write poll-skip unseen", "duplicate"]
+        );
+    }
+
+    #[test]
+    fn failure_of_every_run_absorbs_no_rarer_one() {
+        assert_eq!(
+            findings(&["duplicate", "duplicate lost"]),
+            ["duplicate", "lost"]
+        );
+    }
+
+    #[test]
+    fn known_failure_is_no_reason_to_avoid_a_hazard() {
+        let mut leads = Vec::new();
+        for (seed, hazard) in [(1, None), (2, Some(Hazard::Duplication))] {
+            let mut failure = Failure::of_kind("lost");
+            failure.hazard = hazard;
+            record(&mut leads, vec![failure], &sighting(1, seed));
+        }
+        assert!(leads.iter().map(|lead| lead.failure.hazard).eq([None]));
+    }
+
+    #[test]
+    fn crashes_and_assertions_stay_apart() {
+        assert_eq!(
+            findings(&["", "node-assertion crashed"]),
+            ["node-assertion", "crashed"]
+        );
+    }
+
+    #[test]
+    fn safety_is_never_filed_under_liveness() {
+        let runs = ["", "no-progress duplicate", "no-progress", "no-progress"];
+        assert_eq!(findings(&runs), ["duplicate", "no-progress"]);
+    }
+
+    #[test]
+    fn loss_is_filed_under_a_crash_only_in_the_runs_of_that_crash() {
+        assert_eq!(
+            findings(&["", "crashed lost", "lost"]),
+            ["lost", "crashed lost"]
+        );
+    }
+
+    #[test]
+    fn worst_finding_comes_first() {
+        let runs = ["", "no-progress", "crashed", "lost", "duplicate"];
+        assert_eq!(
+            findings(&runs),
+            ["duplicate", "lost", "crashed", "no-progress"]
+        );
+    }
+}

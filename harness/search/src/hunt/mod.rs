@@ -1,0 +1,542 @@
+//! Searches for failures across seeds and configurations, and groups them by cause.
+//!
+//! ```text
+//!   profile the node ─► search: draw and execute runs ─► leads ─► shrink each ─► findings
+//! ```
+//!
+//! The search has stages: a few simple runs, and then one run per seed until
+//! the budget is exhausted. For a node that stores nothing, a first pass over the seeds omits
+//! crashes.
+
+mod budget;
+mod failure;
+mod finding;
+mod hazard;
+mod hunter;
+mod leads;
+mod merge;
+mod ordering;
+mod outcome;
+mod suspicion;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use itertools::Itertools as _;
+use serde::{Deserialize, Serialize};
+use swelkie_spec::{RunSpec, UsageError};
+use swelkie_store::paths::create_numbered_directory;
+use swelkie_store::report::Report;
+use swelkie_store::{ExitStatus, RunError};
+
+use self::budget::{MAX_SEARCH_TIME, SearchBudget};
+use self::finding::Investigator;
+use self::hunter::Tally;
+use super::coverage::Coverage;
+use super::observer::{Event, Observer, StopWatcher};
+use super::profile::{MAX_LIVE_RECOVERY, Profile};
+use super::shrink::MAX_SHRINKING_TIME;
+use super::swarm::{Stage, Swarm};
+use super::trial::{GRACE, Limit, SearchOptions};
+use crate::runner::Runner;
+
+pub(super) use failure::{is_safety_violation, violates_safety};
+pub use finding::{Finding, Reproduction};
+pub use hazard::Hazard;
+pub use hunter::Hunter;
+pub use leads::RunId;
+
+/// The seed of the runs that profile the node. It is fixed, so that all hunts agree on the profile.
+const PROFILE_SEED: u64 = 0;
+
+/// The divisor of the search's time that gives the time of its pass without crashes.
+const CRASH_FREE_DIVISOR: u32 = 3;
+
+/// The number of runs below which the absence of findings means too little.
+const MIN_RUNS: u64 = 10;
+
+/// Chooses the seeds of each stage of a hunt, starts their runs in parallel, and keeps the results.
+pub trait Scheduler {
+    /// Returns the number of runs of the stage at `index`, or `None` if only time limits them.
+    fn run_count(&self, index: usize) -> Option<u64>;
+
+    /// Returns the user's limit on the time in which the runs of an open-ended stage start.
+    fn duration(&self) -> Option<Duration>;
+
+    /// Makes one pass over the seeds with that many `jobs`, until `hunter` is finished. `duration`
+    /// replaces the user's [limit](Scheduler::duration).
+    fn execute(&mut self, hunter: &Hunter, jobs: usize, duration: Option<Duration>);
+
+    /// Makes the results equal to those of a single job: removes the `dropped` runs, and replaces
+    /// the reports of the `shortened` runs.
+    fn revise(&mut self, dropped: &BTreeSet<RunId>, shortened: BTreeMap<RunId, Report>);
+
+    /// Returns `true` if any run could not be executed.
+    fn has_error(&self) -> bool;
+}
+
+/// A stage of a hunt, as a [`Scheduler`] sees it.
+#[derive(Clone, Debug)]
+pub struct StageInfo {
+    /// The name, such as `fault-free`.
+    pub name: String,
+    /// `true` if the stage has a run for each of many seeds, rather than only for the first.
+    pub is_open_ended: bool,
+}
+
+/// A validated hunt, ready to be [run](Hunt::run).
+#[derive(Debug)]
+pub struct Hunt {
+    spec: RunSpec,
+    options: SearchOptions,
+    fail_fast: bool,
+    stages: Vec<Stage>,
+    first_run: RunSpec,
+}
+
+impl Hunt {
+    /// Validates a hunt.
+    ///
+    /// The options that `spec` sets apply to every run, and [others](super::DRAWN_OPTIONS) are
+    /// drawn. Its seed is the first seed, and `nemesis` limits the kinds of fault. Runs are
+    /// simulated unless `sim` is `Some(false)`. With `fail_fast`, the first failure ends the search.
+    ///
+    /// # Errors
+    /// Returns an error if the first run cannot be planned, or if `no_store` or `keep` is set.
+    pub fn new(
+        spec: &RunSpec,
+        options: SearchOptions,
+        fail_fast: bool,
+        runner: &dyn Runner,
+    ) -> Result<Hunt, UsageError> {
+        if spec.no_store.is_some() || spec.keep.is_some() {
+            return Err(UsageError::RetentionInHunt);
+        }
+        let mut spec = spec.clone();
+        spec.sim.get_or_insert(true);
+
+        // The node is not profiled yet, so only the fault-free run can be drawn.
+        let swarm = Swarm {
+            given: &spec,
+            profile: &Profile::default(),
+        };
+        let first_run = validate_first_run(swarm, runner)?;
+        let stages = swarm.stages();
+
+        // The swarm must also know if it is the user's schedule that orders the links.
+        let (_, faults) = runner.plan(&first_run)?;
+        spec.fifo = faults.plan.network.fifo.filter(|&is_fifo| is_fifo);
+
+        Ok(Hunt {
+            spec,
+            options,
+            fail_fast,
+            stages,
+            first_run,
+        })
+    }
+
+    /// Returns the specification of the first, fault-free run, which has the first seed.
+    #[must_use]
+    pub fn first_run(&self) -> &RunSpec {
+        &self.first_run
+    }
+
+    /// Returns the stages, in the order of their indices.
+    pub fn stages(&self) -> impl Iterator<Item = StageInfo> {
+        self.stages.iter().map(|&stage| StageInfo {
+            name: stage.name(),
+            is_open_ended: stage == Stage::Swarm,
+        })
+    }
+
+    /// Executes the hunt. Only the minimized run of each finding is stored.
+    ///
+    /// # Errors
+    /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
+    /// Any other error is part of the outcome, and ends the search or the shrinking that it hits.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    pub fn run(
+        &self,
+        runner: &dyn Runner,
+        scheduler: &mut dyn Scheduler,
+        observer: &dyn Observer,
+    ) -> Result<HuntOutcome, RunError> {
+        let start = Instant::now();
+        let Some(profile) = self.profile(start, runner, observer)? else {
+            return Ok(HuntOutcome {
+                coverage: Coverage {
+                    missing_single_runs: self.single_runs(scheduler),
+                    ..Coverage::default()
+                },
+                is_budget_too_short: true,
+                signal: observer.stop(),
+                ..HuntOutcome::default()
+            });
+        };
+        let swarm = Swarm {
+            given: &self.spec,
+            profile: &profile,
+        };
+        let budget = self.budget(start);
+
+        let available = budget.map(Budget::remaining);
+        let mut tally = self.search(
+            swarm,
+            available,
+            start.elapsed(),
+            runner,
+            scheduler,
+            observer,
+        );
+        tally.coverage.missing_single_runs = self
+            .single_runs(scheduler)
+            .saturating_sub(tally.single_runs);
+        tally.coverage.kinds.require(self.spec.nemesis(), &profile);
+        let is_budget_too_short = self.has_too_few_runs(swarm, scheduler, &tally);
+        let mut outcome = HuntOutcome {
+            findings: Vec::new(),
+            unconfirmed: tally.unconfirmed.into_iter().map(|each| each.key).collect(),
+            is_budget_too_short,
+            coverage: tally.coverage,
+            directory: None,
+            error: None,
+            signal: None,
+        };
+
+        if !tally.leads.is_empty() {
+            let directory = create_hunt_directory(self.spec.store(), self.spec.seed().0)?;
+            let investigator = Investigator {
+                swarm,
+                stages: &self.stages,
+                leads: &tally.leads,
+                directory: &directory,
+                runner,
+                jobs: self.options.jobs(&self.spec),
+                observer,
+            };
+            let budget = budget.unwrap_or(Budget {
+                start: Instant::now(),
+                total: MAX_SHRINKING_TIME,
+            });
+            let patience = self.options.nominal_budget(&self.spec);
+            investigate_all(&investigator, budget, patience, &mut outcome)?;
+            outcome.directory = Some(directory);
+        }
+        outcome.remove_confirmed();
+        outcome.signal = observer.stop();
+        Ok(outcome)
+    }
+
+    /// Returns the user's budget for a hunt that began at `start`, and has just profiled the node.
+    fn budget(&self, start: Instant) -> Option<Budget> {
+        let mut total = self.options.budget?;
+        if !self.spec.sim() {
+            // Profiling can take longer than the whole budget, which would leave nothing to search.
+            total = total.saturating_add(start.elapsed());
+        }
+        Some(Budget { start, total })
+    }
+
+    /// Profiles the node in a hunt that began at `start`. Returns `None` if that takes too long.
+    ///
+    /// A partial profile is of no use, because the meaning of a seed would depend on the speed of the
+    /// machine.
+    fn profile(
+        &self,
+        start: Instant,
+        runner: &dyn Runner,
+        observer: &dyn Observer,
+    ) -> Result<Option<Profile>, RunError> {
+        let swarm = Swarm {
+            given: &self.spec,
+            profile: &Profile::unmeasured(&self.spec)?,
+        };
+        let spec = swarm.draw(Stage::FaultFree, PROFILE_SEED).spec;
+        let needs_recovery_time = self.spec.recovery.is_none();
+        let recovery_wait = (needs_recovery_time && !spec.sim()).then_some(MAX_LIVE_RECOVERY);
+
+        let limit = self
+            .options
+            .budget
+            .unwrap_or(MAX_SEARCH_TIME)
+            .saturating_add(GRACE);
+        let mut is_expired = false;
+        let mut watcher = StopWatcher(|| {
+            observer.on_event(Event::Profiling { recovery_wait });
+            // Live runs end by their own time limits.
+            is_expired = spec.sim() && start.elapsed() >= limit;
+            observer.stop().or(is_expired.then_some(libc::SIGTERM))
+        });
+        let profile = Profile::measure(&self.spec, &spec, runner, &mut watcher)?;
+        Ok((!is_expired).then_some(profile))
+    }
+
+    /// Executes runs until the seeds or the time are exhausted. `available` is the rest of the user's
+    /// budget.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    fn search(
+        &self,
+        swarm: Swarm,
+        available: Option<Duration>,
+        profiling_time: Duration,
+        runner: &dyn Runner,
+        scheduler: &mut dyn Scheduler,
+        observer: &dyn Observer,
+    ) -> Tally {
+        let budget = SearchBudget {
+            limit: self.options.limit(&self.spec, MAX_SEARCH_TIME),
+            available,
+            max_runs: self.requested_runs(scheduler),
+        };
+        let hunter = Hunter::new(
+            swarm,
+            &self.stages,
+            runner,
+            budget,
+            self.fail_fast,
+            observer,
+        );
+        // Each job would make as many runs as profiling has made in that time.
+        let jobs = self.options.jobs(&self.spec);
+        hunter.predict(profiling_time, jobs as u64 * swarm.profile.runs);
+
+        let duration = scheduler.duration();
+        if !swarm.profile.stores_nothing() || self.spec.nemesis.is_some() {
+            scheduler.execute(&hunter, jobs, duration);
+            return hunter.finish(scheduler);
+        }
+
+        // A node that stores nothing is expected to lose data in a crash, and each such failure
+        // costs a control run. Its other bugs matter more.
+        let start = Instant::now();
+        // The search may last longer, but must not end before the crashes have had their turn.
+        let search_time = budget.search_limit(false).min;
+        let early = duration.unwrap_or(Duration::MAX).min(search_time) / CRASH_FREE_DIVISOR;
+        hunter.without_crashes(|| scheduler.execute(&hunter, jobs, Some(early)));
+
+        if observer.stop().is_none() {
+            let remaining = duration.map(|duration| duration.saturating_sub(start.elapsed()));
+            scheduler.execute(&hunter, jobs, remaining);
+        }
+        hunter.finish(scheduler)
+    }
+
+    /// Returns the number of runs, if the user has limited the seeds.
+    fn requested_runs(&self, scheduler: &dyn Scheduler) -> Option<u64> {
+        self.stages
+            .iter()
+            .positions(|stage| *stage != Stage::Profiling)
+            .try_fold(0, |sum, index| scheduler.run_count(index)?.checked_add(sum))
+    }
+
+    /// Returns the number of runs of a [`Stage::Single`] that belong to this shard.
+    fn single_runs(&self, scheduler: &dyn Scheduler) -> u64 {
+        self.stages
+            .iter()
+            .positions(|stage| matches!(stage, Stage::Single(_)))
+            .filter_map(|index| scheduler.run_count(index))
+            .sum()
+    }
+
+    /// Returns `true` if the search found nothing, but ran out of time before that meant much.
+    fn has_too_few_runs(&self, swarm: Swarm, scheduler: &dyn Scheduler, tally: &Tally) -> bool {
+        let coverage = &tally.coverage;
+        let requested = self.requested_runs(scheduler);
+        let has_all_runs = requested.is_some_and(|requested| coverage.runs >= requested)
+            && coverage.missing_single_runs == 0;
+        if !tally.leads.is_empty() || scheduler.has_error() || has_all_runs {
+            return false;
+        }
+
+        let mut draws = (0..MIN_RUNS).map(|seed| swarm.draw(Stage::Swarm, seed));
+        if coverage.missing_single_runs == 0 && draws.all(|draw| draw.kinds.is_empty()) {
+            coverage.runs < MIN_RUNS
+        } else {
+            !is_enough(coverage)
+        }
+    }
+}
+
+/// Returns `true` if a search that can inject faults has made enough runs to pass.
+fn is_enough(coverage: &Coverage) -> bool {
+    // No number of other runs makes up for never having crashed or partitioned the nodes.
+    coverage.runs >= MIN_RUNS && coverage.runs_with_faults > 0 && coverage.missing_single_runs == 0
+}
+
+/// Creates an unused directory in `store` for the hunt that starts at `seed`, such as `hunt/7-1`.
+///
+/// # Errors
+/// Returns an error if the directory cannot be created.
+pub fn create_hunt_directory(store: &Path, seed: u64) -> io::Result<PathBuf> {
+    create_numbered_directory(&store.join("hunt"), &seed.to_string())
+}
+
+/// Draws the fault-free run, and checks that it can be planned with all of the user's options.
+fn validate_first_run(swarm: Swarm, runner: &dyn Runner) -> Result<RunSpec, UsageError> {
+    let mut fault_free = swarm.draw(Stage::FaultFree, swarm.given.seed().0).spec;
+
+    // Drawing drops the user's `--nemesis`, which must be validated too.
+    let with_nemesis = swarm.given.or(&fault_free);
+    runner.plan(&with_nemesis)?;
+
+    fault_free.nemesis = None;
+    Ok(fault_free)
+}
+
+/// Investigates the leads, worst first, and adds the findings to `outcome`. Each lead may use all of the
+/// time that remains, because one minimized run helps more than several large ones. It is given up
+/// if shrinking makes no progress for the `patience`.
+fn investigate_all(
+    investigator: &Investigator,
+    budget: Budget,
+    patience: Duration,
+    outcome: &mut HuntOutcome,
+) -> Result<(), RunError> {
+    for index in 0..investigator.leads.len() {
+        let limit = Limit {
+            min: patience,
+            max: budget.remaining(),
+        };
+        if let Err(error) = investigator.investigate(index, limit, outcome) {
+            if outcome.findings.is_empty() {
+                return Err(error);
+            }
+            // This error replaces any earlier one, because it quotes the unsaved regression test.
+            outcome.error = Some(HuntError::from(&error));
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// A wall time that several phases of a hunt share.
+#[derive(Clone, Copy)]
+struct Budget {
+    start: Instant,
+    total: Duration,
+}
+
+impl Budget {
+    fn remaining(self) -> Duration {
+        self.total.saturating_sub(self.start.elapsed())
+    }
+}
+
+/// The results of a hunt, apart from those of single runs, which its [`Scheduler`] has.
+#[derive(Clone, Debug, Default)]
+pub struct HuntOutcome {
+    /// The causes of failure: violations of safety, wrong final states, crashes, and then other
+    /// failures of liveness. Those that only show that a node stores nothing come last.
+    pub findings: Vec<Finding>,
+    /// The keys of the other causes that a run showed, but that the hunt had no time to confirm.
+    pub unconfirmed: BTreeSet<String>,
+    /// The statistics of the search.
+    pub coverage: Coverage,
+    /// `true` if the time ran out before enough runs had finished.
+    pub is_budget_too_short: bool,
+    /// The directory with the regression tests, or `None` if there is no finding.
+    pub directory: Option<PathBuf>,
+    /// The error that kept a finding from being shrunk or stored, if any.
+    pub error: Option<HuntError>,
+    /// The signal with which the observer stopped the hunt, if any.
+    pub signal: Option<i32>,
+}
+
+/// A [`RunError`] in the report of a hunt.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct HuntError {
+    /// The error message.
+    pub reason: String,
+    /// [`ExitStatus::Usage`], or [`ExitStatus::Internal`] for a failure of the harness.
+    pub exit_status: ExitStatus,
+}
+
+impl From<&RunError> for HuntError {
+    fn from(error: &RunError) -> HuntError {
+        HuntError {
+            reason: error.to_string(),
+            exit_status: error.exit_status(),
+        }
+    }
+}
+
+impl HuntOutcome {
+    /// Records `error` unless there was an earlier one, from which it probably follows.
+    fn record_error(&mut self, error: &RunError) {
+        self.error.get_or_insert_with(|| error.into());
+    }
+
+    /// Removes the unconfirmed causes that another run has confirmed.
+    fn remove_confirmed(&mut self) {
+        for finding in &self.findings {
+            self.unconfirmed
+                .retain(|key| key != finding.cause() && !finding.symptoms.contains(key));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie::Harness;
+
+    use super::*;
+
+    /// A scheduler that only knows the number of runs of each stage.
+    struct Counts(Vec<Option<u64>>);
+
+    impl Scheduler for Counts {
+        fn run_count(&self, index: usize) -> Option<u64> {
+            self.0[index]
+        }
+
+        fn duration(&self) -> Option<Duration> {
+            None
+        }
+
+        fn execute(&mut self, _: &Hunter, _: usize, _: Option<Duration>) {}
+
+        fn revise(&mut self, _: &BTreeSet<RunId>, _: BTreeMap<RunId, Report>) {}
+
+        fn has_error(&self) -> bool {
+            false
+        }
+    }
+
+    #[test]
+    fn few_runs_pass_only_if_the_user_asked_for_them() {
+        let spec = RunSpec::builder("echo").builtin("echo").build();
+        // Three simple runs precede the drawn ones.
+        for (count, runs, missing_single_runs, is_too_few) in [
+            (None, 4, 0, true),
+            (Some(50), 4, 0, true),
+            (Some(1), 4, 0, false),
+            (Some(1), 4, 1, true),
+            (None, 10, 0, false),
+            (None, 800, 1, true),
+        ] {
+            let hunt =
+                Hunt::new(&spec, SearchOptions::default(), false, &Harness::default()).unwrap();
+            let counts = hunt
+                .stages()
+                .map(|stage| if stage.is_open_ended { count } else { Some(1) });
+            let scheduler = Counts(counts.collect());
+            let swarm = Swarm {
+                given: &hunt.spec,
+                profile: &Profile::default(),
+            };
+
+            let mut tally = Tally::default();
+            tally.coverage.missing_single_runs = missing_single_runs;
+            tally.coverage.runs = runs;
+            tally.coverage.runs_with_faults = runs - 1;
+            assert_eq!(
+                hunt.has_too_few_runs(swarm, &scheduler, &tally),
+                is_too_few,
+                "{runs} of {count:?}"
+            );
+        }
+    }
+}

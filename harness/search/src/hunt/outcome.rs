@@ -1,0 +1,357 @@
+//! Settles what a drawn run means for a hunt.
+//!
+//! The hunt has guessed the run's length, recovery time and latency, and must not blame the nodes for a bad
+//! guess. It therefore repeats some runs with other values. It never changes a verdict: an
+//! [`Outcome`] is the report of one of those runs, as `swelkie test` would have judged it.
+
+use std::time::Duration;
+
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity};
+use swelkie_protocol::text::grouped;
+use swelkie_protocol::units::short_duration;
+use swelkie_spec::RunSpec;
+use swelkie_store::report::{Report, Warning, WarningKind};
+use swelkie_store::{ExitStatus, RunError};
+
+use super::budget::{CONFIRMATION_GROWTH, is_storm, long_recovery};
+use super::failure::{Failure, may_recover_later};
+use crate::profile::Cost;
+use crate::swarm::Swarm;
+
+/// A reason to repeat a run, with the option that changes.
+#[derive(Clone, Copy, Debug)]
+enum Rerun {
+    /// The nodes have not converged, but may only be late.
+    LongerRecovery(Duration),
+    /// The faults have left too little time for some kind of operation to succeed. They end at the
+    /// same times in a longer run.
+    LongerRun(Duration),
+    /// The run is undecided, and the nodes may be unable to work at the drawn latency. They have
+    /// worked at this one.
+    LowerLatency(Duration),
+    /// A storm has cut the run short. Messages that cause each other make fewer rounds on a slower
+    /// network.
+    HigherLatency(Duration),
+    /// A storm has cut short a run without clients, after it had `waited` for long. A cluster that
+    /// has not converged may cause a growing storm, so that no long run of it ends.
+    ShorterRecovery {
+        recovery: Duration,
+        waited: Duration,
+    },
+}
+
+/// The meaning of a drawn run.
+#[derive(Debug)]
+pub(super) enum Outcome {
+    /// The run is invalid, and more time would not have resolved these failures.
+    Failed(Vec<Failure>),
+    /// The run is valid, but was invalid with this shorter recovery time.
+    Slow(Duration),
+    /// The run reached this limit of events before it had a verdict.
+    CutShort(u64),
+    /// The run is valid, or is unknown for another reason.
+    NoFailure,
+}
+
+/// A run that [`settle`] asks for.
+pub(super) struct Trial {
+    pub spec: RunSpec,
+    /// The number of events after which the run is cut short, or `None` for a live run.
+    pub max_events: Option<u64>,
+}
+
+/// Executes any reruns of a `drawn` run, whose first trial has this `report`. Returns the report
+/// that counts, and its meaning.
+pub(super) fn settle(
+    swarm: Swarm,
+    drawn: &RunSpec,
+    mut report: Report,
+    max_events: Option<u64>,
+    mut execute: impl FnMut(Trial) -> Result<Report, RunError>,
+) -> Result<(Report, Outcome), RunError> {
+    // A hasty trial proves nothing. A stall gets more events, because it is waited out only once.
+    let has_failed = report.exit_status == ExitStatus::Failure;
+    if report.run.was_hasty && (has_failed || !is_cut_short(&report)) {
+        let factor = if has_failed { CONFIRMATION_GROWTH } else { 1 };
+        report = execute(Trial {
+            spec: drawn.clone(),
+            max_events: max_events.map(|limit| limit.saturating_mul(factor)),
+        })?;
+    }
+
+    let mut reruns = Vec::new();
+    let mut first_storm = None;
+
+    // A live run would not repeat itself.
+    while let Some(max_events) = max_events
+        && let Some(rerun) = next_rerun(swarm, &report, max_events, &reruns)
+    {
+        let repeated = execute(rerun.trial(drawn, &report, max_events))?;
+        reruns.push(rerun);
+
+        // Of two runs with the same failure, the shorter one counts, which is faster to shrink.
+        match rerun {
+            Rerun::LongerRecovery(recovery) => {
+                let remaining = Failure::reportable(&repeated);
+                let failures = lasting_failures(&report, recovery, |failure| {
+                    remaining.iter().any(|other| other.key == failure.key)
+                });
+                if !failures.is_empty() {
+                    return Ok((report, Outcome::Failed(failures)));
+                }
+                if repeated.validity == Validity::Valid && first_storm.is_none() {
+                    return Ok((repeated, Outcome::Slow(report.spec.recovery().timeout)));
+                }
+                report = repeated;
+            }
+            Rerun::LongerRun(_) | Rerun::LowerLatency(_) => report = repeated,
+            Rerun::HigherLatency(_) => first_storm = Some(std::mem::replace(&mut report, repeated)),
+            Rerun::ShorterRecovery { waited, .. } => {
+                let failures =
+                    lasting_failures(&repeated, waited, |failure| failure.is_excused_in(&report));
+                if !failures.is_empty() {
+                    return Ok((repeated, Outcome::Failed(failures)));
+                }
+            }
+        }
+    }
+
+    let failures = Failure::reportable(&report);
+    if !failures.is_empty() {
+        return Ok((report, Outcome::Failed(failures)));
+    }
+
+    // That a slower network has no storm does not make the drawn run pass.
+    let report = first_storm.unwrap_or(report);
+    let limit = report.run.events.exceeded_limit;
+    Ok((report, limit.map_or(Outcome::NoFailure, Outcome::CutShort)))
+}
+
+/// Returns the rerun that the latest `report` calls for after the `earlier` reruns, if any. It never
+/// changes an option that the user has set.
+fn next_rerun(swarm: Swarm, report: &Report, max_events: u64, earlier: &[Rerun]) -> Option<Rerun> {
+    let has_drawn_recovery = swarm.given.recovery.is_none();
+    if !Failure::reportable(report).is_empty() {
+        let may_be_late = has_drawn_recovery
+            && may_recover_later(report)
+            && !matches!(earlier.last(), Some(Rerun::LongerRecovery(_)));
+        return may_be_late.then(|| Rerun::LongerRecovery(long_recovery(report, max_events)));
+    }
+
+    if earlier.is_empty()
+        && swarm.given.latency.is_none()
+        && swarm.profile.is_valid
+        && let Some(latency) = swarm.profile.latency
+        && report.spec.latency > Some(latency)
+        && may_lack_speed(report)
+    {
+        return Some(Rerun::LowerLatency(latency));
+    }
+
+    let has_drawn_length = swarm.given.time_limit.is_none() && swarm.given.faults.is_none();
+    let is_first_attempt = matches!(earlier, [] | [Rerun::LowerLatency(_)]);
+    if is_first_attempt && has_drawn_length && swarm.profile.is_valid && is_unexercised(report) {
+        return Some(Rerun::LongerRun(report.spec.time_limit() * 2));
+    }
+
+    if !is_storm(report, swarm.profile.cost)
+        || matches!(earlier.last(), Some(Rerun::ShorterRecovery { .. }))
+    {
+        return None;
+    }
+    let is_slower = earlier
+        .iter()
+        .any(|rerun| matches!(rerun, Rerun::HigherLatency(_)));
+    if swarm.given.latency.is_none() && !is_slower {
+        return Some(Rerun::HigherLatency(swarm.max_latency()));
+    }
+
+    let end = report.milestones.end;
+    let waited = end.since(report.milestones.settled.unwrap_or(end));
+    let recovery = Duration::from_secs_f64(swarm.min_recovery().ceil());
+    let may_diverge = has_drawn_recovery && !report.spec.has_operations() && waited > recovery;
+    may_diverge.then_some(Rerun::ShorterRecovery {
+        recovery,
+        waited: Duration::from_secs(waited.as_secs()),
+    })
+}
+
+/// Returns `true` if a run was ended by its limit of events, by the budget or by an interrupt.
+pub(super) fn is_cut_short(report: &Report) -> bool {
+    report.run.events.exceeded_limit.is_some() || report.exit_status.is_interrupted()
+}
+
+/// Returns `true` if a run is undecided only because its nodes did too little. A stall does not
+/// count: it may be a bug that needs a high latency, which a faster run would hide.
+fn may_lack_speed(report: &Report) -> bool {
+    let did_too_little = |anomaly: &Anomaly| {
+        let is_plain = anomaly.class != Class::Stall && anomaly.excuse.is_none();
+        is_plain && (anomaly.class.is_liveness() || anomaly.kind.is_unexercised())
+    };
+    report.exit_status == ExitStatus::Inconclusive && report.anomalies.iter().all(did_too_little)
+}
+
+/// Returns `true` if a run with faults is undecided only because too few operations succeeded.
+fn is_unexercised(report: &Report) -> bool {
+    let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
+    report.exit_status == ExitStatus::Inconclusive
+        && report.run.events.exceeded_limit.is_none()
+        && !report.faults.is_empty()
+        && kinds.all(AnomalyKind::is_unexercised)
+}
+
+impl Rerun {
+    /// Returns the trial that follows the one with the `latest` report.
+    fn trial(self, drawn: &RunSpec, latest: &Report, mut max_events: u64) -> Trial {
+        let mut spec = as_judged(drawn.clone(), latest);
+        match self {
+            Rerun::LongerRecovery(recovery) => {
+                spec.recovery = Some(recovery);
+                max_events = max_events.saturating_mul(CONFIRMATION_GROWTH);
+            }
+            Rerun::LongerRun(time_limit) => spec.time_limit = Some(time_limit),
+            Rerun::LowerLatency(latency) => spec.latency = Some(latency),
+            Rerun::HigherLatency(latency) => {
+                spec.latency = Some(latency);
+                spec.recovery = drawn.recovery;
+            }
+            Rerun::ShorterRecovery { recovery, .. } => {
+                spec.recovery = Some(recovery);
+                max_events = latest.run.events.exceeded_limit.unwrap_or(max_events);
+            }
+        }
+        Trial {
+            spec,
+            max_events: Some(max_events),
+        }
+    }
+}
+
+/// Returns the failures of the `shorter` run that more time does not resolve. `persists` tells
+/// whether a run that has `waited` for longer shows a failure too.
+fn lasting_failures(
+    shorter: &Report,
+    waited: Duration,
+    persists: impl Fn(&Failure) -> bool,
+) -> Vec<Failure> {
+    let mut failures = Failure::reportable(shorter);
+    failures.retain(|failure| !failure.may_be_late || persists(failure));
+    for failure in failures.iter_mut().filter(|failure| failure.may_be_late) {
+        failure.outlasted_recovery = Some(waited);
+    }
+    failures
+}
+
+impl Outcome {
+    /// Explains the outcome in its `report`, and returns the failures.
+    pub(super) fn annotate(self, report: &mut Report, cost: Cost) -> Vec<Failure> {
+        match self {
+            Outcome::Failed(failures) => return failures,
+            Outcome::Slow(short_recovery) => {
+                let text = format!(
+                    "slow recovery: a run failed with {} to recover, but passed with {}; to require \
+                     a time, set --recovery",
+                    short_duration(short_recovery),
+                    short_duration(report.spec.recovery().timeout)
+                );
+                report
+                    .warnings
+                    .push(Warning::new(WarningKind::SlowRecovery, text));
+            }
+            Outcome::CutShort(limit) => {
+                let remark = if is_storm(report, cost) {
+                    "the nodes were far busier than without faults"
+                } else {
+                    "a much larger --budget allows more"
+                };
+                let text = format!(
+                    "a run was cut short at {}, after {} events; {remark}",
+                    report.milestones.end,
+                    grouped(limit)
+                );
+                report.headline = format!("too many events with seed {}", report.spec.seed().0);
+                report.warnings = vec![Warning::new(WarningKind::EventLimit, text)];
+            }
+            Outcome::NoFailure => {}
+        }
+        Vec::new()
+    }
+}
+
+/// Returns a `drawn` run with the changes under which the search has produced its `report`.
+pub(super) fn as_judged(drawn: RunSpec, report: &Report) -> RunSpec {
+    RunSpec {
+        time_limit: report.spec.time_limit,
+        recovery: report.spec.recovery,
+        latency: report.spec.latency,
+        ..drawn
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_checkers::excuses::CircumstanceKind;
+    use swelkie_store::report::RunInfo;
+
+    use super::*;
+    use crate::profile::Profile;
+
+    const PROFILED: Duration = Duration::from_millis(10);
+    const DRAWN: Duration = Duration::from_millis(32);
+
+    /// Returns the latency and the length in seconds of each rerun of a run that has a fault, and
+    /// is always undecided because of `anomaly`.
+    fn reruns(given: &RunSpec, latency: Duration, anomaly: &Anomaly) -> Vec<(Duration, u64)> {
+        let schedule = "fault = [{ kind = 'pause', targets = 'n0', at = '0s', for = '1s' }]";
+        let mut drawn = RunSpec::builder("echo")
+            .builtin("echo")
+            .sim(true)
+            .time_limit(Duration::from_secs(1))
+            .faults(swelkie_faults::parse("faults", schedule).unwrap())
+            .build();
+        drawn.latency = Some(latency);
+        drawn.no_store = Some(true);
+        let faults = swelkie::run(&drawn).unwrap().faults;
+        let undecided = |spec: RunSpec| Report {
+            anomalies: vec![anomaly.clone()],
+            faults: faults.clone(),
+            ..Report::in_progress(spec, RunInfo::default())
+        };
+
+        let profile = &Profile {
+            is_valid: true,
+            latency: Some(PROFILED),
+            ..Profile::default()
+        };
+        let mut reruns = Vec::new();
+        let first = undecided(drawn.clone());
+        settle(Swarm { given, profile }, &drawn, first, Some(1), |trial| {
+            let spec = trial.spec;
+            reruns.push((spec.latency.unwrap(), spec.time_limit().as_secs()));
+            Ok(undecided(spec))
+        })
+        .unwrap();
+        reruns
+    }
+
+    #[test]
+    fn undecided_run_gets_the_latency_of_the_profile_and_then_more_time() {
+        let unexercised = Anomaly::new(AnomalyKind::NeverSucceeded, "");
+        let mut given = RunSpec::default();
+        let expected = [(PROFILED, 1), (PROFILED, 2)];
+        assert_eq!(reruns(&given, DRAWN, &unexercised), expected);
+        assert_eq!(reruns(&given, PROFILED, &unexercised), [(PROFILED, 2)]);
+
+        given.latency = Some(DRAWN);
+        assert_eq!(reruns(&given, DRAWN, &unexercised), [(DRAWN, 2)]);
+    }
+
+    #[test]
+    fn stall_keeps_its_latency() {
+        let mut stall = Anomaly::new(AnomalyKind::NoProgress, "").with_class(Class::Stall);
+        for excuse in [None, Some(CircumstanceKind::EarlierOutage)] {
+            stall.excuse = excuse;
+            assert_eq!(reruns(&RunSpec::default(), DRAWN, &stall), []);
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! Searches for failures, and minimizes them. The public API is `swelkie::search`.
+//!
+//! A [`Hunt`] profiles a node, runs it under many configurations that are drawn from seeds, groups
+//! the failures by cause, and shrinks one run for each. [`shrink()`] minimizes one stored run.
+//!
+//! Both only edit a [`RunSpec`](swelkie_spec::RunSpec), and read reports and stored files. A
+//! [`Runner`] executes their runs, so this crate knows neither drivers nor nodes.
+
+#![forbid(unsafe_code)]
+
+mod coverage;
+mod hunt;
+mod observer;
+mod profile;
+mod runner;
+mod scratch;
+mod shrink;
+mod swarm;
+mod trial;
+
+pub use coverage::{Coverage, KindCoverage, Undecided};
+pub use hunt::{
+    Finding, Hazard, Hunt, HuntError, HuntOutcome, Hunter, Reproduction, RunId, Scheduler,
+    StageInfo, create_hunt_directory,
+};
+pub use observer::{Event, Observer};
+pub use runner::{Rules, Runner};
+pub use shrink::{FailingRun, ShrinkError, Shrunk, StoredFailure, shrink};
+pub use swarm::DRAWN_OPTIONS;
+pub use trial::{DEFAULT_RUNS, SearchOptions};

@@ -1,0 +1,543 @@
+//! The runs from which a profile is derived. They guess at timeouts, so their verdicts are not
+//! findings, but the hunt repeats a run that has violated safety.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::BufReader;
+use std::path::Path;
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use swelkie_engine::{EventCount, Rate};
+use swelkie_faults::FaultKind;
+use swelkie_faults::format::{FaultTable, Selection};
+use swelkie_protocol::Time;
+use swelkie_protocol::units::HumanDuration;
+use swelkie_spec::{Concurrency, Keep, RunSpec, UsageError};
+use swelkie_store::archive::Archive;
+use swelkie_store::report::Report;
+use swelkie_store::{ExitStatus, RunError, Watcher};
+
+use super::delays::Delays;
+use super::journal::Traffic;
+use super::logs::Logs;
+use super::outage::{Attempt, Outage, Service, local_operations, rejects_requests};
+use super::{Cost, MIN_TIMER_INTERVALS, Profile, median};
+use crate::runner::{Rules, Runner};
+
+use crate::hunt::violates_safety;
+use crate::trial::run_trial;
+
+/// The factor by which the time limit grows when a run that showed too little is repeated.
+const RETRY_TIME_FACTOR: u32 = 6;
+/// The factor by which pauses grow if the cluster did not fail over during the first ones.
+const RETRY_PAUSE_FACTOR: u32 = 8;
+
+/// The number of events in a run of programs from which profiling makes do with fewer runs.
+const EXPENSIVE_EVENTS: u64 = 20_000;
+
+/// The largest number of nodes that are paused in turn.
+const MAX_PAUSED_NODES: usize = 5;
+/// The number of operations during one pause, which sets the precision of the failover time.
+const OPERATIONS_PER_PAUSE: f64 = 75.0;
+/// The number of disturbed operations below which an outage may be a coincidence.
+const MIN_FAILOVER_OPERATIONS: usize = 2;
+/// The number of clients per node, which leaves some free while others wait for a timeout.
+const CLIENTS_PER_NODE: usize = 16;
+
+/// The number of operations in the run that measures recovery.
+pub(crate) const BACKLOG_OPERATIONS: f64 = 400.0;
+/// The factor by which the run that measures recovery is shorter than the fault-free run.
+const RECOVERY_RUN_TIME_DIVISOR: u32 = 4;
+/// The longest recovery that a profile waits for, in operation scales.
+const MAX_RECOVERY_SCALES: u32 = 600;
+/// The longest recovery that a profile waits for in a live run, whatever the time scale.
+pub(crate) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
+
+/// The factor by which a run with faults may have more events than its length explains.
+const MAX_EVENT_GROWTH: u64 = 5;
+/// The number of further events that such a run may have, which allows for its operations.
+const SPARE_EVENTS: u64 = 300_000;
+
+/// The behavior of a cluster without faults.
+pub(super) struct Baseline {
+    pub exit_status: ExitStatus,
+    /// `true` if the run reached its time limit, and showed no violation.
+    pub is_working: bool,
+    pub traffic: Traffic,
+    /// See [`Profile::startup_time`].
+    pub startup_time: Duration,
+    /// The durations of the answered operations in the second half of the run.
+    pub response_times: Vec<Duration>,
+    /// `true` if more than a third of the operations in that half failed.
+    pub rejects_requests: bool,
+    /// See [`Profile::is_diskless`].
+    pub is_diskless: bool,
+    pub cost: Cost,
+    /// The operations that say nothing about outages. See [`local_operations`].
+    local_operations: BTreeSet<String>,
+    logs: Logs,
+}
+
+/// The behavior of a cluster that loses one node at a time.
+#[derive(Default)]
+pub(super) struct Losses {
+    /// The messages of each run, in the order of their growing pauses.
+    pub traffic: Vec<Traffic>,
+    /// The typical time until the other nodes serve their clients again. It is `None` if they never
+    /// stop to do so, or if they cannot do without some node.
+    pub failover: Option<Duration>,
+    /// See [`Profile::rare_logs`].
+    pub rare_logs: BTreeSet<String>,
+}
+
+/// A calibration run that has violated safety.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct FailedRun {
+    pub spec: RunSpec,
+    pub kinds: Vec<FaultKind>,
+}
+
+/// The parts of a run's records that a profile is derived from.
+struct Records {
+    exit_status: ExitStatus,
+    /// The time at which operations began.
+    zero: Time,
+    end: Time,
+    events: EventCount,
+    logs: Logs,
+    has_reached_limit: bool,
+    traffic: Traffic,
+    attempts: Vec<Attempt>,
+    uses_disk: bool,
+}
+
+/// The loss of one node. Times count from the start of operations.
+struct Pause {
+    node: String,
+    start: Duration,
+    length: Duration,
+}
+
+/// The executor of the calibration runs.
+pub(super) struct Calibration<'a> {
+    /// The user's options.
+    given: &'a RunSpec,
+    /// The run without faults, from which the other runs are derived.
+    fault_free: RunSpec,
+    delays: Delays,
+    /// The cost of the run without faults, once it is known.
+    cost: Option<Cost>,
+    /// The number of runs so far.
+    pub runs: u64,
+    /// See [`Profile::failed_run`].
+    pub failed_run: Option<FailedRun>,
+    runner: &'a dyn Runner,
+    watcher: &'a mut dyn Watcher,
+}
+
+impl<'a> Calibration<'a> {
+    pub(super) fn new(
+        given: &'a RunSpec,
+        first_run: &RunSpec,
+        runner: &'a dyn Runner,
+        watcher: &'a mut dyn Watcher,
+    ) -> Result<Calibration<'a>, UsageError> {
+        let delays = Delays::read(given)?;
+        let mut fault_free = RunSpec {
+            no_messages: None,
+            faults: delays.schedule(Vec::new()),
+            nemesis: None,
+            checker: None,
+            model: None,
+            availability: None,
+            explore: None,
+            // A send that waits for the disk would look like the work of a timer.
+            disk_latency: first_run.simulates_programs().then_some(Duration::ZERO),
+            ..first_run.clone()
+        };
+        if given.concurrency.is_none() && given.client.is_none() {
+            fault_free.concurrency = Some(Concurrency::PerNode(CLIENTS_PER_NODE));
+        }
+
+        Ok(Calibration {
+            given,
+            fault_free,
+            delays,
+            cost: None,
+            runs: 0,
+            failed_run: None,
+            runner,
+            watcher,
+        })
+    }
+
+    /// Executes a run without faults. If it is undecided, for example because no leader was elected
+    /// in time, or if the timers of sockets hardly fired in a cheap run, it is repeated once with a
+    /// longer time limit.
+    pub(super) fn run_baseline(&mut self) -> Result<Baseline, RunError> {
+        let mut spec = self.fault_free.clone();
+        let mut records = self.run(&spec)?;
+        // More time for operations cannot help a run that ended before its time limit.
+        if records.exit_status == ExitStatus::Inconclusive && records.has_reached_limit {
+            spec.time_limit = Some(spec.time_limit() * RETRY_TIME_FACTOR);
+            records = self.run(&spec)?;
+        } else if records.has_reached_limit
+            && !self.is_expensive(records.events.total)
+            && !records.traffic.segments.is_empty()
+            && records.traffic.timer_intervals.len() < MIN_TIMER_INTERVALS
+        {
+            spec.time_limit = Some(spec.time_limit() * RETRY_TIME_FACTOR);
+            spec.recovery = Some(spec.recovery().timeout * RETRY_TIME_FACTOR);
+            if let Some(Rate::PerSecond(rate)) = &mut spec.rate {
+                *rate /= f64::from(RETRY_TIME_FACTOR);
+            }
+            records = self.run(&spec)?;
+        }
+
+        let local_operations = local_operations(&records.attempts);
+        records
+            .attempts
+            .retain(|attempt| !local_operations.contains(&attempt.f));
+        let second_half = &records.attempts[records.attempts.len() / 2..];
+        let response_times = second_half
+            .iter()
+            .filter(|attempt| attempt.service == Service::Served)
+            .map(|attempt| attempt.duration)
+            .collect_vec();
+        let has_no_violation = matches!(
+            records.exit_status,
+            ExitStatus::Success | ExitStatus::Inconclusive
+        );
+
+        let startup_time = records.startup_time(patience(&response_times));
+        let cost = records.cost(startup_time);
+        self.cost = Some(cost);
+        Ok(Baseline {
+            exit_status: records.exit_status,
+            is_working: records.has_reached_limit && has_no_violation,
+            startup_time,
+            response_times,
+            rejects_requests: rejects_requests(&records.attempts),
+            cost,
+            local_operations,
+            logs: records.logs,
+            is_diskless: self.fault_free.has_programs() && !records.uses_disk,
+            traffic: records.traffic,
+        })
+    }
+
+    fn is_expensive(&self, events: u64) -> bool {
+        self.fault_free.simulates_programs() && events >= EXPENSIVE_EVENTS
+    }
+
+    /// Pauses each node in turn for the `expected` failover time. The first node for which that was
+    /// not enough is then paused alone, for much longer.
+    ///
+    /// The later nodes are not tried again, because their outages may be aftereffects of the first
+    /// one. For example, Redis Sentinel takes no part in a failover for 30 s after it was paused.
+    ///
+    /// Unlike a partition, a pause also keeps a node from renewing a lease with a service. Unlike a
+    /// kill, it does no harm to a node that stores nothing.
+    pub(super) fn run_losses(
+        &mut self,
+        baseline: &Baseline,
+        expected: Duration,
+    ) -> Result<Losses, RunError> {
+        let mut lengths = vec![expected];
+        if self.fault_free.sim() && !baseline.response_times.is_empty() {
+            lengths.push(expected * RETRY_PAUSE_FACTOR);
+        }
+        // A failover that outlasts the user's runs does not matter.
+        let limit = self.given.time_limit.unwrap_or(Duration::MAX);
+        let lengths = lengths.into_iter().map(|length| length.min(limit));
+
+        let all_nodes = self.fault_free.nodes();
+        let quorum = self.fault_free.quorum(&all_nodes);
+        let mut nodes = all_nodes.clone();
+        nodes.truncate(MAX_PAUSED_NODES);
+
+        let mut losses = Losses::default();
+        let mut outages = Vec::new();
+        for length in lengths.dedup().filter(|length| !length.is_zero()) {
+            let pauses = plan_pauses(nodes, baseline.startup_time, length);
+            let records = self.run(&self.pausing_spec(&pauses))?;
+            let first_fault = records.zero + pauses[0].start;
+            losses
+                .rare_logs
+                .extend(records.logs.rare(first_fault, &baseline.logs));
+
+            let mut first_missed = None;
+            for pause in pauses {
+                match records.outage_during(&pause, baseline) {
+                    // The loss of a follower goes unnoticed.
+                    Some(Duration::ZERO) => {}
+                    Some(outage) => outages.push(outage),
+                    None => first_missed = first_missed.or(Some(pause.node)),
+                }
+            }
+            losses.traffic.push(records.traffic);
+
+            let Some(node) = first_missed else {
+                losses.failover = typical_outage(&outages, baseline);
+                break;
+            };
+            // No time is long enough to replace a backend that the cluster needs.
+            let paused = all_nodes.iter().positions(|name| *name == node).collect();
+            if !quorum.can_spare(&paused) && !self.fault_free.is_frontend(&node) {
+                break;
+            }
+            nodes = vec![node];
+        }
+        Ok(losses)
+    }
+
+    /// Returns a run with `pauses` and then a restart, which shows the messages of recovery.
+    fn pausing_spec(&self, pauses: &[Pause]) -> RunSpec {
+        let mut faults = Vec::new();
+        for pause in pauses {
+            let targets = Selection::targets([pause.node.as_str()]);
+            let mut fault = FaultTable::new(FaultKind::Pause, pause.start, targets);
+            fault.duration = Some(HumanDuration(pause.length).into());
+            faults.push(fault);
+        }
+
+        let last = pauses.last().expect("a cluster has a node");
+        let restart_time = last.start + last.length + last.length / 8;
+        let targets = Selection::targets([last.node.as_str()]);
+        faults.push(FaultTable::new(FaultKind::Restart, restart_time, targets));
+
+        RunSpec {
+            faults: self.delays.schedule(faults),
+            time_limit: Some(restart_time + last.length / 4),
+            rate: Some(self.rate(OPERATIONS_PER_PAUSE, last.length)),
+            // Only the main phase is measured, so a cluster that stays broken is not waited for.
+            recovery: Some(Duration::ZERO),
+            ..self.fault_free.clone()
+        }
+    }
+
+    /// Isolates one node during all operations, and returns the time until the final reads agree.
+    ///
+    /// Returns zero if there is no recovery time for faults to adapt to: the workload has no final
+    /// reads, or the nodes never agree. Nodes that agree on an order have little to catch up on, so
+    /// they are not measured if runs are expensive.
+    pub(super) fn measure_recovery(&mut self, profile: &Profile) -> Result<Duration, RunError> {
+        let mut spec = self.fault_free.clone();
+        let is_ordered = spec.workload_properties().search.orders_operations;
+        if !spec.has_final_reads() || (is_ordered && self.is_expensive(profile.cost.total)) {
+            return Ok(Duration::ZERO);
+        }
+
+        let targets = Selection::targets("one");
+        let partition = FaultTable::new(FaultKind::Partition, profile.startup_time, targets);
+        let time_limit = profile.startup_time + spec.time_limit() / RECOVERY_RUN_TIME_DIVISOR;
+        spec.faults = self.delays.schedule(vec![partition]);
+        spec.time_limit = Some(time_limit);
+
+        // A fixed recovery phase would read only at its end, and hide when the nodes agreed.
+        spec.recovery_fixed = None;
+        if spec.sim() {
+            spec.recovery = Some(profile.operation_scale() * MAX_RECOVERY_SCALES);
+            let backlog_rate = self.rate(BACKLOG_OPERATIONS, time_limit);
+            spec.rate = self.given.rate.or(Some(backlog_rate));
+        } else {
+            // Live runs have too few operations to build up a backlog.
+            spec.recovery = Some(MAX_LIVE_RECOVERY);
+        }
+
+        let rules = self.rules(&spec);
+        let report = run_trial(&spec, rules, self.runner, self.watcher)?;
+        self.record(&spec, &report);
+
+        let milestones = report.milestones;
+        Ok(match (milestones.healed, milestones.recovered) {
+            (Some(healed), Some(recovered)) => recovered.since(healed),
+            _ => Duration::ZERO,
+        })
+    }
+
+    /// Returns the rate for a number of `operations` in a `time`, or the user's rate if it is lower.
+    fn rate(&self, operations: f64, time: Duration) -> Rate {
+        let rate = operations / time.max(Profile::DEFAULT_TIME_SCALE).as_secs_f64();
+        match self.given.rate {
+            Some(Rate::PerSecond(given)) => Rate::PerSecond(rate.min(given)),
+            Some(Rate::Max) | None => Rate::PerSecond(rate),
+        }
+    }
+
+    /// Returns rules that end a run if its faults cause a storm of messages between programs.
+    fn rules(&self, spec: &RunSpec) -> Rules {
+        let mut rules = Rules::default();
+        if let Some(cost) = self.cost
+            && spec.simulates_programs()
+        {
+            let seconds = (spec.time_limit() + spec.recovery().timeout).as_secs();
+            let usual = cost.per_second.saturating_mul(seconds).max(cost.total);
+            rules.max_events = Some(
+                usual
+                    .saturating_mul(MAX_EVENT_GROWTH)
+                    .saturating_add(SPARE_EVENTS),
+            );
+        }
+        rules
+    }
+
+    /// Counts a run, and remembers the first that is worth repeating as a test.
+    fn record(&mut self, spec: &RunSpec, report: &Report) {
+        self.runs += 1;
+
+        let kinds = report.faults.iter().map(|fault| fault.scope.action);
+        let kinds = kinds.unique().collect_vec();
+        let named = self.given.nemesis.as_ref();
+        let is_allowed = self.given.faults.is_none()
+            && named.is_none_or(|named| kinds.iter().all(|kind| named.contains(kind)));
+        if self.failed_run.is_none() && is_allowed && violates_safety(report) {
+            let spec = spec.clone();
+            self.failed_run = Some(FailedRun { spec, kinds });
+        }
+    }
+
+    /// Executes a run in a temporary store, and reads its records.
+    fn run(&mut self, original: &RunSpec) -> Result<Records, RunError> {
+        let mut spec = original.clone();
+        let store = tempfile::tempdir()?;
+        spec.store = Some(store.path().to_owned());
+        spec.keep = Some(Keep::All);
+        spec.no_report = Some(true);
+        let report = self.runner.run(&spec, self.rules(&spec), self.watcher)?;
+        self.record(original, &report);
+
+        let directory = report.run.directory.clone();
+        let directory = directory.unwrap_or_else(|| store.path().to_owned());
+        let archive = Archive::new(directory, report);
+
+        // The run may have recorded nothing, or a node may have replaced a file.
+        let traffic = match archive.journal() {
+            Ok(journal) => Traffic::read(&spec, journal)?,
+            Err(_) => Traffic::default(),
+        };
+        let operations = archive.operations().unwrap_or_default();
+
+        let report = &archive.report;
+        let nodes = spec.nodes();
+        let end = report.milestones.end;
+        let logs = match archive.events_file() {
+            Ok(file) => Logs::read(BufReader::new(file), &nodes, end),
+            Err(_) => Logs::default(),
+        };
+        Ok(Records {
+            end,
+            events: report.run.events,
+            logs,
+            exit_status: report.exit_status,
+            zero: report.milestones.zero.unwrap_or_default(),
+            has_reached_limit: report.milestones.healed.is_some(),
+            traffic,
+            attempts: operations.all.iter().filter_map(Attempt::new).collect(),
+            uses_disk: nodes.iter().any(|node| has_data(&archive.directory, node)),
+        })
+    }
+}
+
+impl Records {
+    fn cost(&self, startup_time: Duration) -> Cost {
+        let EventCount { total, startup, .. } = self.events;
+        let seconds = self.end.since(self.zero + startup_time).as_secs_f64();
+        Cost {
+            total,
+            startup,
+            per_second: ((total - startup) as f64 / seconds) as u64,
+        }
+    }
+
+    /// Returns the time until the cluster served its clients, and none of them was still waiting
+    /// for an earlier request.
+    fn startup_time(&self, patience: Duration) -> Duration {
+        let ready = match Outage::find(&self.attempts, patience) {
+            Outage::None => None,
+            Outage::Ended { operations } => {
+                let until_first_success = &self.attempts[..=operations];
+                until_first_success.iter().map(Attempt::completed).max()
+            }
+            // Some kind of operation may never work, so settle for the first answer.
+            Outage::Lasting => {
+                let first_answer = self
+                    .attempts
+                    .iter()
+                    .find(|attempt| attempt.service == Service::Served);
+                first_answer.map(|attempt| attempt.invoked)
+            }
+        };
+        ready.map_or(Duration::ZERO, |ready| ready.since(self.zero))
+    }
+
+    /// Returns for how long `pause` kept the other nodes from serving their clients, or `None` if
+    /// it did so until its end.
+    fn outage_during(&self, pause: &Pause, baseline: &Baseline) -> Option<Duration> {
+        let patience = patience(&baseline.response_times);
+        let start = self.zero + pause.start;
+        // A request that is held back until the node resumes would look served if it came late.
+        let end = start + pause.length.saturating_sub(patience);
+        let attempts = self
+            .attempts
+            .iter()
+            .filter(|attempt| attempt.node != pause.node && (start..end).contains(&attempt.invoked))
+            .filter(|attempt| !baseline.local_operations.contains(&attempt.f))
+            .cloned()
+            .collect_vec();
+
+        let outage = if baseline.rejects_requests {
+            Outage::find_first_success(&attempts, patience)
+        } else {
+            Outage::find(&attempts, patience)
+        };
+        match outage {
+            Outage::Ended { operations } if operations >= MIN_FAILOVER_OPERATIONS => {
+                Some(attempts[operations].invoked - start)
+            }
+            Outage::None | Outage::Ended { .. } => Some(Duration::ZERO),
+            Outage::Lasting => None,
+        }
+    }
+}
+
+/// Returns a pause of the given `length` for each of the `nodes`, with time to catch up in between.
+fn plan_pauses(nodes: Vec<String>, startup_time: Duration, length: Duration) -> Vec<Pause> {
+    let mut pauses = Vec::new();
+    let mut start = startup_time + length / 4;
+    for node in nodes {
+        pauses.push(Pause {
+            node,
+            start,
+            length,
+        });
+        start += length + length / 4;
+    }
+    pauses
+}
+
+/// Returns the failover time that `outages` show, or `None` if there are none.
+fn typical_outage(outages: &[Duration], baseline: &Baseline) -> Option<Duration> {
+    if baseline.rejects_requests {
+        // A few rejections in a row look like a short outage.
+        outages.iter().copied().max()
+    } else {
+        median(outages)
+    }
+}
+
+/// Returns the time after which an answer is late, given the `response_times` without faults.
+fn patience(response_times: &[Duration]) -> Duration {
+    /// The allowance for nodes that answer at once, whose times vary with their start-up work.
+    const MIN_PATIENCE: Duration = Duration::from_millis(50);
+
+    let slowest = response_times.iter().copied().max().unwrap_or_default();
+    (slowest * 2).max(MIN_PATIENCE)
+}
+
+/// Returns `true` if `node` left anything in its data directory in the run at `directory`.
+fn has_data(directory: &Path, node: &str) -> bool {
+    let data = directory.join("nodes").join(node).join("data");
+    fs::read_dir(data).is_ok_and(|mut entries| entries.next().is_some())
+}

@@ -1,0 +1,421 @@
+//! The profile of a node: its timing, message types, disk use and speed of recovery.
+//!
+//! ```text
+//!   run without faults ───────► timers, messages, startup time, disk use ─┐
+//!   run that pauses each node ─► failover time, retry timers, messages ───┼─► Profile
+//!   run that builds a backlog ─► recovery time ───────────────────────────┘
+//! ```
+//!
+//! These calibration runs have a fixed seed, and the profile never changes afterwards. Learning
+//! from the runs of the search would make the meaning of a seed depend on `--jobs` and `--shard`.
+
+mod calibration;
+mod delays;
+mod journal;
+mod kinds;
+mod logs;
+mod outage;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use swelkie_faults::Request;
+use swelkie_spec::{RunSpec, UsageError};
+use swelkie_store::{ExitStatus, RunError, Watcher};
+use tracing::info;
+
+use self::calibration::{Baseline, Calibration, Losses};
+use self::delays::Delays;
+use self::journal::{Traffic, regular_period};
+use self::kinds::TagOffsets;
+use crate::runner::Runner;
+
+pub(super) use calibration::{BACKLOG_OPERATIONS, FailedRun, MAX_LIVE_RECOVERY};
+pub(super) use kinds::MessageKind;
+
+/// The factor by which a rare type of message is less frequent than the most common type.
+const RARITY: u64 = 25;
+
+const MIN_TIME_SCALE: Duration = Duration::from_millis(50);
+/// The operating system delays live processes by more than a shorter time scale allows for.
+const MIN_LIVE_TIME_SCALE: Duration = Duration::from_millis(200);
+const MAX_TIME_SCALE: Duration = Duration::from_secs(10);
+
+/// The number of heartbeats that a timeout typically spans.
+const PERIODS_PER_TIMEOUT: u32 = 4;
+/// The typical share of a failover that passes until the failure is detected.
+const DETECTION_SHARE: f64 = 0.7;
+/// The factor by which an election timeout may differ from the failover that it explains.
+const ELECTION_TOLERANCE: u32 = 3;
+/// The number of intervals that it takes to tell a timer from coincidences.
+const MIN_TIMER_INTERVALS: usize = 8;
+
+/// The properties of a node to which a hunt adapts its runs.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Profile {
+    /// The time in which the cluster reacts to a fault, such as an election timeout or a gossip
+    /// interval.
+    pub time_scale: Duration,
+    /// The time within which nodes may expect to hear from each other. It is shorter than the time
+    /// scale if a failover takes many heartbeats.
+    pub message_scale: Duration,
+    /// The median time of an operation, but at most the time scale.
+    pub response_time: Duration,
+    /// The mean latency of the calibration runs, unless the user's schedule sets it.
+    pub latency: Option<Duration>,
+    /// The period of the slowest timer that sends regularly, or zero. Timeouts may be multiples of it.
+    pub longest_period: Duration,
+    /// The mean latency of the slowest link in the user's schedule, or zero if it sets none.
+    pub scheduled_latency: Duration,
+    /// `true` if the user's schedule overrides `--latency`.
+    pub overrides_latency: bool,
+    /// The time from the first operation until the cluster serves its clients.
+    pub startup_time: Duration,
+    /// `true` if the loss of a node interrupts the service for a while, as that of a leader does.
+    pub has_failover: bool,
+    /// `true` if many requests are refused without any fault, as followers refuse them.
+    pub rejects_requests: bool,
+    /// `true` if messages grow with the number of operations, so that a run's cost is quadratic.
+    pub has_growing_messages: bool,
+    /// The time that the nodes took to agree after a partition during [`BACKLOG_OPERATIONS`], or
+    /// zero if they did not. This reveals slow retries and small batches.
+    pub recovery_time: Duration,
+    /// The number of messages of each type that nodes sent to other nodes or services in a run
+    /// without faults. It is zero for a type that appeared only under faults.
+    pub peer_messages: BTreeMap<MessageKind, u64>,
+    /// The role of each type of message that a node sent to another node.
+    pub roles: BTreeMap<MessageKind, MessageRole>,
+    /// The number of messages of each type that nodes sent to clients, except during startup.
+    pub replies: BTreeMap<MessageKind, u64>,
+    /// The names of the services that nodes have used.
+    pub services: BTreeSet<String>,
+    /// `true` if any node sent a message to another node.
+    pub has_peer_traffic: bool,
+    /// `true` if the nodes have TCP connections to each other.
+    pub has_connections: bool,
+    /// `true` if the nodes are programs, and left their data directories empty.
+    pub is_diskless: bool,
+    /// The operator actions that the nodes list.
+    pub actions: Vec<Request>,
+    /// `true` if the nodes send each other data through sockets.
+    pub uses_sockets: bool,
+    /// A regular expression for each kind of line that the nodes log rarely.
+    pub rare_logs: Vec<String>,
+    pub cost: Cost,
+    /// The number of calibration runs.
+    pub runs: u64,
+    /// `true` if the run without faults was valid.
+    pub is_valid: bool,
+    /// The first calibration run that has violated safety under faults that the user allows.
+    pub failed_run: Option<FailedRun>,
+}
+
+/// The cost of a run without faults, in [events](swelkie_engine::EventCount).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Cost {
+    pub total: u64,
+    pub startup: u64,
+    /// The number of events in each second after the startup.
+    pub per_second: u64,
+}
+
+/// The part that a type of message plays in an exchange between nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MessageRole {
+    /// Any message that is not a response.
+    Request,
+    /// An immediate answer to the recipient, such as a vote or an acknowledgment.
+    Response,
+}
+
+/// The profile of a node that has shown no timers and no messages.
+impl Default for Profile {
+    fn default() -> Profile {
+        Profile {
+            time_scale: Profile::DEFAULT_TIME_SCALE,
+            message_scale: Profile::DEFAULT_TIME_SCALE,
+            response_time: Duration::ZERO,
+            latency: None,
+            longest_period: Duration::ZERO,
+            scheduled_latency: Duration::ZERO,
+            overrides_latency: false,
+            startup_time: Duration::ZERO,
+            has_failover: false,
+            rejects_requests: false,
+            has_growing_messages: false,
+            recovery_time: Duration::ZERO,
+            peer_messages: BTreeMap::new(),
+            roles: BTreeMap::new(),
+            replies: BTreeMap::new(),
+            services: BTreeSet::new(),
+            has_peer_traffic: false,
+            has_connections: false,
+            is_diskless: false,
+            actions: Vec::new(),
+            uses_sockets: false,
+            rare_logs: Vec::new(),
+            cost: Cost::default(),
+            runs: 0,
+            is_valid: false,
+            failed_run: None,
+        }
+    }
+}
+
+impl Profile {
+    /// Returns `true` if a crash loses all that a node knows, as it has no state in a service either.
+    pub(super) fn stores_nothing(&self) -> bool {
+        self.is_diskless && self.services.is_empty()
+    }
+
+    /// Returns the unit of the time that clients wait. Unlike the message scale, it grows with slow
+    /// operations, which say nothing about the latency that nodes tolerate.
+    pub(super) fn operation_scale(&self) -> Duration {
+        self.message_scale.max(self.response_time)
+    }
+
+    /// The time scale of a node that shows no timers and no failover.
+    pub(super) const DEFAULT_TIME_SCALE: Duration = Duration::from_millis(200);
+
+    /// Returns the profile that is known before any run, from the user's options in `given`.
+    ///
+    /// # Errors
+    /// Returns an error if the user's schedule cannot be read.
+    pub(super) fn unmeasured(given: &RunSpec) -> Result<Profile, UsageError> {
+        let delays = Delays::read(given)?;
+        Ok(Profile {
+            scheduled_latency: delays.longest_latency(),
+            overrides_latency: delays.overrides_latency(),
+            ..Profile::default()
+        })
+    }
+
+    /// Executes the calibration runs, and returns the profile of their nodes.
+    ///
+    /// `given` has the user's options, and `first_run` completes them. Unless `given` sets
+    /// `recovery`, live nodes that never recover make this take [`MAX_LIVE_RECOVERY`].
+    ///
+    /// # Errors
+    /// Returns an error if a run cannot be started or its records cannot be read.
+    pub(super) fn measure(
+        given: &RunSpec,
+        first_run: &RunSpec,
+        runner: &dyn Runner,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Profile, RunError> {
+        let mut calibration = Calibration::new(given, first_run, runner, watcher)?;
+        let mut baseline = calibration.run_baseline()?;
+        let mut timing = Timing::new(&baseline);
+        let mut profile = Profile {
+            startup_time: baseline.startup_time,
+            is_diskless: baseline.is_diskless,
+            rejects_requests: baseline.rejects_requests,
+            cost: baseline.cost,
+            latency: first_run.latency,
+            is_valid: baseline.exit_status == ExitStatus::Success,
+            ..Profile::unmeasured(given)?
+        };
+
+        // Every message of a live run costs real time, so silent nodes get no further run there.
+        let is_cluster = first_run.nodes().len() > 1;
+        let may_cooperate = first_run.sim() || baseline.traffic.has_peer_traffic;
+        let mut losses = Losses::default();
+        if is_cluster && may_cooperate && baseline.is_working {
+            losses = calibration.run_losses(&baseline, timing.longest_expected_failover())?;
+            if let Some(traffic) = losses.traffic.last() {
+                timing.add_retry_timers(traffic);
+            }
+            timing.failover = losses.failover;
+        }
+
+        // The run that pauses each node has the most kinds of traffic.
+        let varied = losses.traffic.first().unwrap_or(&baseline.traffic);
+        let offsets = TagOffsets::infer(varied.segments.iter());
+        profile.uses_sockets = !varied.segments.is_empty();
+        baseline.traffic.classify(&offsets);
+        profile.add_usual_traffic(&baseline.traffic);
+        for traffic in &mut losses.traffic {
+            traffic.classify(&offsets);
+            profile.add_fault_traffic(traffic);
+        }
+        profile.rare_logs = Vec::from_iter(losses.rare_logs);
+
+        let min_scale = if first_run.sim() {
+            MIN_TIME_SCALE
+        } else {
+            MIN_LIVE_TIME_SCALE
+        };
+        profile.time_scale = whole_millis(timing.time_scale()).clamp(min_scale, MAX_TIME_SCALE);
+        profile.message_scale =
+            whole_millis(timing.message_scale()).clamp(min_scale, profile.time_scale);
+        profile.response_time = whole_millis(timing.response).min(profile.time_scale);
+        profile.has_failover = timing.failover.is_some();
+
+        let shares_state = profile.has_peer_traffic || !profile.peer_messages.is_empty();
+        if given.recovery.is_none() && is_cluster && shares_state && profile.is_valid {
+            profile.recovery_time = calibration.measure_recovery(&profile)?;
+        }
+
+        profile.runs = calibration.runs;
+        info!(?profile, "profiling finished");
+        profile.failed_run = calibration.failed_run;
+        Ok(profile)
+    }
+
+    /// Adds the messages of a run without faults.
+    fn add_usual_traffic(&mut self, traffic: &Traffic) {
+        self.peer_messages.clone_from(&traffic.peer_messages);
+        self.replies.clone_from(&traffic.replies);
+        self.services.clone_from(&traffic.services);
+        self.actions.clone_from(&traffic.actions);
+        self.roles = traffic.roles();
+        self.longest_period = traffic.longest_period();
+        self.has_growing_messages = traffic.has_growing_messages();
+        self.has_peer_traffic = traffic.has_peer_traffic;
+        self.has_connections = traffic.has_connections;
+    }
+
+    /// Adds the types of message that only a run with faults has shown.
+    fn add_fault_traffic(&mut self, traffic: &Traffic) {
+        for kind in traffic.peer_messages.keys() {
+            self.peer_messages.entry(kind.clone()).or_default();
+        }
+        for (kind, role) in traffic.roles() {
+            self.roles.entry(kind).or_insert(role);
+        }
+        self.services.extend(traffic.services.iter().cloned());
+        self.has_peer_traffic |= traffic.has_peer_traffic;
+        self.has_connections |= traffic.has_connections;
+    }
+
+    /// Returns the types that are much rarer than the most common one, or that appear only under
+    /// faults. Such messages usually change the state of the cluster, as a vote does.
+    pub(super) fn rare_messages(&self) -> Vec<&MessageKind> {
+        let most_common = self.peer_messages.values().copied().max().unwrap_or(0);
+        self.peer_messages
+            .iter()
+            .filter(|(_, count)| **count * RARITY <= most_common)
+            .map(|(kind, _)| kind)
+            .collect()
+    }
+
+    /// Returns the types of the requests between nodes, or none if no type of message answers them.
+    pub(super) fn requests(&self) -> Vec<&MessageKind> {
+        if !self
+            .roles
+            .values()
+            .any(|role| *role == MessageRole::Response)
+        {
+            return Vec::new();
+        }
+        let requests = self
+            .roles
+            .iter()
+            .filter(|(_, role)| **role == MessageRole::Request);
+        requests.map(|(kind, _)| kind).collect()
+    }
+
+    /// Returns the number of messages of this type in a run without faults.
+    pub(super) fn count_of(&self, kind: &MessageKind) -> u64 {
+        self.peer_messages.get(kind).copied().unwrap_or(0)
+    }
+
+    /// Returns `true` if a node answers most requests without sending any other message.
+    pub(super) fn has_local_operations(&self) -> bool {
+        let messages: u64 = self.peer_messages.values().sum();
+        let replies: u64 = self.replies.values().sum();
+        !self.has_peer_traffic && !self.has_failover && 2 * messages < replies
+    }
+}
+
+/// The observed times from which the scales of a profile follow.
+#[derive(Debug, Default)]
+struct Timing {
+    /// The period of the timers that send messages.
+    period: Option<Duration>,
+    /// `true` if those timers send regularly without faults.
+    is_regular: bool,
+    /// The time until the first timer of a cluster that did not work before, which is usually an
+    /// election timeout.
+    election: Option<Duration>,
+    startup: Duration,
+    /// The median time of an operation.
+    response: Duration,
+    /// The time for which the loss of a node interrupts the service.
+    failover: Option<Duration>,
+}
+
+impl Timing {
+    fn new(baseline: &Baseline) -> Timing {
+        let traffic = &baseline.traffic;
+        let has_waited = !baseline.startup_time.is_zero() || baseline.response_times.is_empty();
+        Timing {
+            period: median(&traffic.timer_intervals).or(traffic.first_timer),
+            is_regular: regular_period(&traffic.timer_intervals).is_some(),
+            election: traffic.first_timer.filter(|_| has_waited),
+            startup: baseline.startup_time,
+            response: median(&baseline.response_times).unwrap_or_default(),
+            failover: None,
+        }
+    }
+
+    /// Returns the time within which a cluster with these timers usually fails over.
+    fn longest_expected_failover(&self) -> Duration {
+        let period = self.period.unwrap_or_default();
+        let period = period.clamp(Profile::DEFAULT_TIME_SCALE, MAX_TIME_SCALE);
+        let startup = self.startup.max(self.election.unwrap_or_default());
+        (period * 15).max(startup * 4)
+    }
+
+    /// Corrects the period with the timers of a run in which messages went unanswered.
+    ///
+    /// A retry timer rarely has anything to send without faults, so its period seems much too long.
+    /// With faults, one timer per message seems much too short, so there is a lower limit.
+    fn add_retry_timers(&mut self, traffic: &Traffic) {
+        if !self.is_regular
+            && traffic.timer_intervals.len() >= MIN_TIMER_INTERVALS
+            && let Some(interval) = median(&traffic.timer_intervals)
+        {
+            let retry = interval.max(Profile::DEFAULT_TIME_SCALE);
+            self.period = Some(self.period.map_or(retry, |period| period.min(retry)));
+        }
+    }
+
+    /// Returns the time that the nodes take to notice a failure, if there is any evidence of it.
+    fn detection_time(&self) -> Option<Duration> {
+        let Some(failover) = self.failover else {
+            return self.election;
+        };
+
+        // A timer is more precise than what clients see, provided that it explains the failover.
+        let plausible = failover / ELECTION_TOLERANCE..failover * ELECTION_TOLERANCE;
+        let election = self.election.filter(|time| plausible.contains(time));
+        Some(election.unwrap_or(failover.mul_f64(DETECTION_SHARE)))
+    }
+
+    fn time_scale(&self) -> Duration {
+        let timers = self.period.max(self.detection_time());
+        timers
+            .unwrap_or(Profile::DEFAULT_TIME_SCALE)
+            .max(self.response)
+    }
+
+    /// Returns the message scale, before it is limited to the time scale.
+    fn message_scale(&self) -> Duration {
+        let timeout = self.period.unwrap_or_default() * PERIODS_PER_TIMEOUT;
+        timeout.max(Profile::DEFAULT_TIME_SCALE)
+    }
+}
+
+/// Returns the middle of `times`, or the shorter of the two in the middle.
+fn median(times: &[Duration]) -> Option<Duration> {
+    let mut sorted = times.to_vec();
+    sorted.sort_unstable();
+    sorted.get(times.len().checked_sub(1)? / 2).copied()
+}
+
+fn whole_millis(time: Duration) -> Duration {
+    Duration::new(time.as_secs(), time.subsec_millis() * 1_000_000)
+}

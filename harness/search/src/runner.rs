@@ -1,0 +1,106 @@
+//! The interface through which a search executes runs.
+
+use std::path::Path;
+
+use swelkie_analysis::check::Strictness;
+use swelkie_faults::ResolvedFaults;
+use swelkie_spec::{RunSpec, UsageError};
+use swelkie_store::report::Report;
+use swelkie_store::{RunError, Watcher};
+
+/// Plans, executes and stores the runs of a search. It is called from several threads.
+pub trait Runner: Sync {
+    /// Validates `spec`. Returns it with the options that its node implies, and its faults.
+    ///
+    /// # Errors
+    /// Returns an error if `spec` is invalid.
+    fn plan(&self, spec: &RunSpec) -> Result<(RunSpec, ResolvedFaults), UsageError>;
+
+    /// Executes `spec` under the `rules`, until it ends or `watcher` stops it.
+    ///
+    /// # Errors
+    /// Returns an error if `spec` is invalid or the harness fails.
+    fn run(
+        &self,
+        spec: &RunSpec,
+        rules: Rules,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Report, RunError>;
+
+    /// Stores a run of `spec` without executing it, and returns its report. `trial` is the report
+    /// of the same run in another store, which has [left its files](Rules::leaves_evidence) there.
+    ///
+    /// # Errors
+    /// Returns an error if `spec` is invalid or a file cannot be written.
+    fn store(&self, spec: &RunSpec, trial: &Report) -> Result<Report, RunError>;
+
+    /// Returns a suite file that fails as long as a run of `spec` does. `cause` is the key of the
+    /// failure. The paths in the file are relative to `project`.
+    fn regression_test(&self, cause: &str, spec: &RunSpec, project: &Path) -> String;
+
+    /// Returns the shell command that executes the suite in `file`.
+    fn suite_command(&self, file: &Path) -> String;
+}
+
+/// The ways in which a trial differs from the run that its specification describes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Rules {
+    /// The lowest strictness with which the run is judged.
+    pub strictness: Strictness,
+    /// See [`swelkie_engine::EngineOptions::max_events`].
+    pub max_events: Option<u64>,
+    /// `true` to wait only briefly for progress in a simulation, which would spend most of its time
+    /// on proving that a stuck cluster stays stuck. The report says if that has had an effect.
+    pub is_hasty: bool,
+    /// See [`swelkie_engine::EngineOptions::ends_at_violation`].
+    pub ends_at_violation: bool,
+    /// `true` to leave the files of an invalid run in its store, even with `--keep none`, so that the
+    /// run can be [stored](Runner::store) later.
+    pub leaves_evidence: bool,
+}
+
+/// Lets unit tests execute real runs. `swelkie` implements the trait of the ordinary build of this
+/// crate, which is a different trait to the compiler than that of the test build.
+#[cfg(test)]
+mod for_tests {
+    use swelkie::Harness;
+    use swelkie::crates::search as ordinary;
+
+    use super::{
+        Path, Report, ResolvedFaults, Rules, RunError, RunSpec, Runner, UsageError, Watcher,
+    };
+
+    impl Runner for Harness {
+        fn plan(&self, spec: &RunSpec) -> Result<(RunSpec, ResolvedFaults), UsageError> {
+            ordinary::Runner::plan(self, spec)
+        }
+
+        fn run(
+            &self,
+            spec: &RunSpec,
+            rules: Rules,
+            watcher: &mut dyn Watcher,
+        ) -> Result<Report, RunError> {
+            let rules = ordinary::Rules {
+                strictness: rules.strictness,
+                max_events: rules.max_events,
+                is_hasty: rules.is_hasty,
+                ends_at_violation: rules.ends_at_violation,
+                leaves_evidence: rules.leaves_evidence,
+            };
+            ordinary::Runner::run(self, spec, rules, watcher)
+        }
+
+        fn store(&self, spec: &RunSpec, trial: &Report) -> Result<Report, RunError> {
+            ordinary::Runner::store(self, spec, trial)
+        }
+
+        fn regression_test(&self, cause: &str, spec: &RunSpec, project: &Path) -> String {
+            ordinary::Runner::regression_test(self, cause, spec, project)
+        }
+
+        fn suite_command(&self, file: &Path) -> String {
+            ordinary::Runner::suite_command(self, file)
+        }
+    }
+}

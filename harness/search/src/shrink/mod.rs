@@ -1,0 +1,298 @@
+//! Minimizes a failing run while it keeps failing with the same cause.
+//!
+//! Shrinking repeats a list of steps, each of which tries smaller candidates and keeps one that
+//! fails. Random choices stand in its way: a run with one message fewer draws other latencies and
+//! losses, and a run with a lower rate draws other operations. Some steps therefore first write what
+//! happened into the schedule, and then remove single operations and messages from it.
+//!
+//! | module | responsibility |
+//! |---|---|
+//! | `shrinker` | the order of the steps, and delta debugging |
+//! | `reduce`, `times` | candidates with simpler faults, options and times |
+//! | `recording`, `messages` | candidates that list operations and affected messages |
+//! | `trials` | runs candidates |
+//!
+//! If the result is still large, simulated candidates are also tried with other seeds. A live
+//! candidate is always retried, because it may fail only intermittently.
+
+mod messages;
+mod recording;
+mod reduce;
+mod setup;
+mod shrinker;
+mod times;
+mod trials;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fmt, fs, io};
+
+use swelkie_protocol::text::counted;
+use swelkie_protocol::units::exact_duration;
+use swelkie_report::UnregisteredNode;
+use swelkie_spec::{InputFile, RunSpec, UsageError};
+use swelkie_store::paths::relative_to_current_dir;
+use swelkie_store::{RunError, regular_file};
+
+use super::observer::{Event, Observer};
+use super::trial::SearchOptions;
+use crate::runner::Runner;
+
+pub use setup::FailingRun;
+pub(super) use setup::Setup;
+pub(super) use trials::{Trials, shows_cause};
+
+/// The file name of the regression test, in the directory of the original run.
+const REGRESSION_TEST: &str = "regression.toml";
+
+/// The longest time for shrinking, unless the user has set a budget.
+pub(super) const MAX_SHRINKING_TIME: Duration = Duration::from_secs(300);
+
+/// The reason why a run was not shrunk.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ShrinkError {
+    /// The run in this directory has no failure.
+    #[error("cannot shrink {}: the run is not invalid", .0.display())]
+    NotInvalid(PathBuf),
+    /// The run's `faults.toml` cannot be read.
+    #[error("cannot shrink {}: cannot read faults.toml: {error}", .directory.display())]
+    UnreadableSchedule {
+        /// The directory of the run.
+        directory: PathBuf,
+        /// The error from reading the file.
+        error: io::Error,
+    },
+    /// The node of the run is not in the registry.
+    #[error(transparent)]
+    Unregistered(#[from] UnregisteredNode),
+    /// The stored specification is no longer valid, for example because its program was removed.
+    #[error("cannot shrink {}: {error}", .directory.display())]
+    InvalidSpec {
+        /// The directory of the run.
+        directory: PathBuf,
+        /// The error from planning the run.
+        error: Box<UsageError>,
+    },
+    /// The budget was exhausted before the failure occurred again.
+    #[error(
+        "cannot reproduce {cause} within the budget of {}\n\
+         help: allow time for several runs with a larger --budget",
+        exact_duration(*.budget)
+    )]
+    BudgetTooShort {
+        /// The key of the cause.
+        cause: String,
+        /// The wall-time limit.
+        budget: Duration,
+    },
+    /// No repetition of the run failed with the same cause.
+    #[error(
+        "cannot reproduce {cause} in {runs} runs\nhelp: {}",
+        if *.is_simulated {
+            "check whether the program is deterministic with `swelkie doctor audit`"
+        } else {
+            "the timing of live runs varies, so try again"
+        }
+    )]
+    NotReproduced {
+        /// The key of the cause.
+        cause: String,
+        /// The number of repetitions.
+        runs: u64,
+        /// `true` if the original run was simulated.
+        is_simulated: bool,
+    },
+    /// The observer stopped the search with this signal before the failure occurred again.
+    #[error("interrupted before a smaller run was found")]
+    Interrupted(i32),
+    /// The harness failed during shrinking, for example because the disk is full.
+    #[error("{error}")]
+    Aborted {
+        /// The failure.
+        error: RunError,
+        /// The result until then, whose regression test was written.
+        shrunk: Box<Shrunk>,
+    },
+    /// The failing run could not be repeated, or the regression test could not be written.
+    #[error(transparent)]
+    Run(#[from] RunError),
+}
+
+/// The failure of a stored run.
+#[derive(Debug)]
+pub struct StoredFailure<'a> {
+    /// The directory of the run.
+    pub directory: &'a Path,
+    /// The key of the cause that a smaller run must show.
+    pub cause: &'a str,
+    /// The specification of the run, with paths that are valid in the current directory.
+    pub spec: RunSpec,
+    /// The directory in which the user started the run.
+    pub project: PathBuf,
+}
+
+/// Minimizes a stored run, and writes the result as `regression.toml` in the run's directory.
+///
+/// # Errors
+/// Returns an error if the failure cannot be reproduced, or if the harness fails.
+pub fn shrink(
+    run: &StoredFailure,
+    runner: &dyn Runner,
+    options: &SearchOptions,
+    observer: &dyn Observer,
+) -> Result<Shrunk, ShrinkError> {
+    let setup = stored_setup(run, runner)?;
+    let is_simulated = setup.spec.sim();
+    let limit = options.limit(&setup.spec, MAX_SHRINKING_TIME);
+    let jobs = options.jobs(&setup.spec);
+    let trials = Trials::new(run.cause, runner, jobs, limit, observer);
+
+    observer.on_event(Event::Reproducing);
+    let reproduced = trials.reproduce(setup);
+    // Check for an interrupt first, because it also looks like a failure to reproduce.
+    if let Some(signal) = observer.stop() {
+        return Err(ShrinkError::Interrupted(signal));
+    }
+    let Some(original) = reproduced? else {
+        let cause = run.cause.to_owned();
+        if trials.should_stop() {
+            let budget = limit.max;
+            return Err(ShrinkError::BudgetTooShort { cause, budget });
+        }
+        return Err(ShrinkError::NotReproduced {
+            cause,
+            runs: trials.runs(),
+            is_simulated,
+        });
+    };
+
+    let file = relative_to_current_dir(run.directory).join(REGRESSION_TEST);
+    let (shrunk, error) = Shrunk::find(original, trials, file);
+    shrunk.save(&run.project, runner).map_err(RunError::from)?;
+    match error {
+        Some(error) => Err(ShrinkError::Aborted {
+            error,
+            shrunk: Box::new(shrunk),
+        }),
+        None => Ok(shrunk),
+    }
+}
+
+/// Returns the setup of a stored run, with the faults that it had, whether scheduled or random.
+fn stored_setup(run: &StoredFailure, runner: &dyn Runner) -> Result<Setup, ShrinkError> {
+    let path = run.directory.join("faults.toml");
+    let schedule = regular_file::read_to_string(&path).map_err(|error| {
+        let directory = run.directory.to_owned();
+        ShrinkError::UnreadableSchedule { directory, error }
+    })?;
+
+    let spec = RunSpec {
+        faults: Some(InputFile::from_text(path, schedule).into()),
+        nemesis: None,
+        ..run.spec.clone()
+    };
+    Setup::plan(&spec, runner).map_err(|error| ShrinkError::InvalidSpec {
+        directory: run.directory.to_owned(),
+        error: Box::new(error),
+    })
+}
+
+/// A failing run, and the smallest run found that fails with the same cause.
+///
+/// It is displayed as both sizes, such as
+/// `3 faults, 5 nodes, 413 operations → kill n1, 2 nodes, 6 operations (71 runs)`.
+#[derive(Debug)]
+pub struct Shrunk {
+    /// The key of the cause that both runs show, such as `lost/not-retried`.
+    pub cause: String,
+    /// The run that shrinking started from.
+    pub original: FailingRun,
+    /// The smallest run found.
+    pub minimized: FailingRun,
+    /// The specification of the minimized run.
+    pub spec: RunSpec,
+    /// The path of a self-contained suite file that repeats the minimized run.
+    pub regression_test: PathBuf,
+    /// `false` if shrinking stopped early, so that a smaller run may exist.
+    pub is_complete: bool,
+    /// The number of runs that shrinking needed, which is the same for any number of jobs.
+    pub runs: u64,
+}
+
+impl Shrunk {
+    /// Shrinks `original`. The file `regression_test` is not [written](Shrunk::save) yet.
+    ///
+    /// Also returns the error that stopped shrinking, if any.
+    pub(super) fn find(
+        original: FailingRun,
+        mut trials: Trials,
+        regression_test: PathBuf,
+    ) -> (Shrunk, Option<RunError>) {
+        trials.limit_cost(&original);
+        trials.is_hasty = true;
+        let mut smaller = shrinker::shrink(&trials, &original);
+        let mut is_complete = !trials.should_stop();
+        if let Some(unconfirmed) = smaller {
+            smaller = trials.confirm(unconfirmed);
+            if smaller.is_none() {
+                // The search has strayed to a run that is only slow, so it starts over patiently.
+                trials.is_hasty = false;
+                smaller = shrinker::shrink(&trials, &original);
+                is_complete = !trials.should_stop();
+            }
+        }
+
+        let minimized = smaller.unwrap_or_else(|| original.clone());
+
+        // With the short recovery of the trials, a fixed node could fail the regression test, and
+        // further shrinking could end with a run that is only late.
+        let mut spec = minimized.setup.complete_spec();
+        spec.recovery = trials.long_recovery.or(spec.recovery);
+
+        let shrunk = Shrunk {
+            cause: trials.cause.to_owned(),
+            spec,
+            regression_test,
+            original,
+            minimized,
+            is_complete,
+            runs: trials.runs(),
+        };
+        (shrunk, trials.take_error())
+    }
+
+    /// Writes the regression test. Its paths are relative to `project`, the directory in which the
+    /// user started the original run.
+    ///
+    /// An error quotes the test, which would otherwise be lost.
+    pub(super) fn save(&self, project: &Path, runner: &dyn Runner) -> io::Result<()> {
+        let text = runner.regression_test(&self.cause, &self.spec, project);
+
+        // On a full disk, writing in place would destroy the result of an earlier `shrink`.
+        let path = &self.regression_test;
+        let temporary = path.with_extension("tmp");
+        let result =
+            regular_file::write(&temporary, &text).and_then(|()| fs::rename(&temporary, path));
+        result.map_err(|error| {
+            let _ = fs::remove_file(&temporary);
+            let message = format!(
+                "cannot write {}: {error}\nhelp: to keep the smallest failing run, save this suite:\n{}",
+                path.display(),
+                text.trim_end()
+            );
+            io::Error::new(error.kind(), message)
+        })
+    }
+}
+
+impl fmt::Display for Shrunk {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let runs = counted(self.runs, "run", "runs");
+        write!(f, "{} → {} ({runs})", self.original, self.minimized)?;
+        if !self.is_complete {
+            f.write_str("; stopped early, so a smaller run may exist")?;
+        }
+        Ok(())
+    }
+}

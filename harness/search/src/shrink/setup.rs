@@ -1,0 +1,282 @@
+//! The inputs of a run in the form that shrinking edits.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use swelkie_engine::{FaultRecord, Rate};
+use swelkie_faults::{Fault, Participants, ResolvedFaults, ScheduledOperation};
+use swelkie_network::Latency;
+use swelkie_protocol::text::counted;
+use swelkie_protocol::units::exact_duration;
+use swelkie_spec::{InputFile, RunSpec, UsageError};
+use swelkie_store::report::Report;
+
+use crate::Hazard;
+use crate::runner::Runner;
+use crate::trial::Evidence;
+
+/// A specification whose faults and latency are resolved.
+#[derive(Clone)]
+pub(crate) struct Setup {
+    /// The options other than the faults and the latency.
+    pub spec: RunSpec,
+    pub faults: ResolvedFaults,
+}
+
+impl Setup {
+    /// Validates `spec`, and resolves its faults.
+    pub(crate) fn plan(spec: &RunSpec, runner: &dyn Runner) -> Result<Setup, UsageError> {
+        let (original, faults) = runner.plan(spec)?;
+        let is_generated = faults.plan.schedule.operations.is_empty();
+        let mut spec = RunSpec {
+            // Shrinking may change these, so they are always part of its result.
+            sim: Some(original.sim()),
+            time_limit: Some(original.time_limit()),
+            rate: is_generated.then(|| original.rate()),
+            // The user may have set this in the schedule, which shrinking can remove.
+            fifo: faults.plan.network.fifo.filter(|&is_fifo| is_fifo),
+            // These are now part of the resolved faults.
+            faults: None,
+            nemesis: None,
+            nemesis_interval: None,
+            latency: None,
+            latency_dist: None,
+            client_latency: None,
+            ..original.clone()
+        };
+        spec.set_nodes(original.nodes());
+        Ok(Setup { spec, faults })
+    }
+
+    /// Returns the specification of a trial.
+    ///
+    /// The trial reads the very schedule file that would be saved for the user, so a failure that
+    /// shrinking has seen is one that the file reproduces.
+    pub(crate) fn trial_spec(&self) -> RunSpec {
+        let file = InputFile::from_text("faults.toml", self.schedule());
+        RunSpec {
+            faults: Some(file.into()),
+            ..self.spec.clone()
+        }
+    }
+
+    /// Returns the faults and latency as a schedule file.
+    pub(super) fn schedule(&self) -> String {
+        self.faults.to_toml("", |_| None)
+    }
+
+    /// Returns the specification, with a schedule if it needs one.
+    pub(super) fn complete_spec(&self) -> RunSpec {
+        if self.needs_schedule() {
+            self.trial_spec()
+        } else {
+            self.spec.clone()
+        }
+    }
+
+    pub(super) fn scheduled_faults(&self) -> &[Fault] {
+        &self.faults.plan.schedule.faults
+    }
+
+    pub(super) fn scheduled_faults_mut(&mut self) -> &mut Vec<Fault> {
+        &mut self.faults.plan.schedule.faults
+    }
+
+    pub(super) fn fault_names(&self) -> BTreeSet<String> {
+        let faults = self.scheduled_faults().iter();
+        faults.map(|fault| fault.name.clone()).collect()
+    }
+
+    /// Returns the listed operations. If there are none, the workload generates them.
+    pub(super) fn operations(&self) -> &[ScheduledOperation] {
+        &self.faults.plan.schedule.operations
+    }
+
+    /// Returns the setup in which the clients invoke exactly these `operations`.
+    pub(super) fn with_operations(&self, operations: Vec<ScheduledOperation>) -> Setup {
+        let mut setup = self.clone();
+        // An empty list would leave the choice to the generator.
+        setup.spec.rate = operations.is_empty().then_some(Rate::PerSecond(0.0));
+        setup.faults.plan.schedule.operations = operations;
+        setup
+    }
+
+    /// Returns the latency between nodes.
+    pub(super) fn latency(&self) -> Latency {
+        self.faults.plan.network.latency.unwrap_or(Latency::ZERO)
+    }
+
+    pub(super) fn has_latency(&self) -> bool {
+        let network = &self.faults.plan.network;
+        nonzero_mean(network.latency).is_some() || nonzero_mean(network.client_latency).is_some()
+    }
+
+    /// Returns `true` if the setup has any faults, listed operations or latency.
+    fn needs_schedule(&self) -> bool {
+        !self.scheduled_faults().is_empty()
+            || !self.faults.plan.network.permanent.is_empty()
+            || !self.operations().is_empty()
+            || self.has_latency()
+    }
+
+    /// Returns the setup with other nodes or a shorter time limit, as set in `spec`, and with its
+    /// faults adapted to them.
+    pub(super) fn restricted_to(&self, spec: RunSpec) -> Setup {
+        let cluster = Participants {
+            nodes: spec
+                .nodes()
+                .iter()
+                .map(|name| name.as_str().into())
+                .collect(),
+            services: self.faults.cluster.services.clone(),
+            time_limit: spec.time_limit(),
+        };
+        let plan = self.faults.plan.restrict(&self.faults.cluster, &cluster);
+        let restricted = Setup {
+            spec,
+            faults: ResolvedFaults { plan, cluster },
+        };
+
+        if restricted.operations().is_empty() && !self.operations().is_empty() {
+            return restricted.with_operations(Vec::new());
+        }
+        restricted
+    }
+}
+
+fn nonzero_mean(latency: Option<Latency>) -> Option<Duration> {
+    latency
+        .map(|latency| latency.mean)
+        .filter(|mean| !mean.is_zero())
+}
+
+/// A run that failed.
+///
+/// It is displayed as its size, such as `7 faults, 5 nodes, 200 operations, 10ms latency`.
+#[derive(Clone)]
+pub struct FailingRun {
+    pub(crate) setup: Setup,
+    /// The report of the run, which is not stored.
+    pub report: Report,
+    /// The run that has confirmed the failure: this one, or the same with a longer wait.
+    pub(crate) evidence: Option<Arc<Evidence>>,
+}
+
+impl FailingRun {
+    /// Returns the setup without the faults of `hazard`, or `None` if it has no such fault.
+    pub(crate) fn without(&self, hazard: Hazard) -> Option<Setup> {
+        let all = self.setup.scheduled_faults();
+        let mut kept = all.to_vec();
+        kept.retain(|fault| !hazard.includes(fault, &self.setup.spec, &self.setup.faults.cluster));
+        (kept.len() < all.len()).then(|| self.with_faults(kept))
+    }
+
+    /// Returns the setup with only some of its `faults`.
+    ///
+    /// A fault whose predecessor is missing waits for the time at which the predecessor ended in
+    /// this run. A fault that targets the nodes of a missing fault is removed.
+    pub(super) fn with_faults(&self, mut faults: Vec<Fault>) -> Setup {
+        let kept: BTreeSet<String> = faults.iter().map(|fault| fault.name.clone()).collect();
+        for fault in &mut faults {
+            if let Some(predecessor) = &fault.reactive.after
+                && !kept.contains(predecessor)
+                && let Some(end) = self.end_of(predecessor)
+            {
+                fault.reactive.after = None;
+                fault.at += end;
+            }
+
+            // Without the other faults, an operator would draw another request.
+            let mut records = self.records(fault);
+            if let (Some(record), None) = (records.next(), records.last())
+                && let Some(request) = record.scope.request.clone()
+            {
+                fault.set_request(request, &self.setup.faults.cluster);
+            }
+        }
+
+        let mut reduced = self.setup.clone();
+        reduced.faults.plan.schedule.faults = faults;
+        reduced.faults.plan.schedule.remove_orphans();
+        reduced
+    }
+
+    /// Returns the records of the activations of `fault`.
+    ///
+    /// The run has sorted its schedule again, so the indices in its records may differ.
+    pub(super) fn records<'a>(&'a self, fault: &'a Fault) -> impl Iterator<Item = &'a FaultRecord> {
+        let records = self.report.faults.iter();
+        records.filter(|record| record.scheduled_name() == fault.name)
+    }
+
+    /// Returns the number of operations, including the final reads.
+    pub(super) fn operation_count(&self) -> u64 {
+        let count = self.report.metrics.get("ops.count");
+        count.map_or(0, |count| count.as_f64() as u64)
+    }
+
+    /// Returns the time after the start of operations at which `fault` first started.
+    pub(super) fn start_of(&self, fault: &Fault) -> Option<Duration> {
+        let start = self
+            .records(fault)
+            .filter_map(|record| record.start)
+            .min()?;
+        Some(start - self.report.milestones.zero?)
+    }
+
+    /// Returns the time after the start of operations at which the named fault last ended.
+    fn end_of(&self, name: &str) -> Option<Duration> {
+        let faults = self.setup.scheduled_faults();
+        let fault = faults.iter().find(|fault| fault.name == name)?;
+        let end = self.records(fault).filter_map(|record| record.end).max()?;
+        Some(end - self.report.milestones.zero?)
+    }
+}
+
+impl fmt::Debug for FailingRun {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(f, "FailingRun({self})")
+    }
+}
+
+impl fmt::Display for FailingRun {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self.setup.scheduled_faults() {
+            [] => f.write_str("no faults")?,
+            [fault] => {
+                f.write_str(&fault.summary)?;
+                if let Some(duration) = fault.duration {
+                    write!(f, " for {}", exact_duration(duration))?;
+                }
+                if let Some(count) = fault
+                    .reactive
+                    .filter
+                    .as_ref()
+                    .and_then(|filter| filter.count)
+                {
+                    write!(f, " for {}", counted(count, "message", "messages"))?;
+                }
+            }
+            faults => write!(f, "{} faults", faults.len())?,
+        }
+
+        let nodes = self.setup.faults.cluster.nodes.len() as u64;
+        let operations = self.operation_count();
+        write!(f, ", {}", counted(nodes, "node", "nodes"))?;
+        write!(f, ", {}", counted(operations, "operation", "operations"))?;
+
+        let network = &self.setup.faults.plan.network;
+        if let Some(mean) = nonzero_mean(network.latency) {
+            write!(f, ", {} latency", exact_duration(mean))?;
+        }
+        if let Some(mean) = nonzero_mean(network.client_latency) {
+            write!(f, ", {} client latency", exact_duration(mean))?;
+        }
+        for fault in &network.permanent {
+            write!(f, ", {}", fault.summary)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,469 @@
+//! Runs the candidates of shrinking, in parallel and within a budget.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use swelkie_checkers::stats;
+use swelkie_protocol::{Seed, Time};
+use swelkie_store::report::Report;
+use swelkie_store::{RunError, Watcher};
+
+use super::messages::is_drawn;
+use super::recording::Recording;
+use super::setup::{FailingRun, Setup};
+use crate::hunt::is_safety_violation;
+use crate::observer::{Event, Observer, StopWatcher};
+use crate::runner::{Rules, Runner};
+use crate::trial::lock;
+use crate::trial::{Evidence, GRACE, Limit, run_for_evidence, run_parallel};
+
+/// The number of attempts at a candidate whose failure may depend on luck.
+pub(super) const ATTEMPTS: u64 = 3;
+
+/// The factor by which a candidate may have more events than the original run.
+const MAX_EVENT_GROWTH: u64 = 3;
+/// The number of events that any candidate may have.
+const MIN_EVENT_LIMIT: u64 = 50_000;
+/// The factor by which those limits grow when a candidate is confirmed with a longer wait.
+const MAX_RERUN_GROWTH: u64 = 10;
+
+/// The runs of one search for a smaller run that fails with a given cause.
+///
+/// Nothing that they return depends on the number of jobs. Parallel jobs only try later candidates
+/// in advance, and those attempts are forgotten if an earlier candidate fails.
+pub(crate) struct Trials<'a> {
+    /// The key of the cause that every candidate must show.
+    pub cause: &'a str,
+    /// A longer recovery time with which the result must also fail.
+    pub long_recovery: Option<Duration>,
+    /// `true` while candidates wait only briefly, so that the result must be [confirmed](Trials::confirm).
+    pub(super) is_hasty: bool,
+    /// The number of events after which a candidate is rejected.
+    max_events: Option<u64>,
+    /// `true` if the cause is a violation of safety, which needs no wait for recovery.
+    ends_at_violation: bool,
+    /// The part of the limit that is left for the confirmation of the result.
+    reserve: Duration,
+    runner: &'a dyn Runner,
+    jobs: usize,
+    /// The limit on the time without progress. Its maximum also applies to the whole search.
+    limit: Limit,
+    observer: &'a dyn Observer,
+    start: Instant,
+    stall: Mutex<Stall>,
+    runs: AtomicU64,
+    /// The simulated candidates that missed their goal.
+    rejected: Mutex<BTreeSet<SetupKey>>,
+    latest_recording: Mutex<Option<(SetupKey, Arc<Recording>)>>,
+    /// The first failure of the harness or the machine, which stops the search.
+    error: Mutex<Option<RunError>>,
+}
+
+/// The period since a candidate last failed.
+struct Stall {
+    start: Instant,
+    runs: u64,
+    /// `true` once the period has reached the limit. A run that was under way does not change that.
+    is_final: bool,
+}
+
+/// A form of a setup that can be compared.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SetupKey {
+    options: String,
+    schedule: String,
+}
+
+impl SetupKey {
+    fn new(setup: &Setup) -> SetupKey {
+        SetupKey {
+            options: serde_json::to_string(&setup.spec).expect("a specification serializes"),
+            schedule: setup.schedule(),
+        }
+    }
+}
+
+/// What a candidate must do to replace the current run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Goal {
+    Fail,
+    /// Fail, and also [exercise the workload](exercises_workload).
+    FailAndExercise,
+    /// Fail before the final heal. Nodes without clients would otherwise go on to fail during
+    /// recovery, where faults on single messages cannot replace a random network.
+    FailBeforeHeal,
+}
+
+impl Goal {
+    /// Returns the goal that keeps a run as useful for a regression test as `current` is.
+    pub(super) fn after(current: &FailingRun) -> Goal {
+        let setup = &current.setup;
+        let is_network_random =
+            is_drawn(setup.latency()) || !setup.faults.plan.network.permanent.is_empty();
+        if exercises_workload(&current.report) {
+            Goal::FailAndExercise
+        } else if !setup.spec.has_workload()
+            && is_network_random
+            && fails_before_heal(&current.report)
+        {
+            Goal::FailBeforeHeal
+        } else {
+            Goal::Fail
+        }
+    }
+}
+
+/// The result of one attempt at a candidate.
+enum Attempt {
+    Failed(Box<FailingRun>),
+    Rejected(SetupKey),
+    /// The candidate is invalid or was rejected before, or the search has stopped.
+    NotRun,
+}
+
+impl<'a> Trials<'a> {
+    /// Prepares for `jobs` parallel runs, and starts the clock of the `limit`.
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    pub(crate) fn new(
+        cause: &'a str,
+        runner: &'a dyn Runner,
+        jobs: usize,
+        limit: Limit,
+        observer: &'a dyn Observer,
+    ) -> Trials<'a> {
+        Trials {
+            cause,
+            long_recovery: None,
+            is_hasty: false,
+            max_events: None,
+            ends_at_violation: false,
+            reserve: Duration::ZERO,
+            runner,
+            jobs,
+            limit,
+            observer,
+            start: Instant::now(),
+            stall: Mutex::new(Stall {
+                start: Instant::now(),
+                runs: 0,
+                is_final: false,
+            }),
+            runs: AtomicU64::new(0),
+            rejected: Mutex::default(),
+            latest_recording: Mutex::default(),
+            error: Mutex::default(),
+        }
+    }
+
+    /// Returns the number of runs so far, without the forgotten attempts of parallel jobs.
+    pub(super) fn runs(&self) -> u64 {
+        self.runs.load(Ordering::Relaxed)
+    }
+
+    /// Returns `true` if the search was canceled, has had an error, or has reached its limit.
+    pub(super) fn should_stop(&self) -> bool {
+        self.observer.stop().is_some()
+            || lock(&self.error).is_some()
+            || self.start.elapsed() + self.reserve >= self.limit.max
+            || self.has_stalled()
+    }
+
+    fn has_stalled(&self) -> bool {
+        let mut stall = lock(&self.stall);
+        stall.is_final |= self.limit.is_reached(stall.start.elapsed(), stall.runs);
+        stall.is_final
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
+    fn record_progress(&self) {
+        let mut stall = lock(&self.stall);
+        stall.start = Instant::now();
+        stall.runs = 0;
+    }
+
+    /// Removes and returns the error that has stopped the search, if any.
+    pub(super) fn take_error(&self) -> Option<RunError> {
+        lock(&self.error).take()
+    }
+
+    /// Returns the value of a run's `result`. A failure of the harness stops the search.
+    fn accept<T>(&self, result: Result<T, RunError>) -> Option<T> {
+        match result {
+            Ok(value) => Some(value),
+            // A candidate may be invalid, for example if an option names a removed node.
+            Err(RunError::Usage(_)) => None,
+            Err(error @ RunError::Failed(_)) => {
+                lock(&self.error).get_or_insert(error);
+                None
+            }
+        }
+    }
+
+    /// Rejects the candidates that cost much more than `original`. Without latency, for example, an
+    /// endless exchange of messages would use up the whole budget.
+    pub(super) fn limit_cost(&mut self, original: &FailingRun) {
+        let limit = MAX_EVENT_GROWTH * original.report.run.events.total;
+        self.max_events = original
+            .setup
+            .spec
+            .sim()
+            .then_some(limit.max(MIN_EVENT_LIMIT));
+        self.ends_at_violation = is_safety_violation(&original.report, self.cause);
+
+        // Confirming a smaller run takes at most about as long as confirming the original did.
+        if let Some(evidence) = &original.evidence {
+            let time = Duration::from_secs_f64(evidence.report.run.wall_s);
+            self.reserve = time.min(self.limit.max / 2);
+        }
+    }
+
+    fn rules(&self) -> Rules {
+        Rules {
+            max_events: self.max_events,
+            is_hasty: self.is_hasty,
+            ends_at_violation: self.ends_at_violation,
+            ..Rules::default()
+        }
+    }
+
+    /// Returns the result of a hasty search, or `None` if more time lets its cluster recover.
+    ///
+    /// All of the search would be lost with this run, so it may outlast the limit or an interrupt
+    /// by the [`GRACE`].
+    pub(super) fn confirm(&self, mut failing: FailingRun) -> Option<FailingRun> {
+        if !failing.report.run.was_hasty && self.long_recovery.is_none() {
+            return Some(failing);
+        }
+
+        let mut limit = self.limit.max;
+        let mut watcher = StopWatcher(|| {
+            let elapsed = self.start.elapsed();
+            if self.observer.stop().is_some() {
+                limit = limit.min(elapsed);
+            }
+            (elapsed.saturating_sub(limit) >= GRACE).then_some(libc::SIGTERM)
+        });
+        let evidence = self.run_patiently(&failing.setup, &mut watcher)?;
+        if self.long_recovery.is_none() {
+            failing.report = evidence.report.clone();
+        }
+        failing.evidence = Some(evidence);
+        Some(failing)
+    }
+
+    /// Executes `setup` with all the time to recover. Returns the run if it shows the cause.
+    fn run_patiently(&self, setup: &Setup, watcher: &mut dyn Watcher) -> Option<Arc<Evidence>> {
+        let mut spec = setup.complete_spec();
+        spec.recovery = self.long_recovery.or(spec.recovery);
+        let rules = Rules {
+            max_events: self.max_events.map(|limit| limit * MAX_RERUN_GROWTH),
+            is_hasty: false,
+            ..self.rules()
+        };
+
+        let (report, evidence) =
+            self.accept(run_for_evidence(spec, rules, self.runner, watcher))?;
+        let is_complete = report.run.events.exceeded_limit.is_none();
+        evidence.filter(|_| is_complete && shows_cause(&report, self.cause))
+    }
+
+    /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
+    ///
+    /// Returns `None` if no attempt fails with the same cause.
+    pub(super) fn reproduce(&self, setup: Setup) -> Result<Option<FailingRun>, RunError> {
+        if !setup.spec.sim() {
+            let mut simulated = setup.clone();
+            simulated.spec.sim = Some(true);
+            let found = self.first_failing(&[simulated], Goal::Fail, ATTEMPTS);
+            // The machine may only forbid tracing. Any other problem recurs in the next run.
+            self.take_error();
+            if let Some((_, failing)) = found {
+                return Ok(Some(failing));
+            }
+        }
+
+        // `first_failing` skips an invalid specification, so run once directly to report that.
+        self.count_run();
+        let spec = setup.trial_spec();
+        let (report, evidence) =
+            run_for_evidence(spec, self.rules(), self.runner, &mut self.watcher())?;
+        if shows_cause(&report, self.cause) {
+            return Ok(Some(FailingRun {
+                setup,
+                report,
+                evidence,
+            }));
+        }
+        let retried = self.first_failing(&[setup], Goal::Fail, ATTEMPTS);
+        match self.take_error() {
+            Some(error) => Err(error),
+            None => Ok(retried.map(|(_, failing)| failing)),
+        }
+    }
+
+    /// Returns the messages and operations of `failing`, for which the run is repeated.
+    ///
+    /// Returns `None` for a live run, which would not repeat itself.
+    pub(super) fn record(&self, failing: &FailingRun) -> Option<Arc<Recording>> {
+        if !failing.setup.spec.sim() || self.should_stop() {
+            return None;
+        }
+        let key = SetupKey::new(&failing.setup);
+        let mut latest = lock(&self.latest_recording);
+        if let Some((recorded, recording)) = &*latest
+            && *recorded == key
+        {
+            return Some(Arc::clone(recording));
+        }
+
+        self.count_run();
+        let rules = Rules {
+            is_hasty: true,
+            ..self.rules()
+        };
+        let recording = Recording::of(&failing.setup, rules, self.runner, &mut self.watcher());
+        let recording = Arc::new(self.accept(recording)?);
+        *latest = Some((key, Arc::clone(&recording)));
+        Some(recording)
+    }
+
+    /// Returns the first of `candidates` that meets the `goal` within that many `attempts`, with
+    /// its index. Each candidate is tried once before any is tried again.
+    pub(super) fn first_failing(
+        &self,
+        candidates: &[Setup],
+        goal: Goal,
+        attempts: u64,
+    ) -> Option<(usize, FailingRun)> {
+        let count = candidates.len();
+        let total = count * attempts as usize;
+
+        let results = Mutex::new(BTreeMap::new());
+        run_parallel(self.jobs.min(total), &|position| {
+            if position >= total {
+                return false;
+            }
+            let setup = setup_for_attempt(&candidates[position % count], position / count);
+            let attempt = self.attempt(&setup, goal);
+
+            // Attempts start in order, so any further one would come after this failure.
+            let mut results = lock(&results);
+            results.insert(position, attempt);
+            !results
+                .values()
+                .any(|result| matches!(result, Attempt::Failed(_)))
+        });
+
+        let results = std::mem::take(&mut *lock(&results));
+        for (position, attempt) in results {
+            match attempt {
+                Attempt::Failed(failing) => {
+                    self.count_run();
+                    self.record_progress();
+                    self.observer.on_event(Event::Shrinking {
+                        runs: self.runs(),
+                        size: &failing,
+                    });
+                    return Some((position % count, *failing));
+                }
+                Attempt::Rejected(key) => {
+                    self.count_run();
+                    lock(&self.rejected).insert(key);
+                }
+                Attempt::NotRun => {}
+            }
+        }
+        None
+    }
+
+    fn attempt(&self, setup: &Setup, goal: Goal) -> Attempt {
+        // A live run may have another result each time.
+        let key = SetupKey::new(setup);
+        let is_known = setup.spec.sim() && lock(&self.rejected).contains(&key);
+        if is_known || self.should_stop() {
+            return Attempt::NotRun;
+        }
+
+        let spec = setup.complete_spec();
+        let result = run_for_evidence(spec.clone(), self.rules(), self.runner, &mut self.watcher());
+        let Some((report, mut evidence)) = self.accept(result) else {
+            return Attempt::NotRun;
+        };
+        // A canceled run may already show the cause, but its report describes only a part of it.
+        if report.exit_status.is_interrupted() {
+            return Attempt::NotRun;
+        }
+
+        let is_useful = match goal {
+            Goal::Fail => true,
+            Goal::FailAndExercise => exercises_workload(&report),
+            Goal::FailBeforeHeal => fails_before_heal(&report),
+        };
+        let is_complete = report.run.events.exceeded_limit.is_none();
+        if !(is_complete && is_useful && shows_cause(&report, self.cause)) {
+            return Attempt::Rejected(key);
+        }
+        if !self.is_hasty && self.long_recovery.is_some() {
+            evidence = self.run_patiently(setup, &mut self.watcher());
+            if evidence.is_none() {
+                return Attempt::Rejected(key);
+            }
+        }
+
+        // Planning sorts the edited faults, and describes them anew.
+        let Ok(setup) = Setup::plan(&spec, self.runner) else {
+            return Attempt::NotRun;
+        };
+        Attempt::Failed(Box::new(FailingRun {
+            setup,
+            report,
+            evidence,
+        }))
+    }
+
+    fn count_run(&self) {
+        self.runs.fetch_add(1, Ordering::Relaxed);
+        lock(&self.stall).runs += 1;
+    }
+
+    fn watcher(&self) -> impl Watcher {
+        StopWatcher(|| self.should_stop().then_some(libc::SIGTERM))
+    }
+}
+
+/// Returns the setup for attempt number `attempt` (from 0) at `candidate`. A simulation repeats
+/// itself, so each of its attempts has another seed.
+fn setup_for_attempt(candidate: &Setup, attempt: usize) -> Setup {
+    let mut setup = candidate.clone();
+    if setup.spec.sim() {
+        setup.spec.seed = Some(Seed(setup.spec.seed().0.wrapping_add(attempt as u64)));
+    }
+    setup
+}
+
+/// Returns `true` if a run is invalid, and has the cause with this `key`.
+pub(crate) fn shows_cause(report: &Report, key: &str) -> bool {
+    report.invalidating_causes().any(|cause| cause.matches(key))
+}
+
+fn fails_before_heal(report: &Report) -> bool {
+    let healed = report.milestones.healed.unwrap_or(Time::MAX);
+    let mut times = report.anomalies.iter().filter_map(|anomaly| anomaly.time);
+    times.any(|time| time <= healed.nanos())
+}
+
+/// Returns `true` if so many operations succeeded that the run would probably be valid, rather than
+/// undecided, once the node is fixed.
+///
+/// Every kind of operation must have succeeded either always or at least twice. A rejected
+/// precondition counts as a success, as it does for the verdict.
+fn exercises_workload(report: &Report) -> bool {
+    let functions = stats::function_counts(&report.metrics);
+    let has_success = functions.iter().any(|counts| counts.ok > 0);
+    has_success
+        && functions
+            .iter()
+            .all(|counts| counts.ok + counts.rejected >= counts.invoked.min(2))
+}

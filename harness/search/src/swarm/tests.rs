@@ -1,0 +1,601 @@
+use std::collections::BTreeSet;
+
+use itertools::Itertools as _;
+use swelkie::Plan;
+use swelkie_faults::format::NameList;
+use swelkie_faults::{Action, ProcessFault};
+
+use super::*;
+use crate::profile::{Cost, MessageRole};
+
+fn program(workload: &str) -> swelkie_spec::RunSpecBuilder {
+    RunSpec::builder(workload).bin("/bin/cat").sim(true)
+}
+
+fn profile(millis: u64) -> Profile {
+    Profile {
+        time_scale: Duration::from_millis(millis),
+        message_scale: Duration::from_millis(millis),
+        has_failover: true,
+        roles: [
+            ("vote".into(), MessageRole::Response),
+            ("append".into(), MessageRole::Request),
+        ]
+        .into(),
+        peer_messages: [("vote".into(), 2), ("append".into(), 400)].into(),
+        replies: [("write_ok".into(), 30)].into(),
+        has_peer_traffic: true,
+        ..Profile::default()
+    }
+}
+
+/// Plans the swarm runs of the first `seeds` seeds, for a node with a time scale of `millis`.
+fn plans_of(given: &RunSpec, millis: u64, seeds: u64) -> Vec<Plan> {
+    let profile = &profile(millis);
+    let swarm = Swarm { given, profile };
+    (0..seeds)
+        .map(|seed| swarm.draw(Stage::Swarm, seed).spec)
+        .map(|spec| Plan::new(&spec).unwrap_or_else(|error| panic!("{error}\n{spec:?}")))
+        .collect()
+}
+
+fn plans(millis: u64, seeds: u64) -> Vec<Plan> {
+    plans_of(&program("lin-kv").build(), millis, seeds)
+}
+
+fn kinds(plan: &Plan) -> BTreeSet<FaultKind> {
+    let faults = plan.schedule().faults.iter();
+    faults.map(|fault| fault.scope.action).collect()
+}
+
+fn count(plans: &[Plan], predicate: fn(&Plan) -> bool) -> usize {
+    plans.iter().filter(|plan| predicate(plan)).count()
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn seed_determines_the_run() {
+    for (first, second) in plans(200, 20).iter().zip(plans(200, 20)) {
+        assert_eq!(first.spec(), second.spec());
+        assert_eq!(first.schedule_toml(), second.schedule_toml());
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn some_runs_of_a_queue_dequeue_only_in_the_drain() {
+    let plans = plans_of(&program("queue").build(), 200, 20);
+    let drain_only = count(&plans, |plan| plan.spec().drain_only == Some(true));
+    assert!((1..20).contains(&drain_only), "{drain_only}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn runs_vary_and_cover_every_kind() {
+    let plans = plans(200, 150);
+    let subsets: BTreeSet<_> = plans.iter().map(kinds).collect();
+    assert!(subsets.len() > 50, "{subsets:?}");
+    let covered: BTreeSet<_> = subsets.iter().flatten().collect();
+    assert_eq!(
+        covered.len(),
+        FaultKind::ALL
+            .into_iter()
+            .filter(
+                |kind| !is_opt_in(*kind) && !matches!(kind, FaultKind::Reset | FaultKind::Operator)
+            )
+            .count(),
+        "{covered:?}"
+    );
+
+    assert!((110..150).contains(&count(&plans, |plan| plan.spec().nodes().len() == 3)));
+    assert!((1..40).contains(&count(&plans, |plan| plan.spec().explore())));
+    let react_to_votes = count(&plans, |plan| plan.schedule_toml().contains("\"vote\""));
+    assert!((40..100).contains(&react_to_votes), "{react_to_votes}");
+
+    let faults = plans.iter().flat_map(|plan| &plan.schedule().faults);
+    assert!(faults.filter_map(|fault| fault.duration).max() > Some(Duration::from_secs(15)));
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn runs_stay_within_what_nodes_may_assume() {
+    for plan in plans(200, 150) {
+        let spec = plan.spec();
+        assert!(spec.latency().mean <= Duration::from_millis(25));
+        assert!(spec.recovery().timeout > 2 * spec.time_limit());
+        assert!(spec.wipe.is_none() && !plan.schedule_toml().contains("wipe"));
+
+        let mut total_drift = 0.0;
+        for fault in &plan.schedule().faults {
+            let reactive = &fault.reactive;
+            assert!(reactive.optional || reactive.on.is_none(), "{fault:?}");
+            if let Action::Process { fault, .. } = &fault.action
+                && let ProcessFault::Clock { drift, .. } = fault
+            {
+                total_drift += drift.abs() * reactive.times() as f64;
+            }
+        }
+        assert!(total_drift <= 0.05, "{}", plan.schedule_toml());
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn times_follow_the_time_scale() {
+    for (fast, slow) in plans(200, 20).iter().zip(plans(2000, 20)) {
+        let ratio = slow
+            .spec()
+            .time_limit()
+            .div_duration_f64(fast.spec().time_limit());
+        assert!((9.9..10.1).contains(&ratio), "{ratio}");
+        assert_eq!(slow.schedule().faults.len(), fast.schedule().faults.len());
+        assert!(slow.spec().rpc_timeout >= Some(Duration::from_secs(10)));
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn given_options_are_kept() {
+    let allowed = [FaultKind::Pause, FaultKind::Hold];
+    let time_limit = Duration::from_secs(7);
+    let mut given = program("lin-kv")
+        .time_limit(time_limit)
+        .rate(3.0)
+        .nemesis(allowed)
+        .build();
+    given.set_nodes(["a", "b", "c", "d"].map(String::from).to_vec());
+
+    for plan in plans_of(&given, 200, 30) {
+        let spec = plan.spec();
+        assert_eq!(spec.nodes(), ["a", "b", "c", "d"]);
+        assert_eq!(spec.time_limit(), time_limit);
+        assert_eq!(spec.rate(), Rate::PerSecond(3.0));
+        assert!(kinds(&plan).is_subset(&allowed.into()));
+        assert!(!plan.schedule().faults.is_empty());
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn every_draw_can_be_planned() {
+    for given in [
+        RunSpec::builder("broadcast").builtin("flood").sim(true),
+        program("broadcast").node_count(1),
+        program("kafka").node_count(2),
+        program("echo").time_limit(Duration::ZERO).rate(0.0),
+        program("lin-kv").nemesis(FaultKind::ALL),
+    ] {
+        plans_of(&given.build(), 50, 100);
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn operators_need_actions_and_client_resets_need_adapters() {
+    assert_eq!(
+        count(&plans(200, 40), |plan| kinds(plan)
+            .contains(&FaultKind::Operator)
+            || kinds(plan).contains(&FaultKind::Reset)),
+        0
+    );
+
+    let profile = &Profile {
+        actions: ["add-node", "remove-node"]
+            .map(|name| swelkie_faults::Request::named(name).unwrap())
+            .to_vec(),
+        ..profile(200)
+    };
+    for node_count in [None, Some(1), Some(3)] {
+        let given = &RunSpec {
+            server: Some(vec![swelkie_spec::NodePath::new("/bin/cat")]),
+            node_count,
+            ..program("lin-kv").build()
+        };
+        let plans: Vec<Plan> = (0..40)
+            .map(|seed| Plan::new(&Swarm { given, profile }.draw(Stage::Swarm, seed).spec).unwrap())
+            .collect();
+
+        assert!(count(&plans, |plan| kinds(plan).contains(&FaultKind::Operator)) > 0);
+        assert!(count(&plans, |plan| kinds(plan).contains(&FaultKind::Reset)) > 0);
+        assert_eq!(
+            count(&plans, |plan| plan.spec().spares.is_some()) > 0,
+            node_count != Some(1)
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn links_between_roles_are_cut_during_calls() {
+    let mut given = program("lin-kv").build();
+    given.set_nodes(["db", "web1", "web2"].map(String::from).to_vec());
+    let cuts_a_call = |plan: &Plan| {
+        let schedule = plan.schedule_toml();
+        schedule.contains(r#"between = [["web1", "web2"], ["db"]]"#)
+            && schedule.contains("delivered")
+    };
+    assert_eq!(count(&plans_of(&given, 200, 40), cuts_a_call), 0);
+
+    given.frontends = Some(vec!["web1".into(), "web2".into()]);
+    assert!(count(&plans_of(&given, 200, 40), cuts_a_call) > 2);
+}
+
+#[test]
+fn resets_need_connections() {
+    let given = &program("lin-kv").build();
+    for (has_connections, expected) in [(false, 0..1), (true, 20..50)] {
+        let profile = &Profile {
+            has_connections,
+            ..profile(200)
+        };
+        let draws = (0..100).map(|seed| Swarm { given, profile }.draw(Stage::Swarm, seed));
+        let resets = draws.filter(|draw| draw.kinds.contains(&FaultKind::Reset));
+        assert!(expected.contains(&resets.count()));
+    }
+}
+
+#[test]
+fn many_runs_combine_partitions_with_heavy_plain_loss() {
+    let given = &program("lin-kv").build();
+    let profile = &profile(200);
+    let draws = (0..1000).map(|seed| Swarm { given, profile }.draw(Stage::Swarm, seed));
+    let lossy = draws.filter(|draw| {
+        draw.kinds.contains(&FaultKind::Partition)
+            && fault_tables(draw).iter().any(|fault| {
+                *fault.kind.get_ref() == FaultKind::Loss
+                    && fault.pattern.is_none()
+                    && fault
+                        .probability
+                        .is_some_and(|probability| probability.0 >= 0.2)
+            })
+    });
+    let count = lossy.count();
+    assert!(count > 40, "{count}");
+}
+
+#[test]
+fn fifo_rules_out_duplication_and_reordering() {
+    let given = &program("lin-kv").fifo().build();
+    let profile = &profile(200);
+    for seed in 0..50 {
+        let draw = Swarm { given, profile }.draw(Stage::Swarm, seed);
+        assert!(draw.spec.fifo());
+        assert!(!draw.kinds.contains(&FaultKind::Duplicate));
+        assert!(!draw.kinds.contains(&FaultKind::Reorder));
+    }
+}
+
+#[test]
+fn services_get_faults_only_if_they_are_used_and_the_kinds_allow_it() {
+    let builtin = || RunSpec::builder("lin-kv").builtin("lin-kv-proxy").sim(true);
+    for (given, services, is_expected) in [
+        (builtin(), vec!["lin-kv"], true),
+        (builtin().node_count(1), vec!["lin-kv", "lin-tso"], true),
+        (builtin().nemesis([FaultKind::Loss]), vec!["lin-kv"], true),
+        (
+            builtin().nemesis([FaultKind::Partition]),
+            vec!["lin-kv"],
+            false,
+        ),
+        (builtin(), vec![], false),
+    ] {
+        let given = &given.build();
+        let profile = &Profile {
+            services: services.into_iter().map(String::from).collect(),
+            ..profile(200)
+        };
+
+        let mut count = 0;
+        for seed in 0..20 {
+            let draw = Swarm { given, profile }.draw(Stage::Swarm, seed);
+            let schedule = Plan::new(&draw.spec).unwrap().schedule_toml();
+            assert_eq!(
+                schedule.contains("\"lin-kv\""),
+                draw.has_service_fault,
+                "{schedule}"
+            );
+            count += usize::from(draw.has_service_fault);
+        }
+        assert_eq!(count > 0, is_expected, "{given:?}");
+        assert!(count < 20);
+    }
+}
+
+/// Draws the swarm runs of the first 200 seeds, without planning them.
+fn specs(given: &RunSpec, profile: &Profile) -> Vec<RunSpec> {
+    let swarm = Swarm { given, profile };
+    let draws = (0..200).map(|seed| swarm.draw(Stage::Swarm, seed));
+    draws.map(|draw| draw.spec).collect()
+}
+
+fn operations_in(spec: &RunSpec, time: Duration) -> f64 {
+    let Rate::PerSecond(rate) = spec.rate() else {
+        panic!("a drawn rate is finite");
+    };
+    rate * time.as_secs_f64()
+}
+
+#[test]
+fn some_runs_contend_for_one_key_and_a_few_are_large() {
+    let profile = Profile {
+        has_failover: false,
+        ..profile(200)
+    };
+    let swarm = Swarm {
+        given: &program("lin-kv").build(),
+        profile: &profile,
+    };
+    // Both kinds of run are too rare to estimate their shares from a few hundred draws.
+    let specs: Vec<RunSpec> = (0..2000)
+        .map(|seed| swarm.draw(Stage::Swarm, seed).spec)
+        .collect();
+
+    let contended = specs.iter().filter(|spec| {
+        let has_one_key = spec.clients() < 4 * spec.nodes().len();
+        has_one_key && operations_in(spec, spec.latency().mean) > 0.5
+    });
+    assert!(contended.count() >= 60);
+
+    let large = specs
+        .iter()
+        .filter(|spec| operations_in(spec, spec.time_limit()) > 1000.0);
+    assert!((10..=190).contains(&large.count()));
+}
+
+#[test]
+fn thirty_seeds_cover_every_size_of_cluster() {
+    let specs = specs(&program("lin-kv").build(), &profile(200));
+    let sizes: BTreeSet<usize> = specs[..30].iter().map(|spec| spec.nodes().len()).collect();
+    assert!(sizes.is_superset(&[2, 3, 4, 7].into()), "{sizes:?}");
+}
+
+#[test]
+fn corruption_and_majorities_get_at_least_three_nodes() {
+    let corruption = program("lin-kv").nemesis([FaultKind::Corrupt]).build();
+    let majority = RunSpec {
+        availability: Some(vec![Availability::Majority]),
+        ..program("lin-kv").build()
+    };
+    for given in [corruption, majority] {
+        let specs = specs(&given, &profile(200));
+        assert!(specs.iter().all(|spec| spec.nodes().len() >= 3));
+    }
+}
+
+#[test]
+fn sticky_clients_do_not_improve_what_the_user_measures() {
+    let given = RunSpec {
+        availability: Some(vec![Availability::AtLeast(0.6)]),
+        ..program("lin-kv").build()
+    };
+    let profile = Profile {
+        rejects_requests: true,
+        ..profile(200)
+    };
+    let specs = specs(&given, &profile);
+    assert!(specs.iter().all(|spec| spec.sticky_clients.is_none()));
+}
+
+#[test]
+fn clients_are_mostly_sticky_if_followers_refuse() {
+    for (rejects_requests, expected) in [(false, 0..1), (true, 130..170)] {
+        let profile = Profile {
+            rejects_requests,
+            ..profile(200)
+        };
+        let specs = specs(&program("lin-kv").build(), &profile);
+        let sticky = specs.iter().filter(|spec| spec.sticky_clients.is_some());
+        assert!(expected.contains(&sticky.count()));
+    }
+}
+
+#[test]
+fn every_hunt_starts_with_contention_and_transactions_return_to_it() {
+    let profile = &Profile {
+        is_valid: true,
+        ..profile(200)
+    };
+    for (workload, operations, expected) in
+        [("lin-kv", 400.0, 0..1), ("txn-list-append", 2000.0, 40..80)]
+    {
+        let given = &RunSpec {
+            server: Some(vec![swelkie_spec::NodePath::new("/bin/cat")]),
+            ..program(workload).build()
+        };
+        let first = Swarm { given, profile }.draw(Stage::FaultFree, 1).spec;
+        assert!(first.faults.is_none() && first.client_latency.is_some());
+        assert!(operations_in(&first, first.time_limit()) >= operations);
+
+        let specs = specs(given, profile);
+        let fault_free = specs.iter().filter(|spec| spec.faults.is_none());
+        assert!(expected.contains(&fault_free.count()));
+    }
+}
+
+#[test]
+fn contention_is_brief_if_messages_grow() {
+    let given = &program("txn-list-append").build();
+    let profile = &Profile {
+        is_valid: true,
+        has_growing_messages: true,
+        ..profile(200)
+    };
+    let first = Swarm { given, profile }.draw(Stage::FaultFree, 1).spec;
+    assert!((300.0..500.0).contains(&operations_in(&first, first.time_limit())));
+}
+
+#[test]
+fn only_an_expensive_startup_lengthens_runs() {
+    let [usual, idle, busy, expensive] =
+        [(0, 100), (3000, 100), (50_000, 100_000), (50_000, 10_000)].map(
+            |(startup, per_second)| {
+                let profile = Profile {
+                    cost: Cost {
+                        total: 0,
+                        startup,
+                        per_second,
+                    },
+                    ..profile(200)
+                };
+                let specs = specs(&program("lin-kv").build(), &profile);
+                specs.iter().map(RunSpec::time_limit).sum::<Duration>()
+            },
+        );
+    assert_eq!([idle, busy], [usual; 2]);
+    assert!(expensive > 2 * usual, "{expensive:?}, {usual:?}");
+}
+
+#[test]
+fn some_runs_react_to_rare_log_lines() {
+    let profile = Profile {
+        rare_logs: vec!["became.*leader".to_owned()],
+        ..Profile::default()
+    };
+    let given = RunSpec::builder("lin-kv").builtin("raft").sim(true).build();
+    assert!(specs(&given, &profile).iter().any(|spec| {
+        let schedule = Plan::new(spec).unwrap().schedule_toml();
+        schedule.contains(r#"log = "became.*leader""#)
+    }));
+}
+
+#[test]
+fn runs_leave_time_for_a_slow_start_and_failovers_but_no_more() {
+    let profile = Profile {
+        message_scale: Duration::from_millis(200),
+        startup_time: Duration::from_secs(5),
+        ..profile(3000)
+    };
+    let specs = specs(&program("g-set").build(), &profile);
+    let mut limits = Vec::from_iter(specs.iter().map(RunSpec::time_limit));
+    limits.sort();
+    assert!(limits[0] >= Duration::from_secs(5 + 8 * 3), "{limits:?}");
+    assert!(limits[100] < Duration::from_secs(40), "{limits:?}");
+    assert!(
+        specs
+            .iter()
+            .all(|spec| spec.latency().mean <= Duration::from_millis(25))
+    );
+}
+
+#[test]
+fn recovery_allows_for_the_backlog_of_a_large_run() {
+    let profile = Profile {
+        recovery_time: Duration::from_secs(20),
+        ..profile(200)
+    };
+    for spec in specs(&program("broadcast").build(), &profile) {
+        let backlogs = operations_in(&spec, spec.time_limit()) / BACKLOG_OPERATIONS;
+        assert!(spec.recovery().timeout > profile.recovery_time.mul_f64(2.0 * backlogs));
+    }
+}
+
+/// Draws the swarm runs of the first 200 seeds, and returns those that have a scenario.
+fn scenarios(given: &RunSpec, profile: &Profile) -> Vec<(Scenario, Draw)> {
+    let swarm = Swarm { given, profile };
+    let mut scenarios = Vec::new();
+    for seed in 0..200 {
+        let load = swarm.draw_load(Stage::Swarm, &mut Seed(seed).fork("swarm"));
+        if let Shape::Scenario(scenario) = load.shape {
+            scenarios.push((scenario, swarm.draw(Stage::Swarm, seed)));
+        }
+    }
+    scenarios
+}
+
+fn fault_tables(draw: &Draw) -> &[FaultTable] {
+    let Some(swelkie_spec::Faults::Schedule(schedule)) = &draw.spec.faults else {
+        panic!("the run has no schedule");
+    };
+    &schedule.document().fault
+}
+
+/// A hunt omits runs by their kinds, for example to spare a node that stores nothing.
+#[test]
+fn scenarios_inject_exactly_the_kinds_that_they_declare() {
+    let mut seen = Vec::new();
+    for has_failover in [false, true] {
+        let profile = Profile {
+            has_failover,
+            ..profile(200)
+        };
+        for (scenario, draw) in scenarios(&program("lin-kv").build(), &profile) {
+            let tables = fault_tables(&draw).iter();
+            let injected: BTreeSet<_> = tables.map(|fault| *fault.kind.get_ref()).collect();
+            assert_eq!(injected, BTreeSet::from_iter(draw.kinds), "{scenario:?}");
+            seen.push(std::mem::discriminant(&scenario));
+        }
+    }
+    assert_eq!(seen.iter().unique().count(), 7);
+}
+
+#[test]
+fn bridge_splits_only_one_group() {
+    let mut given = program("lin-kv").build();
+    let nodes = ["db1", "db2", "db3", "web1", "web2"].map(String::from);
+    given.set_nodes(nodes.to_vec());
+    given.frontends = Some(nodes[3..].to_vec());
+
+    let databases = [0, 1, 2].map(|db| NameList::from(nodes[db..=db].to_vec()));
+    let mut sides = Vec::new();
+    for (scenario, draw) in scenarios(&given, &profile(200)) {
+        if matches!(scenario, Scenario::Bridge { .. }) {
+            // The faults between the roles come first, and have triggers.
+            let faults = fault_tables(&draw);
+            let bridge = faults.iter().find(|fault| fault.on.is_none()).unwrap();
+            let between = bridge.between.as_ref().unwrap();
+            sides.extend(between.get_ref().clone());
+        }
+    }
+    assert!(!sides.is_empty());
+    assert!(sides.iter().all(|side| databases.contains(side.get_ref())));
+}
+
+#[test]
+fn bridge_crashes_only_the_node_that_both_sides_reach() {
+    let mut crashes = 0;
+    for (scenario, draw) in scenarios(&program("lin-kv").build(), &profile(200)) {
+        let Scenario::Bridge { crash: Some(crash) } = scenario else {
+            continue;
+        };
+        let faults = fault_tables(&draw);
+        let sides = faults[0].between.as_ref().unwrap().get_ref();
+        let mut middle = draw.spec.nodes();
+        for side in sides {
+            let NameList::List(names) = side.get_ref() else {
+                panic!("a side is a list");
+            };
+            middle.retain(|node| names.iter().all(|name| name.get_ref() != node));
+        }
+        assert_eq!(middle.len(), 1);
+
+        for fault in faults.iter().filter(|fault| *fault.kind.get_ref() == crash) {
+            assert_eq!(fault.targets, Some(NameList::from(middle.clone()).into()));
+            crashes += 1;
+        }
+    }
+    assert!(crashes > 0);
+}
+
+#[test]
+fn users_time_between_faults_rules_out_scenarios() {
+    let mut given = program("lin-kv").build();
+    given.nemesis_interval = Some(Duration::from_secs(2));
+    assert!(scenarios(&given, &profile(200)).is_empty());
+}
+
+/// A drawn schedule is stored as a file, which must reproduce the run.
+#[test]
+fn drawn_schedules_equal_their_files() {
+    let given = &program("lin-kv").nemesis(FaultKind::ALL).build();
+    let profile = &profile(200);
+    for seed in 0..50 {
+        let spec = Swarm { given, profile }.draw(Stage::Swarm, seed).spec;
+        let Some(swelkie_spec::Faults::Schedule(schedule)) = spec.faults else {
+            panic!("seed {seed} has no schedule");
+        };
+        assert_eq!(
+            swelkie_faults::parse("faults.toml", &schedule.text()).unwrap(),
+            *schedule
+        );
+    }
+}

@@ -1,0 +1,62 @@
+//! Executes the runs of a search.
+
+use std::path::Path;
+use std::time::Duration;
+
+use swelkie_faults::ResolvedFaults;
+use swelkie_report::shell::quote;
+use swelkie_search::{Rules, Runner};
+use swelkie_spec::{RunSpec, UsageError};
+use swelkie_store::report::Report;
+use swelkie_store::{RunError, Watcher};
+
+use crate::harness::Harness;
+use crate::plan::Plan;
+use crate::suite::regression_test;
+
+/// The shortest time for which a hasty trial waits for progress, however short its recovery is.
+const MIN_PROGRESS_WAIT: Duration = Duration::from_secs(5);
+
+impl Runner for Harness {
+    fn plan(&self, spec: &RunSpec) -> Result<(RunSpec, ResolvedFaults), UsageError> {
+        let resolved = Plan::with_harness(spec, self)?.resolved;
+        Ok((resolved.spec, resolved.faults))
+    }
+
+    fn run(
+        &self,
+        spec: &RunSpec,
+        rules: Rules,
+        watcher: &mut dyn Watcher,
+    ) -> Result<Report, RunError> {
+        let mut plan = Plan::with_harness(spec, self)?;
+        let requirements = &mut plan.resolved.requirements;
+        requirements.strictness = requirements.strictness.max(rules.strictness);
+
+        let options = &mut plan.config.options;
+        options.max_events = rules.max_events;
+        if rules.is_hasty && spec.sim() {
+            options.max_progress_wait = (spec.recovery().timeout / 2).max(MIN_PROGRESS_WAIT);
+        }
+        // The user's checker examines only complete runs, and may find another bug.
+        options.ends_at_violation = rules.ends_at_violation && spec.checker.is_none();
+
+        if rules.leaves_evidence {
+            plan.resolved.leaves_evidence = true;
+            plan.config.journal.events = true;
+        }
+        plan.run(watcher)
+    }
+
+    fn store(&self, spec: &RunSpec, trial: &Report) -> Result<Report, RunError> {
+        Plan::with_harness(spec, self)?.adopt(trial)
+    }
+
+    fn regression_test(&self, cause: &str, spec: &RunSpec, project: &Path) -> String {
+        regression_test(cause, spec, project)
+    }
+
+    fn suite_command(&self, file: &Path) -> String {
+        format!("{} suite {}", quote(&self.program), quote(file))
+    }
+}
