@@ -65,7 +65,9 @@ fn every_command_warns_once() {
     for line in commands.into_iter().flat_map(formats) {
         let output = swelkie(directory.path(), &Vec::from_iter(line.split_whitespace()));
         let printed = text(&output.stdout) + &text(&output.stderr);
-        assert_eq!(output.status.code(), Some(0), "{line}: {printed}");
+        // A hunt that could not test a named kind is incomplete.
+        let status = if line.starts_with("hunt") { 2 } else { 0 };
+        assert_eq!(output.status.code(), Some(status), "{line}: {printed}");
         assert_eq!(printed.matches(WARNING).count(), 1, "{line}: {printed}");
     }
 }

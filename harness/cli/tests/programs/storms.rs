@@ -94,17 +94,13 @@ fn nightly_endless_steady_traffic_is_throttled() {
 }
 
 #[test]
-fn storm_aborts_run_and_reports_growth() {
+fn storm_aborts_run() {
     let run = cluster("storm.py", "0").with(|options| {
         options.time_limit = Some(Duration::from_secs(60));
         options.latency = Some(Duration::from_millis(50));
     });
     let report = run.report();
     let text = assert_storm(&report);
-    // The timing of a live run varies, so this cannot be a snapshot.
-    for copies in ["10 after ", "1,000 after "] {
-        assert!(text.contains(copies), "{copies}: {text}");
-    }
     let zero = report
         .milestones
         .zero

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::json;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::{Config, MajorityObstacle, MajorityRecord, Rate};
-use swelkie_protocol::{Seed, Time};
+use swelkie_protocol::{Seed, Suitability, Time};
 
-use crate::driver::{Delivery, Reaction, config, echo, run, seconds};
+use crate::driver::{Delivery, Reaction, config, echo, run, run_with_files, seconds};
 
 fn with_majority_phase(node_count: usize, schedule: &str, seed: u64) -> Config {
     let mut config = config(node_count, schedule);
@@ -115,7 +115,8 @@ fn corrupted_node_excuses_the_others_only_if_its_group_needs_it() {
         let mut config = with_backends(&vec![&[][..]; backends], &schedule);
         config.options.majority_phase = requires_majority;
 
-        let circumstances = run(config, echo).outcome.circumstances;
+        let run = run_with_files(config, |_, _| Ok(Suitability::Full), echo);
+        let circumstances = run.outcome.circumstances;
         let mut kinds: Vec<_> = circumstances.iter().map(|each| each.kind).collect();
         kinds.retain(|kind| matches!(kind, CorruptedPeer | CorruptedQuorum));
         assert_eq!(kinds, expected, "n{victim} with {backends} backends");

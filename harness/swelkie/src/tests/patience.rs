@@ -96,13 +96,10 @@ fn restarts(count: u32) -> RunSpecBuilder {
         .faults(swelkie_faults::parse("faults", &schedule).unwrap())
 }
 
-/// Hunts a node that hides new elements for a minute. A single node has no partitions to add.
+/// Hunts a node that hides new elements for a minute. The hunt adds no faults.
 fn hunt(spec: RunSpecBuilder) -> HuntReport {
     let store = tempfile::tempdir().unwrap();
-    let spec = spec
-        .nemesis([FaultKind::Partition])
-        .store(store.path())
-        .build();
+    let spec = spec.nemesis([]).store(store.path()).build();
     search::hunt(&spec, options::<Sluggish<false>>()).unwrap()
 }
 
@@ -134,7 +131,7 @@ fn lost_is_not_shrunk_to_late() {
 
 /// Returns the hunt of a single node, in which every run has the faults of `spec`.
 fn hunt_of(spec: RunSpecBuilder, store: &tempfile::TempDir, options: HuntOptions) -> Hunt {
-    let spec = spec.nemesis([FaultKind::Partition]).store(store.path());
+    let spec = spec.nemesis([]).store(store.path());
     Hunt::new(&spec.build(), options).unwrap()
 }
 

@@ -77,6 +77,7 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
         }
     }
 
+    others.retain(|(shape, _)| own.iter().all(|(other, _)| other != shape));
     let surplus = (own.len() + others.len()).saturating_sub(MAX_LINES);
     let quoted = own.into_iter().chain(others.into_iter().skip(surplus));
     Ok(quoted.map(|(_, line)| line).collect())
