@@ -39,7 +39,7 @@ use crate::verdict::Verdict;
 use checker::Analysis;
 
 pub use parse::PollResult;
-pub use replicas::{LaggingNode, lagging_nodes};
+pub use replicas::{LaggingNode, STALE_POLLS, lagging_nodes};
 
 /// Checks a history of `send`, `poll` and `assign` operations.
 ///

@@ -10,6 +10,9 @@ use swelkie_protocol::text::counted;
 use super::parse::{Key, LogEntry, LogParser};
 use crate::history::{History, Nanos, Outcome, Phase};
 
+/// The kind of the warning about a [`LaggingNode`].
+pub const STALE_POLLS: &str = "stale-polls";
+
 /// A node whose final polls succeeded, but omitted messages that those of other nodes returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LaggingNode {
@@ -98,11 +101,10 @@ fn find_lag(
     let other = &history.operations[example.operation()];
     let since = history.operations[polls.operations[0]].invoked;
     let text = format!(
-        "the final polls of {}{}{} succeeded, but never returned {} that other nodes did, such as \
+        "the final polls of {}{} succeeded, but never returned {} that other nodes did, such as \
          offset {} of key {} on {}",
         history.nodes[node].name,
-        history.when("from", since),
-        history.when("to", history.operations[last].end_time()),
+        history.when("until", history.operations[last].end_time()),
         counted(omitted.len() as u64, "message", "messages"),
         example.offset,
         parser.key_name(example.key),

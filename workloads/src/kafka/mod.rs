@@ -724,9 +724,7 @@ impl Workload for Kafka {
     fn check(&self, history: &History) -> Verdict {
         let mut verdict = logs::check(history);
         for lagging in logs::lagging_nodes(history) {
-            if !lagging.is_persistent {
-                verdict.warn("stale-polls", lagging.text);
-            }
+            verdict.warn(logs::STALE_POLLS, lagging.text);
         }
         if let Some(text) = failed_commits(history) {
             verdict.warn(NEVER_SUCCEEDED, text);

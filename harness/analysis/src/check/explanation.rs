@@ -90,7 +90,7 @@ pub(super) fn explain(
 
     match ruling.validity {
         Validity::Valid => {
-            verdict.remark = Some(describe_valid(run, own_checks, observed, &verdict))
+            verdict.remark = Some(describe_valid(run, own_checks, observed, &verdict));
         }
         Validity::Invalid => damage::annotate(run, &mut verdict, &mut causes),
         Validity::Unknown => {}

@@ -3,7 +3,7 @@
 //! The list does not blame a fault. A node can stall long after the fault that confused it, or
 //! during one that has nothing to do with it.
 
-use swelkie_checkers::{Anomaly, AnomalyKind, History, Outcome, liveness};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, liveness};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
 
@@ -27,26 +27,23 @@ pub(super) fn describe_faults(
 ) -> Option<String> {
     let last_reply = liveness::last_reply(history, node).and_then(|reply| reply.completed);
     let since = Time(last_reply.unwrap_or(0));
-    let onset = anomaly.time?;
-    let first_start = faults.iter().filter_map(|fault| fault.start).min()?;
+    let until = Time(anomaly.time?);
 
-    // A fault may also catch a request that is under way. The requests before the first fault show
-    // how long that can be. Without any, only the client's timeout does.
-    let requests = history.operations.iter();
-    let longest = requests
-        .filter(|request| {
-            request.outcome == Outcome::Ok && request.end_time() < first_start.nanos()
-        })
-        .map(|request| request.end_time() - request.invoked)
-        .max();
-    let until = match longest {
-        Some(longest) => Time(onset + longest),
-        None => Time(history.operations[*anomaly.operations.first()?].end_time()),
-    };
+    let started = faults
+        .iter()
+        .filter_map(|fault| Some((fault.start?, fault)));
+    let (first_start, first) = started.min_by_key(|&(start, _)| start)?;
     if until < first_start && anomaly.kind == AnomalyKind::Unresponsive {
-        return Some(format!(
-            "No fault was involved: the first one began at {first_start}"
-        ));
+        // A request that was still pending may have been waiting for a message that the fault dropped.
+        let request = &history.operations[*anomaly.operations.first()?];
+        return Some(if request.end_time() < first_start.nanos() {
+            format!("No fault was involved: the first one began at {first_start}")
+        } else {
+            format!(
+                "That was before any fault; the first was {}",
+                format_faults(&[first])
+            )
+        });
     }
 
     let (active, ended): (Vec<&FaultRecord>, Vec<&FaultRecord>) = faults

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use swelkie_checkers::excuses::{self, Circumstance, Effect};
+use swelkie_checkers::logs::STALE_POLLS;
 use swelkie_checkers::{
     Anomaly, AnomalyKind, Class, Validity, Verdict, availability, coverage, stats,
 };
-use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_engine::{EndReason, FinishedRun, ViolationKind};
 use swelkie_store::report::WorkloadVerdict;
 use swelkie_workloads::FinalState;
 use swelkie_workloads::progress::with_revealed;
@@ -31,6 +32,9 @@ pub(super) fn check(
         checked = with_revealed(checked, &record.revealed);
     }
     end_with_recovery(run, &mut checked);
+    if blames_all_lagging_nodes(run) {
+        checked.warnings.retain(|each| each.kind != STALE_POLLS);
+    }
     let summary = summarize(run, &checked, circumstances);
 
     let mut counted = availability::check(&run.history, &requirements.availability)
@@ -47,6 +51,17 @@ pub(super) fn check(
     }
     verdict.metrics.0.extend(stats::metrics(&run.history).0);
     WorkloadCheck { verdict, summary }
+}
+
+/// Returns `true` if nodes have stayed behind, and a violation already says so for each of them. The
+/// engine withholds that violation if a fault may be the reason, and the warning must then remain.
+fn blames_all_lagging_nodes(run: &FinishedRun) -> bool {
+    let is_blamed = |node| {
+        let mut violations = run.violations.iter();
+        violations.any(|each| each.kind == ViolationKind::NotServing && each.node == node)
+    };
+    let lagging = run.workload.lagging_nodes(&run.history);
+    !lagging.is_empty() && lagging.iter().all(|each| is_blamed(each.node))
 }
 
 /// Confines the anomalies of a checker to the operations and the recovery. Whatever happened in the

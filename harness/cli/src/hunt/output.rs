@@ -72,7 +72,7 @@ pub(super) fn summary(
         for reason in missing.iter().map(|&(_, reason)| reason).unique() {
             let kinds = missing.iter().filter(|(_, other)| *other == reason);
             let kinds = alternatives(kinds.map(|(kind, _)| kind.name()), "`");
-            warnings.push(format!("no {kinds} fault had any effect: {reason}"));
+            warnings.push(format!("the {kinds} faults tested nothing: {reason}"));
         }
         if missing.is_empty() && coverage.runs_with_faults > 0 && coverage.faults.is_empty() {
             warnings.push(NO_EFFECT.to_owned());

@@ -175,7 +175,7 @@ fn hunt_is_incomplete_if_a_named_kind_had_no_effect() {
     fs::write(directory.path().join("random.toml"), random).unwrap();
 
     // These nodes send each other no messages, which is how IDs are meant to survive a partition.
-    let no_messages = "fault had any effect: the nodes sent each other no messages";
+    let no_messages = "faults tested nothing: the nodes sent each other no messages";
     for (faults, reason) in [
         ("pause", None),
         ("partition", None),
@@ -302,7 +302,7 @@ fn partition_of_nodes_that_use_only_services_warns_only_if_it_was_named() {
         let flags = format!("-w lin-kv --builtin lin-kv-proxy --stress-count 1 --rate 20{nemesis}");
         let warnings = hunt(directory.path(), &flags)["warnings"].to_string();
         assert_eq!(
-            warnings.contains("no `partition` fault had any effect"),
+            warnings.contains("the `partition` faults tested nothing"),
             has_warning,
             "{flags}"
         );

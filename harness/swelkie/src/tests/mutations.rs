@@ -385,6 +385,10 @@ fn run(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> Check
         "--consistency-models linearizable" => {
             spec.consistency_models = Some(vec![ModelName::Linearizable]);
         }
+        "n1 stays down" => {
+            let kill = "fault = [{ kind = 'kill', targets = 'n1', at = '1s', forever = true }]";
+            spec.faults = Some(swelkie_faults::parse("faults", kill).unwrap().into());
+        }
         "--duplicates forbid" => spec.duplicates = Some(Duplicates::Forbid),
         other => panic!("unexpected option {other}"),
     }
@@ -420,7 +424,7 @@ fn findings(result: &CheckResult) -> [Vec<&str>; 3] {
 
 #[test]
 fn stuck_replica_is_reported_only_after_repeated_reads() {
-    let cases: [(&str, &str, [&[&str]; 3]); 7] = [
+    let cases: [(&str, &str, [&[&str]; 3]); 8] = [
         ("g-counter", "", [&["partial"], &[], &[]]),
         (
             "g-counter",
@@ -429,6 +433,7 @@ fn stuck_replica_is_reported_only_after_repeated_reads() {
         ),
         ("kafka", "", [&[], &["not-serving"], &[]]),
         ("kafka", "--recovery-fixed", [&[], &[], &["stale-polls"]]),
+        ("kafka", "n1 stays down", [&[], &[], &["stale-polls"]]),
         ("lin-kv", "", [&["wrongly-rejected"], &[], &[]]),
         (
             "txn-rw-register",
