@@ -3,6 +3,7 @@
 
 Prints each hunt to stderr, and a Markdown table to stdout. Fails if a fixed version has the finding,
 but not if a hunt misses a bug. Needs Python 3.11, pip, Cargo and, for servers, micromamba.
+ZooKeeper needs libzookeeper-java from Debian 12.
 """
 
 import argparse, functools, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, tomllib
@@ -12,7 +13,9 @@ from pathlib import Path
 
 LIBRARIES = Path(__file__).resolve().parent
 ADAPTERS = LIBRARIES.parent / "adapters"
-CLIENTS = ["flask==3.1.3", "gunicorn==27.0.1", "psycopg2-binary==2.9.13", "pymongo==4.10.1", "pymysql==1.2.4"]
+CLIENTS = [
+    "flask==3.1.3", "gunicorn==27.0.1", "kazoo==2.10.0", "psycopg2-binary==2.9.13", "pymongo==4.10.1", "pymysql==1.2.4"
+]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", LIBRARIES / "../../target")).resolve()
 WORK = TARGET / "published-bugs"
 # The runs of a hunt have consecutive seeds, which must not overlap with those of the next hunt.
@@ -30,11 +33,15 @@ def python_flags(packages, *programs):
     return [f"--env=PATH={path}", f"--env=PYTHONPATH={packages}"]
 
 @functools.cache
-def install_server(adapter, package, version):
+def install_server(adapter, package, version, is_debian):
     """Install a version of a server. Return its initial data, and the flags that run the adapter."""
     source = ADAPTERS / adapter
     directory = WORK / f"{package}-{version}"
-    if not directory.exists():
+    if is_debian:
+        query = ["dpkg-query", "--show", "--showformat=${Version}", package]
+        if not subprocess.run(query, capture_output=True, text=True).stdout.startswith(f"{version}-"):
+            sys.exit(f"error: {package} {version} is not installed\nhelp: run `apt-get install {package}`")
+    elif not directory.exists():
         create = ["micromamba", "create", "--quiet", "--yes", "--channel", "conda-forge"]
         subprocess.run([*create, "--prefix", directory, f"{package}={version}"], check=True, stdout=sys.stderr)
     pip_install(WORK / "clients", *CLIENTS)
@@ -70,7 +77,7 @@ def node_flags(bug, variant, version=None):
     version = version or bug[variant]
     flags = shlex.split(bug.get("flags", "")) + shlex.split(bug.get(f"{variant}_flags", ""))
     if "adapter" in bug:
-        data, program = install_server(bug["adapter"], library, version)
+        data, program = install_server(bug["adapter"], library, version, bug.get("debian", False))
         flags = [flag.format(adapters=ADAPTERS, data=data) for flag in flags]
     else:
         program = install(bug.get("node", library), library, version, bug.get("features", ""))
@@ -159,8 +166,10 @@ def run_example(name, bug, variant, version):
     return process.returncode, causes
 
 def check_example(name, bug):
-    """Return whether the example shows the bug, and is valid with the fixed version."""
+    """Return whether the example shows the bug, and is valid with the fixed version if there is one."""
     _, causes = run_example(name, bug, "buggy", bug["buggy"])
+    if "fixed" not in bug:
+        return bug["cause"] in causes
     fixed_status, _ = run_example(name, bug, "fixed", bug["example"].get("fixed", bug["fixed"]))
     return bug["cause"] in causes and fixed_status == 0
 

@@ -10,9 +10,11 @@
 //! Each hunt has default flags, runs on one core, and ends at its first finding. Budgets are CPU
 //! time, which hardly depends on the load of the machine. Measuring it needs Linux.
 //!
-//! The benchmark prints each hunt to stderr, and a Markdown table to stdout.
+//! The benchmark prints each hunt to stderr, and two Markdown tables to stdout: one with the finds
+//! for each case, and one with the cost and the failing runs of each pattern.
 
 mod measure;
+mod patterns;
 mod protocols;
 
 use std::path::{Path, PathBuf};
@@ -57,6 +59,12 @@ struct Options {
     /// Multiply the timers of the nodes by this factor
     #[arg(long, value_name = "FACTOR", default_value_t = 1.0)]
     timer_scale: f64,
+    /// Switch off these rows of the generator
+    #[arg(long, value_name = "ROWS", value_delimiter = ',')]
+    without: Vec<String>,
+    /// Use the whole budget, to count the failing runs of each pattern
+    #[arg(long)]
+    keep_going: bool,
     /// Hunt in the correct variants instead of the bugs
     #[arg(long)]
     correct: bool,
@@ -115,18 +123,21 @@ fn main() -> Result<()> {
     println!("|---|---|---|---|---|");
 
     let mut all_hunts = Vec::new();
+    let mut patterns = patterns::Table::default();
     for case in cases {
         let mut hunts = Vec::new();
         for index in 1..=options.seeds {
             let seed = (options.skip_seeds + index) * SEED_SPACING;
             let hunt = measure::hunt(&case, seed, &options)?;
             eprintln!("{}, seed {seed}: {hunt}", case.name());
+            patterns.add(case.variant, &hunt.runs);
             hunts.push(hunt);
         }
         print_row(&case.name(), &hunts);
         all_hunts.extend(hunts);
     }
     print_row("total", &all_hunts);
+    patterns.print();
     Ok(())
 }
 

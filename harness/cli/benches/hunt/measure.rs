@@ -4,6 +4,7 @@
 //! the CPU time is used up. Both commands then store what they have found so far.
 
 use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::Duration;
@@ -14,21 +15,26 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::patterns::Run;
 use crate::{Case, Options};
 
 const NO_WALL_BUDGET: &str = "--budget=24h";
+/// Selects the line that a hunt logs after each run.
+const RUN_LOG: &str = "swelkie::search=info,swelkie_search=info";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The result of one hunt.
+#[derive(Default)]
 pub(crate) struct Hunt {
     /// The key of the first finding, or `None` after a miss.
     pub(crate) cause: Option<String>,
-    /// The scenario or the shape of the run with that finding.
+    /// The pattern of the run with that finding.
     pub(crate) pattern: Option<String>,
     /// The CPU time of Swelkie and the nodes, until the finding or the end of the budget.
     pub(crate) cpu_seconds: f64,
     /// The size of the finding after shrinking, if shrinking was requested.
     pub(crate) minimized: Option<Size>,
+    pub(crate) runs: Vec<Run>,
 }
 
 impl fmt::Display for Hunt {
@@ -70,6 +76,8 @@ pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
     let mut command = sandbox.command("hunt")?;
     command
         .args([NO_WALL_BUDGET, "--jobs=1", "--json"])
+        .env("RUST_LOG", RUN_LOG)
+        .env("SWELKIE_HUNT_WITHOUT", options.without.join(","))
         .args(["--seed", &seed.to_string()])
         .args(["-w", case.protocol.workload])
         .arg("--bin")
@@ -77,22 +85,45 @@ pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
         .args(["--", case.variant, &options.timer_scale.to_string()]);
     let mut child = command.spawn().context("cannot start swelkie")?;
 
-    let mut hunt = loop {
+    let mut hunt = Hunt::default();
+    let mut log = BufReader::new(File::open(sandbox.directory.path().join("stderr"))?);
+    let mut line = String::new();
+    // The CPU time that earlier runs, or profiling, account for.
+    let mut charged = 0.0;
+    loop {
         thread::sleep(POLL_INTERVAL);
         if let Some(status) = child.try_wait()? {
             bail!("the hunt ended with {status}:\n{}", sandbox.read("stderr")?);
         }
 
-        let hunt = Hunt {
-            cause: first_cause(&sandbox.read("stderr")?),
-            pattern: None,
-            cpu_seconds: cpu_seconds(&child)?,
-            minimized: None,
-        };
-        if hunt.cause.is_some() || hunt.cpu_seconds >= options.budget {
-            break hunt;
+        let used = cpu_seconds(&child)?;
+        if hunt.cause.is_none() {
+            hunt.cpu_seconds = used;
         }
-    };
+        let known_runs = hunt.runs.len();
+        while log.read_line(&mut line)? > 0 && line.ends_with('\n') {
+            hunt.runs.extend(Run::parse(&line));
+            hunt.cause = hunt.cause.or_else(|| cause(&line));
+            if line.contains("profiling finished") {
+                charged = used;
+            }
+            line.clear();
+        }
+
+        // The runs that have finished since the last poll share the time.
+        let finished = &mut hunt.runs[known_runs..];
+        if !finished.is_empty() {
+            let each = (used - charged) / finished.len() as f64;
+            for run in finished {
+                run.cpu_seconds = each;
+            }
+            charged = used;
+        }
+
+        if used >= options.budget || (hunt.cause.is_some() && !options.keep_going) {
+            break;
+        }
+    }
     terminate(child)?;
     if hunt.cause.is_none() {
         return Ok(hunt);
@@ -107,14 +138,12 @@ pub(crate) fn hunt(case: &Case, seed: u64, options: &Options) -> Result<Hunt> {
     Ok(hunt)
 }
 
-/// Returns the first cause in the progress of a hunt, which has a line such as `1.50 s: lost` for
-/// each cause.
-fn first_cause(progress: &str) -> Option<String> {
-    progress
-        .lines()
-        .filter(|line| line.starts_with(|first: char| first.is_ascii_digit()))
-        .find_map(|line| line.split_once(": "))
-        .map(|(_time, cause)| cause.to_owned())
+/// Returns the cause in a line of progress such as `1.50 s: lost`.
+fn cause(line: &str) -> Option<String> {
+    let (_time, cause) = line.trim_end().split_once(": ")?;
+    let is_progress =
+        line.starts_with(|first: char| first.is_ascii_digit()) && !line.contains(" INFO ");
+    is_progress.then(|| cause.to_owned())
 }
 
 /// A temporary directory for the store of Swelkie, and for the output of its latest command.

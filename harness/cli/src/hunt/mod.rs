@@ -104,6 +104,11 @@ impl HuntArguments {
             fail_fast: self.fail_fast,
             shard: self.runner.shard,
             harness: harness.clone(),
+            // The benchmark sets this variable to measure what a pattern is worth.
+            disabled_patterns: match std::env::var("SWELKIE_HUNT_WITHOUT") {
+                Ok(names) => names.split(',').map(str::to_owned).collect(),
+                Err(_) => Vec::new(),
+            },
         }
     }
 }

@@ -36,7 +36,7 @@ pub struct Finding {
     pub(super) first_run: RunId,
     /// The runs with this cause.
     pub(super) runs: BTreeSet<RunId>,
-    /// The name of the scenario or the shape of the first run, such as `bridge`.
+    /// The name of the pattern of the first run, such as `bridge`.
     pub pattern: String,
     /// A description of the size of the first run, such as `7 faults, 5 nodes, 200 operations`.
     pub original_size: String,

@@ -174,6 +174,9 @@ impl<'a> Hunter<'a> {
         if self.stages[run.stage] == Stage::Profiling {
             return self.swarm.profile.failed_run.is_none() || !leads.is_empty();
         }
+        if self.stages[run.stage] == Stage::Blackout && !self.swarm.needs_blackout() {
+            return true;
+        }
         // The faults that the user asked for are never avoided.
         if self.swarm.given.nemesis.is_some() {
             return false;
@@ -313,7 +316,7 @@ impl<'a> Hunter<'a> {
         let stage = self.stages[run.stage];
         let Draw { spec, pattern, .. } = self.swarm.draw(stage, run.seed);
         let max_events = self.event_limit(&spec);
-        let log = |report: &Report| info!(seed = run.seed, pattern, events = report.run.events.total, result = ?report.headline, "drawn run finished");
+        let log = |report: &Report| info!(seed = run.seed, pattern, events = report.run.events.total, validity = ?report.validity, result = ?report.headline, "drawn run finished");
 
         // The first trial is hasty whatever is known, so that it is the same with any number of jobs.
         let hasty = Rules {
@@ -679,6 +682,7 @@ mod tests {
     fn judge(drawn: &RunSpec, max_events: u64) -> (Report, Vec<Failure>) {
         let swarm = Swarm {
             given: &RunSpec::default(),
+            disabled: &[],
             profile: &Profile {
                 is_valid: true,
                 ..Profile::default()

@@ -74,6 +74,9 @@ pub struct HuntOptions {
     pub shard: Option<Shard>,
     /// The settings for all runs, including the registry of nodes.
     pub harness: Harness,
+    /// The names of the generator's rows to leave out, with which the benchmark measures their value.
+    #[doc(hidden)]
+    pub disabled_patterns: Vec<String>,
 }
 
 /// Searches for failures of the node in `spec`, and minimizes one run for each cause.
@@ -93,6 +96,7 @@ pub struct Hunt {
     spec: RunSpec,
     options: SearchOptions,
     fail_fast: bool,
+    disabled_patterns: Vec<String>,
     harness: Harness,
     stages: Vec<Stage>,
     tests: Vec<TestCase>,
@@ -118,6 +122,7 @@ impl Hunt {
         let swarm = Swarm {
             given: &spec,
             profile: &Profile::default(),
+            disabled: &options.disabled_patterns,
         };
         let first_run = validate_first_run(swarm, &options.harness)?;
         let stages = swarm.stages();
@@ -138,6 +143,7 @@ impl Hunt {
             spec,
             options: options.search,
             fail_fast: options.fail_fast,
+            disabled_patterns: options.disabled_patterns,
             harness: options.harness,
             stages,
             tests,
@@ -174,6 +180,7 @@ impl Hunt {
         let swarm = Swarm {
             given: &self.spec,
             profile: &profile,
+            disabled: &self.disabled_patterns,
         };
         let budget = self.budget(start);
 
@@ -239,6 +246,7 @@ impl Hunt {
         let swarm = Swarm {
             given: &self.spec,
             profile: &Profile::unmeasured(&self.spec)?,
+            disabled: &[],
         };
         let spec = swarm.draw(Stage::FaultFree, PROFILE_SEED).spec;
         let needs_recovery_time = self.spec.recovery.is_none();
@@ -343,10 +351,10 @@ impl Hunt {
         suite::run_suite_with(tests, &limits, hunter, &mut LineForwarder(observer))
     }
 
-    /// Returns the number of runs, if the user has limited the seeds.
+    /// Returns the number of runs that any node gets, if the user has limited the seeds.
     fn requested_runs(&self) -> Option<u64> {
         std::iter::zip(&self.stages, &self.tests)
-            .filter(|(stage, _)| **stage != Stage::Profiling)
+            .filter(|(stage, _)| !matches!(stage, Stage::Profiling | Stage::Blackout))
             .try_fold(0, |sum, (_, test)| test.len()?.checked_add(sum))
     }
 
@@ -602,6 +610,7 @@ mod tests {
             let swarm = Swarm {
                 given: &hunt.spec,
                 profile: &Profile::default(),
+                disabled: &[],
             };
 
             let mut tally = Tally::default();

@@ -326,7 +326,12 @@ mod tests {
         };
         let mut reruns = Vec::new();
         let first = undecided(drawn.clone());
-        settle(Swarm { given, profile }, &drawn, first, Some(1), |trial| {
+        let swarm = Swarm {
+            given,
+            profile,
+            disabled: &[],
+        };
+        settle(swarm, &drawn, first, Some(1), |trial| {
             let spec = trial.spec;
             reruns.push((spec.latency.unwrap(), spec.time_limit().as_secs()));
             Ok(undecided(spec))

@@ -2,53 +2,51 @@
 //!
 //! ```text
 //!   seed ───────────────┐
-//!   profile ────────────┼─► draw ─► RunSpec, with a fault schedule
+//!   profile ────────────┼─► one pattern, some backgrounds ─► RunSpec, with a fault schedule
 //!   the user's RunSpec ─┘
 //! ```
 //!
-//! | module | draws |
+//! | module | contents |
 //! |---|---|
-//! | `scenario` | one pattern of faults that has the run to itself, or none |
-//! | `load` | the length of the run, its clients and its latency |
-//! | `mix` | the kinds of fault |
-//! | `schedule`, `disk`, `services`, `tiers`, `operator` | the times, triggers and targets of the faults |
+//! | `table` | the rows, as data |
+//! | `pattern` | their columns |
+//! | `load` | turns a load into the length of the run, its clients and its latency |
+//! | `generator` | turns series into faults |
 //!
-//! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. All
+//! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. Each row
+//! has its own random streams, so adding or removing a row changes only the runs that have it. All
 //! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
 //!
 //! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
 //! latency) therefore stay far below the time scale, link faults spare clients other than adapters,
 //! clock rates stay within 5%, no fault wipes a disk, and only one node is corrupted.
 
-mod disk;
+mod generator;
 mod load;
-mod mix;
-mod operator;
+mod pattern;
 mod random;
-mod scenario;
-mod schedule;
-mod services;
+mod table;
 #[cfg(test)]
 mod tests;
-mod tiers;
 
 use std::time::Duration;
 
 use rand::RngExt as _;
 use swelkie_checkers::availability::Availability;
 use swelkie_engine::Rate;
-use swelkie_faults::FaultKind;
-use swelkie_faults::format::FaultTable;
+use swelkie_faults::format::{Document, FaultTable, Selection};
+use swelkie_faults::{Change, FaultKind, Request, ScheduleSpec};
 use swelkie_network::{LatencyShape, node_names};
+use swelkie_protocol::units::HumanDuration;
 use swelkie_protocol::{Rng, Seed};
 use swelkie_spec::{Concurrency, Key, LatencyDistribution, RunSpec};
 use swelkie_workloads::Keys;
 
-use self::load::{Load, Shape};
-use self::mix::Mix;
-use self::random::{log_uniform, pick_weighted, round_time};
-use self::scenario::Scenario;
-use self::schedule::{MAX_CLOCK_STEP, ScheduleBuilder, Setting};
+use self::generator::{Cluster, Faults, MAX_CLOCK_STEP, Setting};
+use self::load::Extent;
+use self::pattern::{Load, Pattern, System};
+use self::random::{log_uniform, pick, pick_weighted, round_time};
+use self::table::{BACKGROUNDS, BLACKOUT, CONTENTION, PATTERNS};
 use super::profile::{BACKLOG_OPERATIONS, FailedRun, Profile};
 
 /// The options whose defaults a hunt replaces.
@@ -73,7 +71,7 @@ pub const DRAWN_OPTIONS: [Key; 16] = [
 
 /// Returns `true` if a hunt injects this kind of fault only when `--nemesis` names it.
 ///
-/// A new kind also needs a weight in one of the tables in `mix.rs`.
+/// A new kind also needs a series in `table.rs`.
 fn is_opt_in(kind: FaultKind) -> bool {
     match kind {
         FaultKind::Stop
@@ -104,17 +102,9 @@ const LARGE_CLUSTER: usize = 5;
 /// The other numbers of nodes, whose quorums are special cases. They take turns in every tenth seed.
 const UNUSUAL_CLUSTERS: [usize; 3] = [4, 7, 2];
 
-/// Returns the probability of a large cluster, which doubles the cost of a run.
-fn large_cluster_chance(shape: Shape) -> f64 {
-    match shape {
-        // These scenarios leave a node with some peers, but too few for a quorum.
-        Shape::Scenario(Scenario::Bridge { .. } | Scenario::Flapping { .. }) => 0.2,
-        Shape::Scenario(_) => 0.04,
-        Shape::Steady | Shape::Brief | Shape::Burst | Shape::Bulk | Shape::LongOutage => 0.15,
-        Shape::Contention => 0.0,
-    }
-}
-
+/// The probability that faults last until the time limit, if final reads will show their damage.
+/// Any operation after the last fault could repair that damage.
+const LATE_FAULTS_CHANCE: f64 = 0.6;
 /// The probability that a run of simulated programs also preempts their threads (`--explore`).
 const EXPLORE_CHANCE: f64 = 0.1;
 
@@ -127,6 +117,8 @@ pub(super) enum Stage {
     Profiling,
     /// One run with a single fault.
     Single(FaultKind),
+    /// One run in which all nodes lose power at once, if they store data.
+    Blackout,
     /// Any number of runs, each with its own configuration.
     Swarm,
 }
@@ -138,6 +130,7 @@ impl Stage {
             Stage::FaultFree => "fault-free".to_owned(),
             Stage::Profiling => "profiling".to_owned(),
             Stage::Single(kind) => format!("one {kind}"),
+            Stage::Blackout => BLACKOUT.name.to_owned(),
             Stage::Swarm => "swarm".to_owned(),
         }
     }
@@ -151,7 +144,7 @@ pub(super) struct Draw {
     pub kinds: Vec<FaultKind>,
     /// `true` if the run has a fault between nodes and services.
     pub has_service_fault: bool,
-    /// The name of the scenario or the shape of the run, for display.
+    /// The name of the run's pattern, for display.
     pub pattern: &'static str,
 }
 
@@ -161,107 +154,186 @@ pub(super) struct Swarm<'a> {
     /// The user's options, which every run keeps. `sim` must be set.
     pub given: &'a RunSpec,
     pub profile: &'a Profile,
+    /// The names of the rows that are switched off.
+    pub disabled: &'a [String],
 }
 
-impl Swarm<'_> {
+impl<'a> Swarm<'a> {
     /// Returns the stages that apply to the user's options.
     pub(super) fn stages(self) -> Vec<Stage> {
-        let available = self.available_kinds(self.nodes(SMALL_CLUSTER).len());
+        let node_count = self.nodes(SMALL_CLUSTER).len();
         let mut stages = vec![Stage::FaultFree, Stage::Profiling];
         for kind in [FaultKind::Kill, FaultKind::Partition] {
-            if available.contains(&kind) {
+            if self.is_available(kind, node_count) {
                 stages.push(Stage::Single(kind));
             }
+        }
+        if self.is_available(FaultKind::Power, node_count) && self.given.faults.is_none() {
+            stages.push(Stage::Blackout);
         }
         stages.push(Stage::Swarm);
         stages
     }
 
-    /// Draws the run with `seed`. Changing the order of the draws changes the meaning of every
-    /// seed.
+    /// Returns `true` if the nodes have the data that a [`Stage::Blackout`] tests.
+    pub(super) fn needs_blackout(self) -> bool {
+        self.has_disk() && self.is_enabled(BLACKOUT.name)
+    }
+
+    /// Draws the run with `seed`.
     pub(super) fn draw(self, stage: Stage, seed: u64) -> Draw {
-        if stage == Stage::Profiling
-            && let Some(failed) = &self.profile.failed_run
-        {
-            return self.repeat(failed);
-        }
-
-        let rng = &mut Seed(seed).fork("swarm");
-        let load = self.draw_load(stage, rng);
-        let mut nodes = self.draw_nodes(stage, seed, load.shape, rng);
-        if load.shape == Shape::Contention {
-            return self.draw_contention(seed, &load, nodes.len(), rng);
-        }
-
-        let operator = self.draw_operator(stage, seed, &mut nodes);
-        let setting = self.setting(&nodes, &load);
-        let mix = match &operator {
-            Some(operator) if operator.is_alone => Mix::default(),
-            _ => self.draw_mix(stage, &setting, rng),
-        };
-
-        let pattern = match (stage, &operator) {
-            (Stage::FaultFree | Stage::Profiling | Stage::Single(_), _) => "simple",
-            (Stage::Swarm, Some(operator)) if operator.is_alone => "operator",
-            (Stage::Swarm, _) => load.shape.name(),
-        };
-
-        let mut spec = self.draw_options(stage, &load, &mix, nodes.len(), rng);
-        spec.seed = Some(Seed(seed));
-
-        let mut kinds = mix.kinds();
-        let service_fault = self.draw_service_fault(stage, seed, &setting);
-        let has_service_fault = service_fault.is_some();
-
-        let mut extra_faults = Vec::from_iter(service_fault);
-        if stage == Stage::Swarm {
-            extra_faults.extend(tiers::draw_faults(seed, &setting, self.given));
-        }
-        if let Some(operator) = operator {
-            spec.spares = (operator.spares > 0).then_some(operator.spares);
-            kinds.push(FaultKind::Operator);
-            extra_faults.extend(operator.draw_faults(&setting));
-        }
-
-        if kinds.is_empty() && extra_faults.is_empty() {
-            return Draw {
-                spec,
-                kinds,
-                has_service_fault,
-                pattern,
-            };
-        }
-
-        if self.given.faults.is_some() {
-            // A run has only one schedule. To keep the user's, add the drawn kinds as `--nemesis`.
-            spec.nemesis = Some(kinds.clone());
-            spec.nemesis_interval = Some(self.draw_nemesis_interval(rng));
-        } else {
-            let mut builder = ScheduleBuilder::new(rng, Seed(seed), setting);
-            for fault in extra_faults {
-                builder.include(fault);
+        let seed = Seed(seed);
+        match (stage, &self.profile.failed_run) {
+            (Stage::Profiling, Some(failed)) => self.repeat(failed),
+            // If profiling has not failed under a light load, there is no need to try that again.
+            (Stage::FaultFree, None)
+                if self.profile.is_valid && self.allows_load(&CONTENTION.load) =>
+            {
+                self.draw_pattern(&CONTENTION, stage, seed)
             }
-            let schedule = match stage {
-                Stage::Single(kind) => builder.single(kind),
-                _ => builder.random(&mix, self.gap()),
+            (Stage::FaultFree | Stage::Profiling, _) => self.draw_simple(None, seed),
+            (Stage::Single(kind), _) => self.draw_simple(Some(kind), seed),
+            (Stage::Blackout, _) => self.draw_pattern(&BLACKOUT, stage, seed),
+            (Stage::Swarm, _) => self.draw_pattern(self.choose_pattern(seed), stage, seed),
+        }
+    }
+
+    /// Chooses among the patterns that apply by weighted rendezvous hashing: each draws an
+    /// exponential time at the rate of its weight, and the earliest wins. Unlike one draw from all
+    /// weights, this lets a pattern take seeds from the others without moving seeds between them.
+    fn choose_pattern(self, seed: Seed) -> &'static Pattern {
+        let nodes = self.nodes(self.unusual_size(seed).unwrap_or(SMALL_CLUSTER));
+        let cluster = self.cluster(seed, &nodes, None);
+        let system = self.system() as usize;
+
+        let times = PATTERNS
+            .iter()
+            .filter(|pattern| pattern.weights[system] > 0.0 && self.applies(pattern, cluster))
+            .map(|pattern| {
+                let uniform: f64 = seed.child(pattern.name).fork("choice").random();
+                (-uniform.ln() / pattern.weights[system], pattern)
+            });
+        let earliest = times.min_by(|(first, _), (second, _)| first.total_cmp(second));
+        earliest.map_or(&PATTERNS[0], |(_, pattern)| pattern)
+    }
+
+    fn applies(self, pattern: &Pattern, cluster: Cluster) -> bool {
+        if !self.is_enabled(pattern.name) || !self.allows_load(&pattern.load) {
+            return false;
+        }
+        // Only transactions are worth more than one run without faults.
+        if pattern.series.is_empty() {
+            return self.hints().has_transactions && self.given.nemesis.is_none();
+        }
+
+        // A focused pattern needs its own schedule, and its own time between faults.
+        let has_own_times = self.given.faults.is_none() && self.gap().is_none();
+        let mut required = pattern.series.iter().filter(|series| series.chance >= 1.0);
+        !pattern.is_focused
+            || (has_own_times && required.all(|series| cluster.allows(series, true)))
+    }
+
+    fn is_enabled(self, row: &str) -> bool {
+        !self.disabled.iter().any(|name| name == row)
+    }
+
+    fn system(self) -> System {
+        // Without clients, a profile cannot show a failover. Most such systems have a leader.
+        if self.profile.has_failover || !self.given.has_operations() {
+            System::Leader
+        } else if self.hints().orders_operations {
+            System::Leaderless
+        } else if self.profile.has_local_operations() {
+            System::Local
+        } else {
+            System::Unordered
+        }
+    }
+
+    fn draw_pattern(self, pattern: &Pattern, stage: Stage, seed: Seed) -> Draw {
+        let rng = &mut seed.child(pattern.name).fork("load");
+        let extent = self.draw_extent(&pattern.load, rng);
+        let (nodes, spares) = match stage {
+            Stage::Swarm => self.draw_nodes(pattern, seed, rng),
+            _ => (self.nodes(SMALL_CLUSTER), None),
+        };
+        let mut run = Setting {
+            cluster: self.cluster(seed, &nodes, spares),
+            scale: extent.fault_scale,
+            time_limit: extent.time_limit,
+            end: extent.end_of_faults(),
+        };
+
+        // A focused pattern may leave a cluster without a leader until it ends.
+        let needs_quiet_time = pattern.is_focused && self.profile.has_failover;
+        let is_late = rng.random_bool(LATE_FAULTS_CHANCE) && stage == Stage::Swarm;
+        if is_late && self.given.has_final_reads() && !needs_quiet_time {
+            run.end = run.time_limit;
+        }
+
+        let mut faults = Faults::default();
+        run.add_row(pattern.name, pattern.series, &mut faults);
+        if stage == Stage::Swarm && !pattern.series.is_empty() {
+            for row in BACKGROUNDS.iter().filter(|row| self.is_enabled(row.name)) {
+                let chance = row.chances[usize::from(pattern.is_focused)];
+                let is_preferred = matches!(row.series[0].kinds, [(kind, _)]
+                    if Some(*kind) == run.cluster.preferred_kind());
+                if is_preferred || seed.child(row.name).fork("choice").random_bool(chance) {
+                    run.add_row(row.name, row.series, &mut faults);
+                }
+            }
+        }
+
+        let mut drawn = self.base_options(&extent, &faults);
+        drawn.node_count = Some(nodes.len());
+        if stage != Stage::Blackout {
+            self.vary_options(&mut drawn, &pattern.load, &extent, rng);
+        }
+        let mut draw = self.finish(drawn, faults, pattern.name, seed);
+        draw.spec.spares = spares.or(draw.spec.spares);
+        draw
+    }
+
+    /// Draws a run with a light load, and with at most one fault on the busiest node in its middle.
+    fn draw_simple(self, kind: Option<FaultKind>, seed: Seed) -> Draw {
+        let nodes = self.nodes(SMALL_CLUSTER);
+        let extent = self.simple_extent(match kind {
+            Some(_) => 15.0,
+            None if self.given.sim() => 50.0,
+            // The search waits for the profile, and real time is expensive.
+            None => 50.0 / 3.0,
+        });
+
+        let mut faults = Faults::default();
+        if let Some(kind) = kind {
+            let has_busiest = self.profile.has_peer_traffic;
+            let target = if has_busiest {
+                "busiest".to_owned()
+            } else {
+                pick(&mut seed.fork("swarm"), &nodes)
             };
-            spec.faults = Some(schedule.into());
+            let half = extent.end_of_faults() / 2.0;
+            faults.kinds.insert(kind);
+            faults.tables.push(FaultTable {
+                duration: Some(HumanDuration(round_time(half.max(0.001))).into()),
+                // A fault on a named node always fires, but there may be no busiest node.
+                optional: Some(has_busiest),
+                ..FaultTable::new(kind, round_time(half), Selection::targets([target]))
+            });
         }
-        Draw {
-            spec,
-            kinds,
-            has_service_fault,
-            pattern,
-        }
+
+        let mut drawn = self.base_options(&extent, &faults);
+        drawn.node_count = Some(nodes.len());
+        self.finish(drawn, faults, "simple", seed)
     }
 
     /// Returns a profiling run, with the time to recover that any other run gets.
     fn repeat(self, failed: &FailedRun) -> Draw {
-        let load = Load {
+        let extent = Extent {
             time_limit: failed.spec.time_limit().as_secs_f64(),
-            ..self.simple_load(1.0)
+            ..self.simple_extent(1.0)
         };
-        let recovery = round_time(self.recovery(&load, &Mix::default()));
+        let recovery = round_time(self.recovery(&extent, &Faults::default()));
         let repeated = RunSpec {
             recovery: Some(self.given.recovery.unwrap_or(recovery)),
             ..failed.spec.clone()
@@ -278,63 +350,48 @@ impl Swarm<'_> {
         }
     }
 
-    /// Draws a run without faults, which would only take time from the operations.
-    fn draw_contention(self, seed: u64, load: &Load, node_count: usize, rng: &mut Rng) -> Draw {
-        let mut spec = self.draw_options(Stage::Swarm, load, &Mix::default(), node_count, rng);
-        spec.seed = Some(Seed(seed));
-        Draw {
-            spec,
-            kinds: Vec::new(),
-            has_service_fault: false,
-            pattern: load.shape.name(),
-        }
-    }
-
-    /// Draws a fault between nodes and services. Such a fault needs a schedule, so a run that keeps
-    /// the user's schedule has none.
-    fn draw_service_fault(self, stage: Stage, seed: u64, setting: &Setting) -> Option<FaultTable> {
-        if stage != Stage::Swarm || self.given.faults.is_some() {
-            return None;
-        }
-        services::draw_fault(seed, setting, self.given.nemesis.as_deref())
-    }
-
-    /// Returns the user's options, completed with drawn options but not yet with faults.
-    fn draw_options(
-        self,
-        stage: Stage,
-        load: &Load,
-        mix: &Mix,
-        node_count: usize,
-        rng: &mut Rng,
-    ) -> RunSpec {
-        let mut drawn = self.base_options(load, mix);
-        drawn.node_count = Some(node_count);
-        if stage == Stage::Swarm {
-            self.vary_options(&mut drawn, load, rng);
-        }
+    /// Completes the user's options with the `drawn` options and the `faults`.
+    fn finish(self, mut drawn: RunSpec, faults: Faults, pattern: &'static str, seed: Seed) -> Draw {
         if self.profile.overrides_latency {
             drawn.latency = None;
             drawn.latency_dist = None;
         }
         let mut spec = self.given.or(&drawn);
         spec.drop_unused(|key| !self.given.is_set(key));
+        spec.seed = Some(seed);
 
         // The drawn faults replace `--nemesis`. The kinds that need a second node stay there, so
         // that the run warns about them.
+        let is_single_node = spec.nodes().len() == 1;
         spec.nemesis_interval = None;
         if let Some(named) = &mut spec.nemesis {
-            named.retain(|kind| node_count == 1 && !kind.targets_processes());
+            named.retain(|kind| is_single_node && !kind.targets_processes());
         }
-        spec
-    }
 
-    /// Returns the user's time between faults, or else draws one of a few time scales.
-    fn draw_nemesis_interval(self, rng: &mut Rng) -> Duration {
-        let seconds = self
-            .gap()
-            .unwrap_or_else(|| self.scale() * log_uniform(rng, 1.0, 6.0));
-        round_time(seconds)
+        let kinds = Vec::from_iter(faults.kinds);
+        if self.given.faults.is_some() && !kinds.is_empty() {
+            // A run has only one schedule. To keep the user's, add the drawn kinds as `--nemesis`.
+            let interval = self.scale() * log_uniform(&mut seed.fork("interval"), &(1.0..6.0));
+            spec.nemesis = Some(kinds.clone());
+            spec.nemesis_interval = Some(round_time(self.gap().unwrap_or(interval)));
+        } else if !faults.tables.is_empty() {
+            let document = Document {
+                fault: faults.tables,
+                ..Document::default()
+            };
+            let schedule = ScheduleSpec::new(document);
+            spec.faults = Some(
+                schedule
+                    .expect("each kind is drawn with its own keys")
+                    .into(),
+            );
+        }
+        Draw {
+            spec,
+            kinds,
+            has_service_fault: faults.has_service_fault,
+            pattern,
+        }
     }
 
     /// Returns the node's time scale.
@@ -390,69 +447,89 @@ impl Swarm<'_> {
         }
     }
 
-    /// Returns the kinds of fault that a [`Mix`] can have.
-    fn available_kinds(self, node_count: usize) -> Vec<FaultKind> {
-        FaultKind::ALL
-            .into_iter()
-            .filter(|&kind| kind != FaultKind::Operator)
-            .filter(|kind| match &self.given.nemesis {
-                Some(named) => named.contains(kind),
-                None => {
-                    !is_opt_in(*kind)
-                        && !self.is_ruled_out_by_fifo(*kind)
-                        && (*kind != FaultKind::Reset || self.profile.has_connections)
-                }
-            })
-            .filter(|kind| self.given.simulates_programs() || !kind.requires_simulation())
-            .filter(|kind| node_count > 1 || kind.targets_processes())
-            .collect()
+    /// Returns `true` if the user's options allow faults of this `kind`.
+    fn allows(self, kind: FaultKind) -> bool {
+        let is_wanted = match &self.given.nemesis {
+            Some(named) => named.contains(&kind),
+            None => !is_opt_in(kind),
+        };
+        is_wanted && (self.given.simulates_programs() || !kind.requires_simulation())
     }
 
-    /// Returns `true` if the links keep their order, and `kind` is meant to break that order.
-    fn is_ruled_out_by_fifo(self, kind: FaultKind) -> bool {
-        self.given.fifo() && matches!(kind, FaultKind::Duplicate | FaultKind::Reorder)
+    /// Returns `true` if faults of this `kind` may strike the nodes or the links between them.
+    fn is_available(self, kind: FaultKind, node_count: usize) -> bool {
+        // A named kind is drawn even if it cannot have an effect, so that the hunt says so.
+        let is_named = self.given.nemesis.is_some();
+        let suits_nodes = match kind {
+            FaultKind::Duplicate | FaultKind::Reorder => is_named || !self.given.fifo(),
+            FaultKind::Reset => is_named || self.profile.has_connections,
+            FaultKind::Operator => !self.profile.actions.is_empty(),
+            _ => true,
+        };
+        self.allows(kind) && suits_nodes && (node_count > 1 || kind.targets_processes())
     }
 
-    fn setting<'s>(&'s self, nodes: &'s [String], load: &Load) -> Setting<'s> {
-        let quorum = self.given.quorum(nodes);
-        let groups = quorum.groups();
-        Setting {
-            profile: self.profile,
+    /// Returns `true` if the nodes use a simulated disk.
+    fn has_disk(self) -> bool {
+        self.given.simulates_programs() && !self.profile.is_diskless
+    }
+
+    /// Returns the cluster of `nodes`, with the drawn number of `spares` or else the user's.
+    fn cluster<'c>(self, seed: Seed, nodes: &'c [String], spares: Option<usize>) -> Cluster<'c>
+    where
+        'a: 'c,
+    {
+        Cluster {
+            swarm: self,
+            seed,
             nodes,
-            groups: groups
-                .map(|group| group.iter().map(|&node| nodes[node].clone()).collect())
-                .collect(),
-            shape: load.shape,
-            scale: load.fault_scale,
-            time_limit: load.time_limit,
-            orders_operations: self.hints().orders_operations,
-            has_final_reads: self.given.has_final_reads(),
-            has_disk: self.given.simulates_programs() && !self.profile.is_diskless,
+            spares: spares.or(self.given.spares).unwrap_or(0).min(nodes.len()),
         }
     }
 
-    /// Returns the names of the nodes. The swarm stage occasionally draws another number of them,
-    /// unless the user's options may depend on that number.
-    fn draw_nodes(self, stage: Stage, seed: u64, shape: Shape, rng: &mut Rng) -> Vec<String> {
-        if stage != Stage::Swarm || self.may_name_nodes() {
-            return self.nodes(SMALL_CLUSTER);
+    /// Returns the number of nodes that `seed` has in any pattern, if there is such a number.
+    fn unusual_size(self, Seed(seed): Seed) -> Option<usize> {
+        let size = UNUSUAL_CLUSTERS[(seed / 10) as usize % UNUSUAL_CLUSTERS.len()];
+        // A corrupted node needs a quorum to repair it, and two nodes have no majority without one.
+        let needs_three = self.given.nemesis().contains(&FaultKind::Corrupt)
+            || self.given.availability().contains(&Availability::Majority);
+        let is_allowed = !self.may_name_nodes() && (size > SMALL_CLUSTER || !needs_three);
+        (seed % 10 == 9 && is_allowed).then_some(size)
+    }
+
+    /// Draws the names of the nodes, and the number of spares among them if the user has set none.
+    fn draw_nodes(
+        self,
+        pattern: &Pattern,
+        seed: Seed,
+        rng: &mut Rng,
+    ) -> (Vec<String>, Option<usize>) {
+        if self.may_name_nodes() {
+            return (self.nodes(SMALL_CLUSTER), None);
         }
 
-        let is_large = rng.random_bool(large_cluster_chance(shape));
-        let unusual = UNUSUAL_CLUSTERS[(seed / 10) as usize % UNUSUAL_CLUSTERS.len()];
-        // A bridge has a node on each side, a corrupted node needs a quorum to repair it, and two
-        // nodes have no majority without one of them.
-        let needs_three = matches!(shape, Shape::Scenario(Scenario::Bridge { .. }))
-            || self.given.nemesis().contains(&FaultKind::Corrupt)
-            || self.given.availability().contains(&Availability::Majority);
-        let count = if seed % 10 == 9 && (unusual > SMALL_CLUSTER || !needs_three) {
-            unusual
-        } else if is_large {
+        // A cluster needs room to grow or to shrink.
+        let changes = Vec::from_iter(self.profile.actions.iter().filter_map(Request::change));
+        let has_changes = pattern.series.iter().any(|series| series.change.is_some());
+        if has_changes && !changes.is_empty() && self.given.spares.unwrap_or(0) == 0 {
+            let nodes = self.nodes(LARGE_CLUSTER);
+            let most = nodes
+                .len()
+                .saturating_sub(SMALL_CLUSTER)
+                .max((nodes.len() - 1) / 2);
+            let spares = pick(rng, &[most, most, most.div_ceil(2)]);
+            return (
+                nodes,
+                (spares > 0 && changes.contains(&Change::Add)).then_some(spares),
+            );
+        }
+
+        let usual = if rng.random_bool(pattern.load.large_cluster) {
             LARGE_CLUSTER
         } else {
             SMALL_CLUSTER
         };
-        self.nodes(count)
+        (self.nodes(self.unusual_size(seed).unwrap_or(usual)), None)
     }
 
     /// Returns `true` if files or roles may fit only one number of nodes.
@@ -460,50 +537,40 @@ impl Swarm<'_> {
         self.given.faults.is_some() || self.given.topology.is_some() || self.given.names_nodes()
     }
 
-    fn draw_mix(self, stage: Stage, run: &Setting, rng: &mut Rng) -> Mix {
-        match stage {
-            Stage::FaultFree | Stage::Profiling => Mix::default(),
-            Stage::Single(kind) => Mix {
-                series: vec![kind],
-                ..Mix::default()
-            },
-            Stage::Swarm => Mix::draw(&self.available_kinds(run.nodes.len()), run, rng),
-        }
-    }
-
     /// Returns the shortest time for recovery that any run allows.
     pub(super) fn min_recovery(self) -> f64 {
         (20.0 * self.scale()).max(10.0)
     }
 
-    /// Returns the time that a correct node may need to recover from the faults of `mix`.
-    fn recovery(self, load: &Load, mix: &Mix) -> f64 {
+    /// Returns the time that a correct node may need to recover from the `faults`.
+    fn recovery(self, extent: &Extent, faults: &Faults) -> f64 {
         let scale = self.scale();
         let mut recovery = (50.0 * self.pace()).max(self.min_recovery());
         // Retries with exponential backoff can pause for about as long as the faults have lasted.
-        recovery += 2.0 * load.time_limit;
+        recovery += 2.0 * extent.time_limit;
 
         // Under other faults, a value may need several retries, or one on each of several hops. A
         // node that sends batches of a limited size needs more time for a larger backlog.
-        let backlogs = load.rate * load.time_limit / BACKLOG_OPERATIONS;
+        let backlogs = extent.rate * extent.time_limit / BACKLOG_OPERATIONS;
         recovery += (5.0 + 3.0 * backlogs) * self.profile.recovery_time.as_secs_f64();
 
-        if mix.conditions.contains(&FaultKind::Clock) {
-            // A retry that is due at a time of day is late if the clock has stepped back.
-            recovery += MAX_CLOCK_STEP * scale;
+        if faults.kinds.contains(&FaultKind::Clock) {
+            // A retry that is due at a time of day is late if the clock has stepped back. The steps
+            // of a pattern and of a background can add up.
+            recovery += 2.0 * MAX_CLOCK_STEP * scale;
         }
         recovery
     }
 
     /// Returns the options that follow from the load, in every stage.
-    fn base_options(self, load: &Load, mix: &Mix) -> RunSpec {
+    fn base_options(self, extent: &Extent, faults: &Faults) -> RunSpec {
         let mut options = RunSpec {
-            time_limit: Some(round_time(load.time_limit)),
-            rate: Some(Rate::PerSecond(load.rate)),
-            latency: Some(round_time(load.latency)),
+            time_limit: Some(round_time(extent.time_limit)),
+            rate: Some(Rate::PerSecond(extent.rate)),
+            latency: Some(round_time(extent.latency)),
             latency_dist: Some(LatencyDistribution::Exact(LatencyShape::Exponential)),
             rpc_timeout: self.rpc_timeout(),
-            recovery: Some(round_time(self.recovery(load, mix))),
+            recovery: Some(round_time(self.recovery(extent, faults))),
             // Nodes that have converged rarely diverge again.
             agreement: Some(round_time((3.0 * self.scale()).max(0.5))),
             sticky_clients: self.prefers_sticky_clients().then_some(true),
@@ -530,8 +597,8 @@ impl Swarm<'_> {
     }
 
     /// Draws the options that vary only in the swarm stage.
-    fn vary_options(self, options: &mut RunSpec, load: &Load, rng: &mut Rng) {
-        self.vary_clients(options, load, rng);
+    fn vary_options(self, options: &mut RunSpec, load: &Load, extent: &Extent, rng: &mut Rng) {
+        self.vary_clients(options, load, extent, rng);
 
         // With varying latencies, a fault can strike when only some nodes have received a message.
         let shapes = [
@@ -541,7 +608,7 @@ impl Swarm<'_> {
         options.latency_dist = Some(LatencyDistribution::Exact(pick_weighted(rng, &shapes)));
 
         if self.given.simulates_programs() {
-            options.disk_latency = Some(self.draw_disk_latency(load, rng));
+            options.disk_latency = Some(self.draw_disk_latency(extent, rng));
             if rng.random_bool(EXPLORE_CHANCE) {
                 options.explore = Some(true);
             }
@@ -549,7 +616,7 @@ impl Swarm<'_> {
     }
 
     /// Draws a latency that lets a node keep up even if it syncs several times per operation.
-    fn draw_disk_latency(self, load: &Load, rng: &mut Rng) -> Duration {
+    fn draw_disk_latency(self, extent: &Extent, rng: &mut Rng) -> Duration {
         const SYNCS_PER_MESSAGE_SCALE: f64 = 30.0;
         /// The largest fraction of the time between two operations that one sync may take.
         const MAX_FRACTION_OF_OPERATION: f64 = 0.1;
@@ -560,7 +627,7 @@ impl Swarm<'_> {
             scale = scale.min(Profile::DEFAULT_TIME_SCALE.as_secs_f64());
         }
         let limit_for_timers = scale / SYNCS_PER_MESSAGE_SCALE;
-        let limit_for_load = MAX_FRACTION_OF_OPERATION / load.rate;
-        round_time(limit_for_timers.min(limit_for_load) * log_uniform(rng, 0.1, 1.0))
+        let limit_for_load = MAX_FRACTION_OF_OPERATION / extent.rate;
+        round_time(limit_for_timers.min(limit_for_load) * log_uniform(rng, &(0.1..1.0)))
     }
 }

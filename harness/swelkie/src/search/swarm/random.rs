@@ -1,5 +1,6 @@
 //! Random draws, and the rounding of drawn times.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use rand::RngExt as _;
@@ -8,9 +9,9 @@ use swelkie_protocol::Rng;
 
 use crate::search::trial::two_digits;
 
-/// Draws a number between `min` and `max` whose logarithm is uniformly distributed.
-pub(super) fn log_uniform(rng: &mut Rng, min: f64, max: f64) -> f64 {
-    min * (max / min).powf(rng.random())
+/// Draws a number from `range` whose logarithm is uniformly distributed.
+pub(super) fn log_uniform(rng: &mut Rng, range: &Range<f64>) -> f64 {
+    range.start * (range.end / range.start).powf(rng.random())
 }
 
 pub(super) fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {

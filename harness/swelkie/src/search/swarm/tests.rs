@@ -3,6 +3,7 @@ use std::collections::BTreeSet;
 use itertools::Itertools as _;
 use swelkie_faults::format::NameList;
 use swelkie_faults::{Action, ProcessFault};
+use swelkie_protocol::CrashPoint;
 
 use super::*;
 use crate::plan::Plan;
@@ -20,19 +21,33 @@ fn profile(millis: u64) -> Profile {
         roles: [
             ("vote".into(), MessageRole::Response),
             ("append".into(), MessageRole::Request),
+            ("ack".into(), MessageRole::Response),
         ]
         .into(),
-        peer_messages: [("vote".into(), 2), ("append".into(), 400)].into(),
+        peer_messages: [
+            ("vote".into(), 2),
+            ("append".into(), 400),
+            ("ack".into(), 400),
+        ]
+        .into(),
         replies: [("write_ok".into(), 30)].into(),
         has_peer_traffic: true,
         ..Profile::default()
     }
 }
 
+fn swarm<'a>(given: &'a RunSpec, profile: &'a Profile) -> Swarm<'a> {
+    Swarm {
+        given,
+        profile,
+        disabled: &[],
+    }
+}
+
 /// Plans the swarm runs of the first `seeds` seeds, for a node with a time scale of `millis`.
 fn plans_of(given: &RunSpec, millis: u64, seeds: u64) -> Vec<Plan> {
     let profile = &profile(millis);
-    let swarm = Swarm { given, profile };
+    let swarm = swarm(given, profile);
     (0..seeds)
         .map(|seed| swarm.draw(Stage::Swarm, seed).spec)
         .map(|spec| Plan::new(&spec).unwrap_or_else(|error| panic!("{error}\n{spec:?}")))
@@ -192,7 +207,7 @@ fn operators_need_actions_and_client_resets_need_adapters() {
             ..program("lin-kv").build()
         };
         let plans: Vec<Plan> = (0..40)
-            .map(|seed| Plan::new(&Swarm { given, profile }.draw(Stage::Swarm, seed).spec).unwrap())
+            .map(|seed| Plan::new(&swarm(given, profile).draw(Stage::Swarm, seed).spec).unwrap())
             .collect();
 
         assert!(count(&plans, |plan| kinds(plan).contains(&FaultKind::Operator)) > 0);
@@ -228,7 +243,7 @@ fn resets_need_connections() {
             has_connections,
             ..profile(200)
         };
-        let draws = (0..100).map(|seed| Swarm { given, profile }.draw(Stage::Swarm, seed));
+        let draws = (0..100).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
         let resets = draws.filter(|draw| draw.kinds.contains(&FaultKind::Reset));
         assert!(expected.contains(&resets.count()));
     }
@@ -238,7 +253,7 @@ fn resets_need_connections() {
 fn many_runs_combine_partitions_with_heavy_plain_loss() {
     let given = &program("lin-kv").build();
     let profile = &profile(200);
-    let draws = (0..1000).map(|seed| Swarm { given, profile }.draw(Stage::Swarm, seed));
+    let draws = (0..1000).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
     let lossy = draws.filter(|draw| {
         draw.kinds.contains(&FaultKind::Partition)
             && fault_tables(draw).iter().any(|fault| {
@@ -258,7 +273,7 @@ fn fifo_rules_out_duplication_and_reordering() {
     let given = &program("lin-kv").fifo().build();
     let profile = &profile(200);
     for seed in 0..50 {
-        let draw = Swarm { given, profile }.draw(Stage::Swarm, seed);
+        let draw = swarm(given, profile).draw(Stage::Swarm, seed);
         assert!(draw.spec.fifo());
         assert!(!draw.kinds.contains(&FaultKind::Duplicate));
         assert!(!draw.kinds.contains(&FaultKind::Reorder));
@@ -287,7 +302,7 @@ fn services_get_faults_only_if_they_are_used_and_the_kinds_allow_it() {
 
         let mut count = 0;
         for seed in 0..20 {
-            let draw = Swarm { given, profile }.draw(Stage::Swarm, seed);
+            let draw = swarm(given, profile).draw(Stage::Swarm, seed);
             let schedule = Plan::new(&draw.spec).unwrap().schedule_toml();
             assert_eq!(
                 schedule.contains("\"lin-kv\""),
@@ -303,7 +318,7 @@ fn services_get_faults_only_if_they_are_used_and_the_kinds_allow_it() {
 
 /// Draws the swarm runs of the first 200 seeds, without planning them.
 fn specs(given: &RunSpec, profile: &Profile) -> Vec<RunSpec> {
-    let swarm = Swarm { given, profile };
+    let swarm = swarm(given, profile);
     let draws = (0..200).map(|seed| swarm.draw(Stage::Swarm, seed));
     draws.map(|draw| draw.spec).collect()
 }
@@ -321,10 +336,8 @@ fn some_runs_contend_for_one_key_and_a_few_are_large() {
         has_failover: false,
         ..profile(200)
     };
-    let swarm = Swarm {
-        given: &program("lin-kv").build(),
-        profile: &profile,
-    };
+    let given = program("lin-kv").build();
+    let swarm = swarm(&given, &profile);
     // Both kinds of run are too rare to estimate their shares from a few hundred draws.
     let specs: Vec<RunSpec> = (0..2000)
         .map(|seed| swarm.draw(Stage::Swarm, seed).spec)
@@ -402,7 +415,7 @@ fn every_hunt_starts_with_contention_and_transactions_return_to_it() {
             server: Some(vec![swelkie_spec::NodePath::new("/bin/cat")]),
             ..program(workload).build()
         };
-        let first = Swarm { given, profile }.draw(Stage::FaultFree, 1).spec;
+        let first = swarm(given, profile).draw(Stage::FaultFree, 1).spec;
         assert!(first.faults.is_none() && first.client_latency.is_some());
         assert!(operations_in(&first, first.time_limit()) >= operations);
 
@@ -420,7 +433,7 @@ fn contention_is_brief_if_messages_grow() {
         has_growing_messages: true,
         ..profile(200)
     };
-    let first = Swarm { given, profile }.draw(Stage::FaultFree, 1).spec;
+    let first = swarm(given, profile).draw(Stage::FaultFree, 1).spec;
     assert!((300.0..500.0).contains(&operations_in(&first, first.time_limit())));
 }
 
@@ -489,87 +502,135 @@ fn recovery_allows_for_the_backlog_of_a_large_run() {
     }
 }
 
-/// Draws the swarm runs of the first 200 seeds, and returns those that have a scenario.
-fn scenarios(given: &RunSpec, profile: &Profile) -> Vec<(Scenario, Draw)> {
-    let swarm = Swarm { given, profile };
-    let mut scenarios = Vec::new();
-    for seed in 0..200 {
-        let load = swarm.draw_load(Stage::Swarm, &mut Seed(seed).fork("swarm"));
-        if let Shape::Scenario(scenario) = load.shape {
-            scenarios.push((scenario, swarm.draw(Stage::Swarm, seed)));
-        }
-    }
-    scenarios
+/// Draws the runs of a `pattern` among the first 300 seeds, without backgrounds.
+fn draws_of(pattern: &str, given: &RunSpec, profile: &Profile) -> Vec<Draw> {
+    let disabled = &Vec::from_iter(BACKGROUNDS.iter().map(|row| row.name.to_owned()));
+    let swarm = Swarm {
+        given,
+        profile,
+        disabled,
+    };
+    let draws = (0..300).map(|seed| swarm.draw(Stage::Swarm, seed));
+    let draws = draws.filter(|draw| draw.pattern == pattern).collect_vec();
+    assert!(!draws.is_empty(), "{pattern}");
+    draws
 }
 
 fn fault_tables(draw: &Draw) -> &[FaultTable] {
-    let Some(swelkie_spec::Faults::Schedule(schedule)) = &draw.spec.faults else {
-        panic!("the run has no schedule");
+    match &draw.spec.faults {
+        Some(swelkie_spec::Faults::Schedule(schedule)) => &schedule.document().fault,
+        _ => &[],
+    }
+}
+
+fn has_kind(fault: &FaultTable, kind: FaultKind) -> bool {
+    *fault.kind.get_ref() == kind
+}
+
+#[test]
+fn names_select_distinct_streams_and_every_kind_has_a_series() {
+    let patterns = PATTERNS.iter().map(|row| (row.name, row.series));
+    let rows = patterns.chain(BACKGROUNDS.iter().map(|row| (row.name, row.series)));
+    assert!(rows.clone().map(|(name, _)| name).all_unique());
+
+    let kinds = rows
+        .flat_map(|(_, series)| series)
+        .flat_map(|series| series.kinds);
+    let kinds: BTreeSet<_> = kinds.map(|(kind, _)| *kind).collect();
+    assert_eq!(kinds, FaultKind::ALL.into());
+}
+
+#[test]
+fn removing_a_row_changes_only_the_runs_that_had_it() {
+    let given = &program("lin-kv").build();
+    let profile = &profile(200);
+    let draws = |disabled: &[String]| {
+        let swarm = Swarm {
+            given,
+            profile,
+            disabled,
+        };
+        Vec::from_iter((0..40).map(|seed| swarm.draw(Stage::Swarm, seed)))
     };
-    &schedule.document().fault
+    let all = draws(&[]);
+
+    for pattern in all.iter().map(|draw| draw.pattern).unique() {
+        for (before, after) in all.iter().zip(draws(&[pattern.to_owned()])) {
+            assert_ne!(after.pattern, pattern);
+            assert!(
+                before.pattern == pattern || before.spec == after.spec,
+                "{pattern}"
+            );
+        }
+    }
+
+    let mut removed = 0;
+    for row in BACKGROUNDS {
+        for (before, after) in all.iter().zip(draws(&[row.name.to_owned()])) {
+            let (before, after) = (fault_tables(before), fault_tables(&after));
+            assert!(
+                after.iter().all(|fault| before.contains(fault)),
+                "{}",
+                row.name
+            );
+            removed += before.len() - after.len();
+        }
+    }
+    assert!(removed > 0);
+}
+
+#[test]
+fn each_named_kind_is_drawn_early() {
+    let profile = &Profile {
+        actions: vec![Request::named("compact").unwrap()],
+        ..profile(200)
+    };
+    let given = &program("lin-kv").nemesis(FaultKind::ALL).build();
+    let draws = (0..60).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
+    let drawn: BTreeSet<_> = draws.flat_map(|draw| draw.kinds).collect();
+    assert_eq!(drawn, FaultKind::ALL.into());
+
+    for kind in FaultKind::ALL {
+        let given = &program("lin-kv").nemesis([kind]).build();
+        let draws = (0..5).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
+        let drawn: BTreeSet<_> = draws.flat_map(|draw| draw.kinds).collect();
+        assert_eq!(drawn, [kind].into());
+    }
 }
 
 /// A hunt omits runs by their kinds, for example to spare a node that stores nothing.
 #[test]
-fn scenarios_inject_exactly_the_kinds_that_they_declare() {
-    let mut seen = Vec::new();
-    for has_failover in [false, true] {
-        let profile = Profile {
-            has_failover,
-            ..profile(200)
-        };
-        for (scenario, draw) in scenarios(&program("lin-kv").build(), &profile) {
-            let tables = fault_tables(&draw).iter();
-            let injected: BTreeSet<_> = tables.map(|fault| *fault.kind.get_ref()).collect();
-            assert_eq!(injected, BTreeSet::from_iter(draw.kinds), "{scenario:?}");
-            seen.push(std::mem::discriminant(&scenario));
-        }
+fn runs_inject_exactly_the_kinds_that_they_declare() {
+    let given = &program("lin-kv").build();
+    for seed in 0..200 {
+        let draw = swarm(given, &profile(200)).draw(Stage::Swarm, seed);
+        let tables = fault_tables(&draw).iter();
+        let injected: BTreeSet<_> = tables.map(|fault| *fault.kind.get_ref()).collect();
+        assert!(!injected.is_empty());
+        assert_eq!(injected, BTreeSet::from_iter(draw.kinds), "{seed}");
     }
-    assert_eq!(seen.iter().unique().count(), 7);
 }
 
 #[test]
-fn bridge_splits_only_one_group() {
+fn bridge_splits_one_group_and_crashes_only_the_node_that_both_sides_reach() {
     let mut given = program("lin-kv").build();
     let nodes = ["db1", "db2", "db3", "web1", "web2"].map(String::from);
     given.set_nodes(nodes.to_vec());
     given.frontends = Some(nodes[3..].to_vec());
 
-    let databases = [0, 1, 2].map(|db| NameList::from(nodes[db..=db].to_vec()));
-    let mut sides = Vec::new();
-    for (scenario, draw) in scenarios(&given, &profile(200)) {
-        if matches!(scenario, Scenario::Bridge { .. }) {
-            // The faults between the roles come first, and have triggers.
-            let faults = fault_tables(&draw);
-            let bridge = faults.iter().find(|fault| fault.on.is_none()).unwrap();
-            let between = bridge.between.as_ref().unwrap();
-            sides.extend(between.get_ref().clone());
-        }
-    }
-    assert!(!sides.is_empty());
-    assert!(sides.iter().all(|side| databases.contains(side.get_ref())));
-}
-
-#[test]
-fn bridge_crashes_only_the_node_that_both_sides_reach() {
     let mut crashes = 0;
-    for (scenario, draw) in scenarios(&program("lin-kv").build(), &profile(200)) {
-        let Scenario::Bridge { crash: Some(crash) } = scenario else {
-            continue;
-        };
+    for draw in draws_of("bridge", &given, &profile(200)) {
         let faults = fault_tables(&draw);
         let sides = faults[0].between.as_ref().unwrap().get_ref();
-        let mut middle = draw.spec.nodes();
-        for side in sides {
-            let NameList::List(names) = side.get_ref() else {
-                panic!("a side is a list");
-            };
-            middle.retain(|node| names.iter().all(|name| name.get_ref() != node));
-        }
+        let mut middle = Vec::from_iter(nodes[..3].iter().map(|db| NameList::from([db]).into()));
+        middle.retain(|node| !sides.contains(node));
         assert_eq!(middle.len(), 1);
 
-        for fault in faults.iter().filter(|fault| *fault.kind.get_ref() == crash) {
-            assert_eq!(fault.targets, Some(NameList::from(middle.clone()).into()));
+        for fault in faults
+            .iter()
+            .filter(|fault| fault.kind.get_ref().terminates())
+        {
+            assert_eq!(fault.targets.as_ref(), middle.first());
             crashes += 1;
         }
     }
@@ -577,10 +638,133 @@ fn bridge_crashes_only_the_node_that_both_sides_reach() {
 }
 
 #[test]
-fn users_time_between_faults_rules_out_scenarios() {
+fn other_nodes_crash_as_the_isolated_leader_returns() {
+    let mut sides = BTreeSet::new();
+    for draw in draws_of("leader-returns", &program("lin-kv").build(), &profile(200)) {
+        let faults = fault_tables(&draw);
+        for crash in faults
+            .iter()
+            .filter(|fault| fault.kind.get_ref().terminates())
+        {
+            let is_target = |name: &String| crash.targets == Some(NameList::from([name]).into());
+            let mut named = faults.iter().filter(|fault| fault.name.is_some());
+            let outage = named.find(|fault| is_target(fault.name.as_ref().unwrap().get_ref()));
+            let outage = outage.unwrap();
+            assert_eq!(
+                outage.sides.as_ref().unwrap().get_ref()[1][0].get_ref(),
+                "busiest"
+            );
+
+            let [at, start, duration] = [&crash.at, &outage.at, &outage.duration].map(|time| {
+                time.as_ref()
+                    .map_or(Duration::ZERO, |time| time.get_ref().0)
+            });
+            let is_after = crash.after == outage.name;
+            let distance = if is_after {
+                at
+            } else {
+                at.abs_diff(start + duration)
+            };
+            assert!(distance < Duration::from_millis(200), "{crash:?}");
+            sides.insert(is_after);
+        }
+    }
+    assert_eq!(sides.len(), 2);
+}
+
+#[test]
+fn blackout_cuts_the_power_of_all_nodes_that_store_data() {
+    let given = &program("lin-kv").build();
+    let diskless = Profile {
+        is_diskless: true,
+        ..profile(200)
+    };
+    assert!(!swarm(given, &diskless).needs_blackout());
+
+    let profile = &profile(200);
+    let partitions = &program("lin-kv").nemesis([FaultKind::Partition]).build();
+    assert!(
+        !swarm(partitions, profile)
+            .stages()
+            .contains(&Stage::Blackout)
+    );
+
+    let swarm = swarm(given, profile);
+    assert!(swarm.needs_blackout() && swarm.stages().contains(&Stage::Blackout));
+    let draw = swarm.draw(Stage::Blackout, 1);
+    let [fault] = fault_tables(&draw) else {
+        panic!("the run has one fault");
+    };
+    assert!(has_kind(fault, FaultKind::Power));
+    assert_eq!(fault.targets, Some(NameList::from(["nodes"]).into()));
+}
+
+#[test]
+fn outages_around_corruptions_hit_only_the_peers_of_the_likely_victim() {
+    let mut given = program("lin-kv")
+        .nemesis([FaultKind::Corrupt, FaultKind::Kill])
+        .build();
+    let nodes = ["db1", "db2", "db3", "web"].map(String::from);
+    given.set_nodes(nodes.to_vec());
+    given.frontends = Some(nodes[3..].to_vec());
+    let profile = &profile(200);
+    let row = BACKGROUNDS
+        .iter()
+        .find(|row| row.name == "corruption")
+        .unwrap();
+
+    let mut outages = 0;
+    for seed in (0..20).map(Seed) {
+        let cluster = swarm(&given, profile).cluster(seed, &nodes, None);
+        let run = Setting {
+            cluster,
+            scale: 0.2,
+            time_limit: 11.0,
+            end: 10.0,
+        };
+        let mut faults = Faults::default();
+        run.add_row(row.name, row.series, &mut faults);
+
+        let first = nodes[..3]
+            .iter()
+            .min_by_key(|node| swelkie_faults::victim_rank(seed, node));
+        for fault in faults.tables {
+            let is_corruption = has_kind(&fault, FaultKind::Corrupt);
+            let is_only = |name: &str| fault.targets == Some(NameList::from([name]).into());
+            assert_eq!(is_only("corruption-victim"), is_corruption);
+            assert!(!is_only(first.unwrap()) && !is_only("web"));
+            outages += usize::from(!is_corruption);
+        }
+    }
+    assert!(outages > 0);
+}
+
+#[test]
+fn crashes_cover_both_phases_of_each_maintenance_call() {
+    let draws = draws_of("bulk", &program("lin-kv").build(), &profile(200));
+    let triggers = draws
+        .iter()
+        .flat_map(fault_tables)
+        .filter_map(|fault| fault.on.as_ref());
+    let points = triggers
+        .map(|on| (on.get_ref().disk, on.get_ref().completed.is_some()))
+        .collect_vec();
+    for call in [
+        CrashPoint::Create,
+        CrashPoint::Rename,
+        CrashPoint::Truncate,
+        CrashPoint::Remove,
+    ] {
+        assert!(points.contains(&(Some(call), false)) && points.contains(&(Some(call), true)));
+    }
+}
+
+#[test]
+fn users_time_between_faults_rules_out_focused_patterns() {
     let mut given = program("lin-kv").build();
     given.nemesis_interval = Some(Duration::from_secs(2));
-    assert!(scenarios(&given, &profile(200)).is_empty());
+    let profile = &profile(200);
+    assert!((0..100).all(|seed| !swarm(&given, profile).choose_pattern(Seed(seed)).is_focused));
 }
 
 /// A drawn schedule is stored as a file, which must reproduce the run.
@@ -589,7 +773,7 @@ fn drawn_schedules_equal_their_files() {
     let given = &program("lin-kv").nemesis(FaultKind::ALL).build();
     let profile = &profile(200);
     for seed in 0..50 {
-        let spec = Swarm { given, profile }.draw(Stage::Swarm, seed).spec;
+        let spec = swarm(given, profile).draw(Stage::Swarm, seed).spec;
         let Some(swelkie_spec::Faults::Schedule(schedule)) = spec.faults else {
             panic!("seed {seed} has no schedule");
         };

@@ -1,0 +1,126 @@
+//! Draws the parameters that are specific to a kind of fault.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+use swelkie_faults::format::{Drift, FaultTable};
+use swelkie_faults::{FaultKind, Request};
+use swelkie_network::Latency;
+use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
+use swelkie_protocol::{FallibleCall, Synced};
+
+use super::{Cluster, Generator, Shared, Slot};
+use crate::search::swarm::pattern::{Period, Series, Target};
+use crate::search::swarm::random::{log_uniform, pick, round_time};
+
+/// The largest step of a wall clock, in time scales.
+pub(in crate::search::swarm) const MAX_CLOCK_STEP: f64 = 100.0;
+const BANDWIDTH_KB_PER_SECOND: Range<f64> = 1.0..100.0;
+/// The longest delay on the links of services. A message can still be in flight when the fault ends,
+/// and a restarted node must get it within the default `--init-timeout`.
+const MAX_SERVICE_DELAY: Duration = Duration::from_secs(8);
+/// The probability that a fault on all links affects only one type of message.
+const ONE_TYPE_CHANCE: f64 = 0.3;
+
+impl<'a> Cluster<'a> {
+    /// Returns the request for the change of a `series`, if it has one that the nodes list.
+    pub(super) fn request(self, series: &Series) -> Option<&'a Request> {
+        let change = series.change?;
+        let mut actions = self.swarm.profile.actions.iter();
+        actions.find(|action| action.change() == Some(change))
+    }
+}
+
+impl Generator<'_> {
+    /// Draws the parameters that all faults of a series share.
+    pub(super) fn draw_series_parameters(&mut self, shared: &Shared, fault: &mut FaultTable) {
+        let cluster = self.run.cluster;
+        let rng = &mut self.rng;
+        let percent = log_uniform(rng, &shared.series.percent).round_ties_even();
+        let probability = Some(Percentage(percent / 100.0));
+        let scales = log_uniform(rng, &shared.series.delay);
+        let delay = round_time(self.run.scale * scales);
+
+        match shared.kind {
+            FaultKind::Loss | FaultKind::Duplicate => fault.probability = probability,
+            FaultKind::Reorder => {
+                fault.probability = probability;
+                fault.delay = Some(if shared.target == Target::Services {
+                    // The node's timeouts do not shrink with the faults of a short run.
+                    let delay = round_time(cluster.swarm.scale() * scales);
+                    Latency::constant(delay.min(MAX_SERVICE_DELAY))
+                } else {
+                    Latency::exponential(delay)
+                });
+            }
+            FaultKind::Slow => fault.delay = Some(Latency::constant(delay)),
+            FaultKind::Latency => fault.latency = Some(Latency::constant(delay)),
+            FaultKind::Bandwidth => {
+                let kilobytes = log_uniform(rng, &BANDWIDTH_KB_PER_SECOND).round_ties_even();
+                fault.bandwidth = Some(ByteRate(kilobytes * 1000.0));
+            }
+            FaultKind::DiskError => {
+                let call = pick(rng, &[FallibleCall::Write, FallibleCall::Sync]);
+                fault.call = Some(call);
+                fault.error = Some(pick(rng, call.errors()));
+                fault.probability = probability;
+            }
+            FaultKind::Corrupt => fault.synced = Some(Synced::Preferred.into()),
+            FaultKind::Operator => fault.request = cluster.request(shared.series).cloned(),
+            FaultKind::Partition
+            | FaultKind::OneWay
+            | FaultKind::Hold
+            | FaultKind::Reset
+            | FaultKind::Kill
+            | FaultKind::Stop
+            | FaultKind::Pause
+            | FaultKind::Restart
+            | FaultKind::Power
+            | FaultKind::Clock => {}
+        }
+    }
+
+    /// Draws the parameters in which the faults of a series differ.
+    pub(super) fn draw_fault_parameters(
+        &mut self,
+        shared: &Shared,
+        slot: Slot,
+        fault: &mut FaultTable,
+    ) {
+        let rng = &mut self.rng;
+        let is_condition = matches!(shared.series.period, Period::Throughout);
+        match shared.kind {
+            // Overlapping drifts would add up, so only a fault that never repeats is one.
+            FaultKind::Clock if is_condition => {
+                fault.drift = Some(Drift(pick(rng, &[-0.05, -0.02, 0.02, 0.05])));
+            }
+            FaultKind::Clock => {
+                let step = round_time(self.run.scale * log_uniform(rng, &(2.0..MAX_CLOCK_STEP)));
+                if rng.random() {
+                    fault.ahead = Some(HumanDuration(step));
+                } else {
+                    fault.behind = Some(HumanDuration(step));
+                }
+            }
+            // The messages arrive around the end of the fault, when the others have moved on.
+            FaultKind::Slow if !is_condition => {
+                let delay = slot.duration * rng.random_range(0.55..1.0);
+                fault.delay = Some(Latency::constant(round_time(delay.max(0.001))));
+            }
+            _ => {}
+        }
+
+        let has_one_type = match shared.target {
+            Target::Stream => true,
+            Target::Cluster => is_condition && rng.random_bool(ONE_TYPE_CHANCE),
+            _ => false,
+        };
+        if has_one_type {
+            let messages = self.run.cluster.swarm.profile.roles.keys().collect_vec();
+            fault.pattern = messages.choose(rng).map(|message| message.pattern());
+        }
+    }
+}

@@ -1,0 +1,1010 @@
+//! The rows that all runs are drawn from. [`pattern`](super::pattern) describes the columns.
+//!
+//! A deep bug needs several unlikely events in a row. A run therefore has only a few series of
+//! faults, and repeats each many times. More would hide each other's effects: a restart, for example,
+//! clears the state that a long partition has built up.
+//!
+//! "Hunt" in the guide's benchmarks says how to measure the cost and the value of each row.
+
+use swelkie_faults::Change;
+use swelkie_faults::FaultKind::{
+    self, Bandwidth, Clock, Corrupt, DiskError, Duplicate, Hold, Kill, Latency, Loss, OneWay,
+    Operator, Partition, Pause, Power, Reorder, Reset, Restart, Slow, Stop,
+};
+
+use super::pattern::Message::{Common, Rare, RareRequest, RareResponse, Reply, Request, Response};
+use super::pattern::Target::{
+    All, Bridge, Busiest, Cluster, Followed, Half, Link, Minority, Others, Peer, Random, Services,
+    Stream, Subject, SubjectAndSpares, Victim,
+};
+use super::pattern::Trigger::{Call, Delivered, Disk, Log, Maintenance, Sent, Time};
+use super::pattern::{
+    Background, Length, Load, Operations, Pattern, Period, Series, Span, Target, Tier,
+};
+
+type Kinds = &'static [(FaultKind, f64)];
+
+const OUTAGES: Kinds = &[
+    (Partition, 6.0),
+    (Hold, 2.5),
+    (OneWay, 1.5),
+    (Slow, 1.8),
+    (Pause, 0.8),
+];
+const CUTS: Kinds = &[(Partition, 3.0), (Hold, 1.0)];
+const CRASHES: Kinds = &[(Power, 3.0), (Restart, 1.0), (Kill, 1.0), (Stop, 1.0)];
+/// Unlike a partition, a fault of the process also keeps a leader from holding on to its role
+/// through a service.
+const FAILURES: Kinds = &[(Pause, 2.0), (Kill, 2.0), (Partition, 1.0)];
+
+/// Outages that outlast the nodes' timers. Other series list only their differences from this one.
+const OUTAGE: Series = Series {
+    chance: 1.0,
+    kinds: OUTAGES,
+    triggers: &[Time],
+    targets: &[Subject],
+    duration: Span::Scales(1.5..8.0),
+    period: Period::Scales(1.0..4.0),
+    warm_up: 0.65,
+    one_way: 0.4,
+    until_next: 0.0,
+    delay: 0.2..1.0,
+    percent: 100.0..100.0,
+    change: None,
+};
+
+/// Crashes after which the node returns while an exchange is still going on.
+const CRASH: Series = Series {
+    kinds: CRASHES,
+    duration: Span::Scales(0.005..0.05),
+    ..OUTAGE
+};
+
+/// Crashes in quick succession, all at the same step of the protocol.
+const CRASH_LOOP: Series = Series {
+    triggers: &[Sent(Common), Sent(Common), Sent(Common), Disk, Disk],
+    targets: &[Victim],
+    period: Period::Scales(0.3..2.0),
+    warm_up: 0.0,
+    ..CRASH
+};
+
+/// A fault on all links that lasts throughout the run.
+const CONDITION: Series = Series {
+    targets: &[Cluster],
+    duration: Span::Share(1.0..1.0),
+    period: Period::Throughout,
+    ..OUTAGE
+};
+
+/// Over slow links, a restarted node acts on its own state before its peers can correct it.
+const SLOW_LINKS: Series = Series {
+    chance: 0.4,
+    kinds: &[(Slow, 1.0)],
+    ..CONDITION
+};
+
+const BRIDGE: Series = Series {
+    kinds: &[(Partition, 1.0)],
+    targets: &[Bridge],
+    warm_up: 0.0,
+    ..CONDITION
+};
+
+/// If the outage starts on a message, it leaves an exchange unfinished for all that time.
+const LONG_OUTAGE: Series = Series {
+    kinds: &[
+        (Partition, 4.0),
+        (OneWay, 1.0),
+        (Hold, 0.5),
+        (Pause, 0.5),
+        (Kill, 1.0),
+        (Power, 0.5),
+    ],
+    triggers: &[Time, Time, Sent(Common), Delivered(Common)],
+    targets: &[Minority, Peer, Random],
+    duration: Span::Share(0.6..1.2),
+    period: Period::Once,
+    warm_up: 1.0,
+    ..OUTAGE
+};
+
+const MAINTENANCE_CRASHES: Series = Series {
+    triggers: &[Maintenance],
+    duration: Span::Scales(0.01..2.0),
+    period: Period::Times(4.0..12.0),
+    ..CRASH
+};
+
+/// Steps of wall clocks. They do not overlap, so they do not add up.
+const CLOCK_STEPS: Series = Series {
+    kinds: &[(Clock, 1.0)],
+    targets: &[All, Random],
+    duration: Span::Scales(1.0..4.0),
+    period: Period::Durations(1.0..1.0),
+    warm_up: 0.0,
+    ..OUTAGE
+};
+
+const REQUESTS: Series = Series {
+    kinds: &[(Operator, 1.0)],
+    period: Period::Scales(4.0..12.0),
+    warm_up: 1.0,
+    ..OUTAGE
+};
+const NEXT_REQUEST: Series = Series {
+    chance: 0.6,
+    period: Period::FromStart(0.0..0.6),
+    ..REQUESTS
+};
+/// A partition that starts just before a request.
+const CUT_AT_REQUEST: Series = Series {
+    kinds: &[(Partition, 1.0)],
+    duration: Span::Share(0.4..0.8),
+    period: Period::FromStart(-0.02..-0.01),
+    ..OUTAGE
+};
+
+/// Faults between tiers. The profile does not reveal the caller's timeout, which a stall must exceed.
+const CALLS: Series = Series {
+    targets: &[Target::Call],
+    duration: Span::Share(0.3..2.5),
+    period: Period::Times(2.0..12.0),
+    ..OUTAGE
+};
+
+const ANY_OUTAGE: Series = Series {
+    chance: 0.9,
+    triggers: &[
+        Time,
+        Time,
+        Time,
+        Sent(Common),
+        Delivered(Common),
+        Sent(Reply),
+    ],
+    targets: &[
+        Minority, Minority, Minority, Peer, Peer, Random, Link, Link, Link,
+    ],
+    ..OUTAGE
+};
+const ANY_CRASH: Series = Series {
+    chance: 0.27,
+    triggers: &[
+        Time,
+        Time,
+        Sent(Common),
+        Delivered(Common),
+        Sent(Reply),
+        Disk,
+        Disk,
+        Disk,
+    ],
+    targets: &[Minority, Minority, Minority, Peer, Peer, Random, All],
+    duration: Span::Scales(0.01..0.3),
+    ..CRASH
+};
+
+/// A free mix of faults, for the coincidences that no pattern arranges.
+const MIX: &[Series] = &[
+    ANY_OUTAGE,
+    Series {
+        chance: 0.2,
+        ..ANY_OUTAGE
+    },
+    ANY_CRASH,
+    Series {
+        chance: 0.18,
+        duration: OUTAGE.duration,
+        ..ANY_CRASH
+    },
+    // A rare message or log line usually changes the state of the cluster, as a vote does.
+    Series {
+        chance: 0.55,
+        kinds: &[(Partition, 2.0), (Hold, 2.0), (OneWay, 1.0)],
+        triggers: &[Delivered(Rare), Delivered(Rare), Sent(Rare), Log, Log],
+        duration: Span::Scales(1.0..5.0),
+        until_next: 0.2,
+        ..OUTAGE
+    },
+    Series {
+        chance: 0.35,
+        triggers: &[Sent(Rare), Sent(Rare), Log],
+        ..CRASH
+    },
+];
+
+/// A moderate load, for the time of many faults.
+pub(super) const STEADY: Load = Load {
+    length: Length::Paces(18.0..50.0),
+    operations: Operations::PerPace(1.2..8.0),
+    latency: 0.002..0.12,
+    clients: &[1, 4, 8],
+    keys: &[2, 4, 10, 10],
+    // With many keys, a lost write is likely to be read before it is overwritten.
+    grouped_clients: &[2, 4, 16, 16],
+    large_cluster: 0.15,
+    is_heavy: false,
+    is_compressed: false,
+};
+
+/// The load under a focused pattern.
+const FOCUSED: Load = Load {
+    length: Length::Paces(20.0..40.0),
+    operations: Operations::PerPace(3.0..8.0),
+    clients: &[2, 4, 8],
+    keys: &[2, 2, 3, 5],
+    grouped_clients: &[8, 16, 16],
+    large_cluster: 0.04,
+    ..STEADY
+};
+
+/// A short run with many operations.
+const SHORT: Load = Load {
+    length: Length::Paces(8.0..22.0),
+    operations: Operations::PerPace(4.0..12.0),
+    ..FOCUSED
+};
+
+/// An operation takes a few latencies, so up to about ten of them overlap.
+const BURST: Load = Load {
+    length: Length::Latencies(0.4..4.0),
+    operations: Operations::Total(100.0..400.0),
+    latency: 0.015..0.12,
+    clients: &[2, 4, 8],
+    keys: &[1, 2, 3, 5],
+    grouped_clients: &[2, 2, 3, 8],
+    is_heavy: true,
+    is_compressed: true,
+    ..STEADY
+};
+
+/// This load costs as much as five to ten others, unless operations need no messages.
+const BULK: Load = Load {
+    length: Length::Paces(12.0..36.0),
+    operations: Operations::Total(700.0..4000.0),
+    latency: 0.002..0.02,
+    keys: STEADY.keys,
+    grouped_clients: &[4, 8],
+    ..BURST
+};
+
+/// Isolation may fail only once in a thousand transactions, and faults would take time from them.
+pub(super) const CONTENTION: Pattern = Pattern {
+    name: "contention",
+    weights: [43.0; 4],
+    is_focused: true,
+    // With fewer keys, most transactions would abort.
+    load: Load {
+        length: Length::Saturated,
+        clients: &[5, 8],
+        keys: &[5, 10],
+        large_cluster: 0.0,
+        ..BURST
+    },
+    series: &[],
+};
+
+/// A write that is acknowledged before it is synced survives unless all of its replicas lose power.
+/// This pattern is one of the simple runs.
+pub(super) const BLACKOUT: Pattern = Pattern {
+    name: "blackout",
+    weights: [0.0; 4],
+    is_focused: true,
+    load: Load {
+        length: Length::Paces(20.0..20.0),
+        operations: Operations::PerPace(10.0..10.0),
+        latency: 0.02..0.02,
+        ..FOCUSED
+    },
+    series: &[Series {
+        kinds: &[(Power, 1.0)],
+        targets: &[All],
+        duration: Span::Scales(0.5..0.5),
+        period: Period::Times(1.0..1.0),
+        warm_up: 1.0,
+        ..OUTAGE
+    }],
+};
+
+/// The weights are those for systems with a leader, leaderless, unordered and local ones.
+pub(super) const PATTERNS: &[Pattern] = &[
+    // The most general run.
+    Pattern {
+        name: "steady",
+        weights: [20.0, 12.0, 21.0, 18.0],
+        is_focused: false,
+        load: STEADY,
+        series: MIX,
+    },
+    // Later writes can repair or hide a loss, and every crash leaves indeterminate operations, which
+    // excuse a wrong result.
+    Pattern {
+        name: "brief",
+        weights: [2.0, 5.0, 8.0, 7.0],
+        is_focused: false,
+        load: Load {
+            length: Length::Paces(4.0..14.0),
+            operations: Operations::Total(25.0..120.0),
+            is_heavy: true,
+            ..STEADY
+        },
+        series: MIX,
+    },
+    // Races need operations that overlap on one key.
+    Pattern {
+        name: "burst",
+        weights: [6.0, 6.0, 10.0, 9.0],
+        is_focused: false,
+        load: BURST,
+        series: MIX,
+    },
+    // Thousands of operations reach snapshots and full buffers. A node that has been away needs a
+    // snapshot from its peers.
+    Pattern {
+        name: "bulk",
+        weights: [2.0, 1.0, 2.0, 6.0],
+        is_focused: false,
+        load: BULK,
+        series: &[
+            Series {
+                chance: 0.6,
+                ..ANY_OUTAGE
+            },
+            Series {
+                chance: 0.4,
+                ..ANY_CRASH
+            },
+            Series {
+                chance: 0.25,
+                ..LONG_OUTAGE
+            },
+            Series {
+                chance: 0.8,
+                ..MAINTENANCE_CRASHES
+            },
+        ],
+    },
+    // Operations within a tick or two overflow batches, and sequence numbers if the clock steps back.
+    Pattern {
+        name: "flood",
+        weights: [0.3, 0.3, 0.6, 3.0],
+        is_focused: false,
+        load: Load {
+            length: Length::Paces(0.05..2.0),
+            ..BULK
+        },
+        series: &[
+            Series {
+                chance: 0.5,
+                ..CLOCK_STEPS
+            },
+            Series {
+                chance: 0.5,
+                ..ANY_OUTAGE
+            },
+            ANY_CRASH,
+        ],
+    },
+    // Retries run out, tombstones are collected, and members are declared dead.
+    Pattern {
+        name: "long-outage",
+        weights: [2.0, 3.5, 6.0, 5.0],
+        is_focused: false,
+        load: Load {
+            length: Length::Timers(40.0..160.0),
+            operations: Operations::Total(150.0..800.0),
+            ..STEADY
+        },
+        series: &[
+            LONG_OUTAGE,
+            Series {
+                chance: 0.35,
+                ..ANY_OUTAGE
+            },
+            Series {
+                chance: 0.2,
+                ..ANY_CRASH
+            },
+        ],
+    },
+    CONTENTION,
+    // Both halves have a quorum, and the quorums share only the victim. Safety then depends on each
+    // of its votes, also across a crash.
+    Pattern {
+        name: "bridge",
+        weights: [12.0, 0.0, 0.0, 0.0],
+        is_focused: true,
+        load: Load {
+            operations: Operations::PerPace(1.5..5.0),
+            large_cluster: 0.1,
+            ..SHORT
+        },
+        series: &[
+            BRIDGE,
+            Series {
+                chance: 0.85,
+                triggers: &[Sent(RareResponse), Sent(RareResponse), Sent(Common), Disk],
+                ..CRASH_LOOP
+            },
+            SLOW_LINKS,
+        ],
+    },
+    // Without a leader, each operation competes for the victim's promise. One that needs both halves
+    // stays unfinished, and completes in the next gap.
+    Pattern {
+        name: "flapping-bridge",
+        weights: [0.0, 22.0, 4.0, 0.0],
+        is_focused: true,
+        load: Load {
+            large_cluster: 0.1,
+            ..SHORT
+        },
+        series: &[
+            Series {
+                duration: Span::Scales(1.5..15.0),
+                period: Period::Durations(1.0..1.3),
+                ..BRIDGE
+            },
+            Series {
+                chance: 0.85,
+                ..CRASH_LOOP
+            },
+        ],
+    },
+    // A single victim must recover from the state that its previous recovery has left.
+    Pattern {
+        name: "crash-loop",
+        weights: [3.0, 12.0, 0.0, 0.0],
+        is_focused: true,
+        load: SHORT,
+        series: &[Series {
+            triggers: &[
+                Sent(Common),
+                Sent(Common),
+                Sent(Rare),
+                Sent(Reply),
+                Disk,
+                Disk,
+                Time,
+            ],
+            targets: &[Victim, Victim, Subject, All],
+            ..CRASH_LOOP
+        }],
+    },
+    // A node forgets a counter or a value. More crashes would leave so many indeterminate operations
+    // that any result is excused.
+    Pattern {
+        name: "few-crashes",
+        weights: [0.0, 0.0, 32.0, 32.0],
+        is_focused: true,
+        load: Load {
+            length: Length::Paces(3.0..8.0),
+            ..SHORT
+        },
+        series: &[
+            Series {
+                triggers: &[
+                    Sent(Common),
+                    Sent(Common),
+                    Sent(Common),
+                    Sent(Reply),
+                    Disk,
+                    Disk,
+                    Time,
+                ],
+                targets: &[Victim, Victim, Subject],
+                period: Period::Times(2.5..10.0),
+                ..CRASH_LOOP
+            },
+            Series {
+                chance: 0.6,
+                ..SLOW_LINKS
+            },
+        ],
+    },
+    // Each leader is cut off soon after its first acknowledgment, and replicates only part of its
+    // log. The logs then diverge over several terms.
+    Pattern {
+        name: "churn",
+        weights: [6.0, 0.0, 0.0, 0.0],
+        is_focused: true,
+        load: Load {
+            operations: Operations::PerPace(1.0..4.0),
+            ..FOCUSED
+        },
+        series: &[Series {
+            kinds: CUTS,
+            triggers: &[
+                Delivered(Response),
+                Delivered(Response),
+                Delivered(Response),
+                Time,
+            ],
+            duration: Span::Scales(1.3..4.0),
+            period: Period::Durations(0.3..1.2),
+            warm_up: 0.0,
+            ..OUTAGE
+        }],
+    },
+    // Each leader is cut off only from its election until the next, so there is always a quorum, and
+    // leadership moves as fast as it can.
+    Pattern {
+        name: "handover",
+        weights: [6.0, 0.0, 0.0, 0.0],
+        is_focused: true,
+        load: Load {
+            operations: Operations::PerPace(1.5..6.0),
+            ..FOCUSED
+        },
+        series: &[Series {
+            kinds: CUTS,
+            triggers: &[Delivered(RareResponse)],
+            duration: Span::Scales(2.0..5.0),
+            one_way: 0.1,
+            until_next: 0.8,
+            ..OUTAGE
+        }],
+    },
+    // The leader fails just after a reply, and its successor at its first request. The remaining
+    // nodes know of a new term, but have learned nothing else from it.
+    Pattern {
+        name: "cascade",
+        weights: [6.0, 0.0, 0.0, 0.0],
+        is_focused: true,
+        load: FOCUSED,
+        series: &[
+            Series {
+                kinds: FAILURES,
+                triggers: &[Sent(Reply), Sent(Reply), Sent(Response), Time],
+                targets: &[Busiest],
+                duration: Span::Scales(2.0..5.0),
+                period: Period::Durations(2.0..3.0),
+                ..OUTAGE
+            },
+            Series {
+                kinds: FAILURES,
+                triggers: &[Sent(Request)],
+                duration: Span::Scales(2.0..5.0),
+                period: Period::FromStart(0.6..1.0),
+                ..OUTAGE
+            },
+        ],
+    },
+    // Nodes keep losing their quorums, and get the messages of one round during a later one. A late
+    // message tests more than a lost one.
+    Pattern {
+        name: "flapping",
+        weights: [16.0, 3.0, 6.0, 0.0],
+        is_focused: true,
+        load: Load {
+            length: Length::Paces(25.0..50.0),
+            operations: Operations::PerPace(2.0..6.0),
+            large_cluster: 0.15,
+            ..FOCUSED
+        },
+        series: &[Series {
+            kinds: &[(Slow, 3.0), (Hold, 3.0), (Partition, 1.5), (OneWay, 0.5)],
+            targets: &[Link],
+            duration: Span::Scales(3.0..9.0),
+            period: Period::Durations(0.8..2.0),
+            warm_up: 0.0,
+            one_way: 0.8,
+            ..OUTAGE
+        }],
+    },
+    // With three nodes, one response makes a quorum. With five, a node in a minority can miscount.
+    Pattern {
+        name: "minority",
+        weights: [3.0, 1.0, 0.0, 0.0],
+        is_focused: true,
+        load: Load {
+            large_cluster: 1.0,
+            length: Length::Paces(12.0..25.0),
+            ..FOCUSED
+        },
+        series: &[
+            Series {
+                kinds: &[(Partition, 1.0)],
+                targets: &[Minority, Random],
+                duration: Span::Scales(3.0..8.0),
+                period: Period::Durations(1.1..1.6),
+                ..OUTAGE
+            },
+            Series {
+                chance: 0.6,
+                kinds: &[(Duplicate, 1.0)],
+                percent: 30.0..100.0,
+                ..CONDITION
+            },
+        ],
+    },
+    // The phases of concurrent operations reach each node in a different order. Equal delays for all
+    // links and types would mostly slow the whole cluster down.
+    Pattern {
+        name: "jitter",
+        weights: [1.0, 30.0, 3.0, 0.0],
+        is_focused: true,
+        load: Load {
+            operations: Operations::PerPace(5.0..10.0),
+            ..FOCUSED
+        },
+        series: &[Series {
+            kinds: &[(Reorder, 1.0)],
+            targets: &[Stream],
+            delay: 0.25..1.0,
+            ..CONDITION
+        }],
+    },
+    // Responses reach a node that has begun another round, or has been replaced. It must not take
+    // them for votes, or renew a lease. Only frequent operations observe such a brief mistake.
+    Pattern {
+        name: "late-responses",
+        weights: [10.0, 2.0, 2.0, 0.0],
+        is_focused: true,
+        load: Load {
+            length: Length::Paces(15.0..30.0),
+            operations: Operations::PerPace(7.0..18.0),
+            ..FOCUSED
+        },
+        series: &[Series {
+            kinds: &[(Slow, 5.0), (Hold, 1.0)],
+            triggers: &[
+                Delivered(Request),
+                Delivered(Request),
+                Delivered(RareRequest),
+            ],
+            targets: &[Peer],
+            duration: Span::Scales(3.2..8.0),
+            period: Period::Durations(1.3..2.0),
+            warm_up: 1.0,
+            one_way: 0.0,
+            ..OUTAGE
+        }],
+    },
+    // A leader is cut off, and its wall clock steps, so a lease by that clock outlasts the failover.
+    Pattern {
+        name: "lease",
+        weights: [4.0, 0.0, 0.0, 0.0],
+        is_focused: true,
+        load: Load {
+            length: Length::Paces(15.0..30.0),
+            ..SHORT
+        },
+        series: &[
+            Series {
+                kinds: &[(Partition, 1.0)],
+                duration: Span::Scales(3.0..8.0),
+                period: Period::Durations(1.3..2.0),
+                warm_up: 1.0,
+                ..OUTAGE
+            },
+            Series {
+                targets: &[Followed],
+                duration: Span::Share(0.5..0.5),
+                period: Period::FromStart(0.01..0.2),
+                ..CLOCK_STEPS
+            },
+        ],
+    },
+    // The other nodes restart as a deposed leader returns. Only what they have stored tells them
+    // that it is stale.
+    Pattern {
+        name: "leader-returns",
+        weights: [6.0, 0.0, 0.0, 0.0],
+        is_focused: true,
+        load: FOCUSED,
+        series: &[
+            Series {
+                kinds: CUTS,
+                targets: &[Others],
+                duration: Span::Scales(2.5..8.0),
+                period: Period::Durations(1.4..2.0),
+                warm_up: 1.0,
+                ..OUTAGE
+            },
+            Series {
+                targets: &[Followed],
+                period: Period::FromEnd(-0.5..0.2),
+                ..CRASH
+            },
+        ],
+    },
+    // The leader fails as a replica returns that has yet to catch up, or as its held responses
+    // arrive. The replica must not take over, and the responses must not count.
+    Pattern {
+        name: "replica-returns",
+        weights: [10.0, 2.0, 2.0, 0.0],
+        is_focused: true,
+        load: FOCUSED,
+        series: &[
+            Series {
+                kinds: &[(Partition, 2.0), (Hold, 2.0), (Kill, 1.0), (Pause, 1.0)],
+                triggers: &[Sent(Response), Sent(Response), Sent(Response), Time],
+                targets: &[Subject, Subject, Subject, Random],
+                duration: Span::Scales(2.0..10.0),
+                period: Period::Durations(1.6..2.4),
+                warm_up: 1.0,
+                ..OUTAGE
+            },
+            Series {
+                kinds: &[
+                    (Restart, 2.0),
+                    (Power, 2.0),
+                    (Kill, 1.0),
+                    (Pause, 1.0),
+                    (Partition, 1.0),
+                ],
+                triggers: &[Time, Time, Sent(Request)],
+                duration: Span::Scales(0.3..5.0),
+                period: Period::FromEnd(-0.3..1.5),
+                ..OUTAGE
+            },
+        ],
+    },
+    // Members are replaced in good order, because a stale configuration is harmless until it is two
+    // changes old. Later requests overlap, and some go to a leader that has just been cut off.
+    Pattern {
+        name: "reconfiguration",
+        weights: [50.0; 4],
+        is_focused: true,
+        load: FOCUSED,
+        series: &[
+            Series {
+                chance: 0.8,
+                targets: &[Cluster],
+                period: Period::PerSpare,
+                change: Some(Change::Add),
+                ..REQUESTS
+            },
+            Series {
+                chance: 0.3,
+                targets: &[Cluster],
+                period: Period::PerSpare,
+                change: Some(Change::Remove),
+                ..REQUESTS
+            },
+            Series {
+                targets: &[Subject, Subject, Cluster],
+                ..REQUESTS
+            },
+            NEXT_REQUEST,
+            NEXT_REQUEST,
+            Series {
+                chance: 0.7,
+                targets: &[Minority],
+                ..CUT_AT_REQUEST
+            },
+            Series {
+                chance: 0.25,
+                ..ANY_OUTAGE
+            },
+            ANY_CRASH,
+        ],
+    },
+    // A minority must not turn itself into a majority by adding the spares on its side.
+    Pattern {
+        name: "minority-grows",
+        weights: [15.0; 4],
+        is_focused: true,
+        load: SHORT,
+        series: &[
+            Series {
+                change: Some(Change::Add),
+                ..REQUESTS
+            },
+            Series {
+                chance: 1.0,
+                change: Some(Change::Add),
+                ..NEXT_REQUEST
+            },
+            NEXT_REQUEST,
+            Series {
+                targets: &[SubjectAndSpares],
+                ..CUT_AT_REQUEST
+            },
+        ],
+    },
+];
+
+/// Most of these rows are rarer in a focused pattern, which they could disturb.
+pub(super) const BACKGROUNDS: &[Background] = &[
+    // Outages cause elections and repairs, of which loss then leaves any step unfinished.
+    Background {
+        name: "lossy-links",
+        chances: [0.4, 0.08],
+        series: &[Series {
+            kinds: &[(Loss, 1.0)],
+            percent: 12.0..60.0,
+            ..CONDITION
+        }],
+    },
+    // A request is applied twice, or a response is counted twice.
+    Background {
+        name: "duplication",
+        chances: [0.17, 0.08],
+        series: &[Series {
+            kinds: &[(Duplicate, 1.0)],
+            percent: 30.0..100.0,
+            ..CONDITION
+        }],
+    },
+    // An old message undoes the effect of a newer one.
+    Background {
+        name: "reordering",
+        chances: [0.3, 0.15],
+        series: &[Series {
+            kinds: &[(Reorder, 1.0)],
+            delay: 0.2..6.0,
+            percent: 5.0..70.0,
+            ..CONDITION
+        }],
+    },
+    // A quorum usually forms without one end of the link.
+    Background {
+        name: "slow-link",
+        chances: [0.12, 0.06],
+        series: &[Series {
+            kinds: &[(Slow, 1.0)],
+            targets: &[Link],
+            delay: 0.1..1.5,
+            ..CONDITION
+        }],
+    },
+    // Timestamps, leases and identifiers depend on clocks. One node's clocks also drift.
+    Background {
+        name: "clock-skew",
+        chances: [0.2, 0.08],
+        series: &[
+            CLOCK_STEPS,
+            Series {
+                kinds: &[(Clock, 1.0)],
+                targets: &[Victim],
+                ..CONDITION
+            },
+        ],
+    },
+    // A handshake is cut short, which is how ZooKeeper loses writes. Resets hide no other fault.
+    Background {
+        name: "resets",
+        chances: [0.35, 0.35],
+        series: &[Series {
+            chance: 1.0,
+            kinds: &[(Reset, 1.0)],
+            ..ANY_OUTAGE
+        }],
+    },
+    // A snapshot or a compaction is left half done.
+    Background {
+        name: "maintenance",
+        chances: [0.25, 0.0],
+        series: &[MAINTENANCE_CRASHES],
+    },
+    // An action meets the faults of any pattern.
+    Background {
+        name: "actions",
+        chances: [0.3, 0.3],
+        series: &[
+            Series {
+                targets: &[Cluster],
+                ..REQUESTS
+            },
+            Series {
+                targets: &[Cluster],
+                ..NEXT_REQUEST
+            },
+        ],
+    },
+    // A node whose request to a service times out cannot tell whether it took effect. The delay must
+    // exceed a timeout that the profile does not reveal. Partitions spare services, as in Maelstrom.
+    Background {
+        name: "services",
+        chances: [0.4, 0.4],
+        series: &[Series {
+            kinds: &[(Loss, 2.0), (Reorder, 2.0), (Hold, 0.5)],
+            targets: &[Services],
+            duration: Span::Share(0.5..0.9),
+            period: Period::Once,
+            warm_up: 0.0,
+            one_way: 0.75,
+            delay: 1.0..30.0,
+            percent: 5.0..60.0,
+            ..OUTAGE
+        }],
+    },
+    // A client library that loses a reply may send its request again.
+    Background {
+        name: "adapter-calls",
+        chances: [0.4, 0.4],
+        series: &[Series {
+            kinds: &[(Reset, 2.0), (Hold, 1.0)],
+            triggers: &[Call(Tier::Adapters)],
+            ..CALLS
+        }],
+    },
+    // So may a frontend.
+    Background {
+        name: "role-calls",
+        chances: [0.4, 0.4],
+        series: &[Series {
+            kinds: &[(Partition, 2.0), (Reset, 2.0), (Hold, 1.0)],
+            triggers: &[Call(Tier::Role)],
+            ..CALLS
+        }],
+    },
+    // The remaining rows apply only if `--nemesis` names their kind. Timeouts expire spuriously.
+    Background {
+        name: "high-latency",
+        chances: [0.3, 0.15],
+        series: &[Series {
+            kinds: &[(Latency, 1.0)],
+            delay: 0.1..1.0,
+            ..CONDITION
+        }],
+    },
+    // Queues build up behind large messages.
+    Background {
+        name: "low-bandwidth",
+        chances: [0.3, 0.15],
+        series: &[Series {
+            kinds: &[(Bandwidth, 1.0)],
+            ..CONDITION
+        }],
+    },
+    // Only a restart shows what a node has failed to store, so one follows before later writes can
+    // repair the damage. A crash of all nodes also keeps the others from repairing it.
+    Background {
+        name: "disk-errors",
+        chances: [0.8, 0.8],
+        series: &[
+            Series {
+                kinds: &[(DiskError, 1.0)],
+                triggers: &[Time, Time, Disk, Maintenance],
+                targets: &[Subject, Subject, Random],
+                duration: Span::Scales(0.1..4.0),
+                period: Period::Times(2.0..16.0),
+                percent: 10.0..100.0,
+                ..OUTAGE
+            },
+            Series {
+                chance: 0.85,
+                targets: &[Followed, Followed, All],
+                duration: Span::Scales(0.01..2.0),
+                period: Period::FromEnd(0.0..2.0),
+                ..CRASH
+            },
+        ],
+    },
+    // Healthy nodes usually hide the damage. With the outages, the victim is all that two consecutive
+    // quorums have in common, so the cluster depends on what it remembers.
+    Background {
+        name: "corruption",
+        chances: [0.8, 0.8],
+        series: &[
+            Series {
+                kinds: &[(Corrupt, 1.0)],
+                targets: &[Victim],
+                duration: Span::Scales(0.01..2.0),
+                period: Period::Times(1.0..8.0),
+                warm_up: 0.0,
+                ..OUTAGE
+            },
+            Series {
+                chance: 0.85,
+                kinds: &[(Partition, 1.0), (Kill, 1.0)],
+                targets: &[Half(0)],
+                duration: Span::Share(0.1..0.4),
+                period: Period::Before,
+                ..OUTAGE
+            },
+            Series {
+                chance: 0.85,
+                kinds: &[(Partition, 1.0), (Kill, 1.0)],
+                targets: &[Half(1)],
+                duration: Span::Share(0.3..0.6),
+                period: Period::FromStart(0.0..0.0),
+                ..OUTAGE
+            },
+        ],
+    },
+];
