@@ -319,11 +319,6 @@ impl Profile {
         requests.map(|(kind, _)| kind).collect()
     }
 
-    /// Returns the number of messages of this type in a run without faults.
-    pub(super) fn count_of(&self, kind: &MessageKind) -> u64 {
-        self.peer_messages.get(kind).copied().unwrap_or(0)
-    }
-
     /// Returns `true` if a node answers most requests without sending any other message.
     pub(super) fn has_local_operations(&self) -> bool {
         let messages: u64 = self.peer_messages.values().sum();

@@ -106,9 +106,6 @@ fn runs_vary_and_cover_every_kind() {
     assert!((1..40).contains(&count(&plans, |plan| plan.spec().explore())));
     let react_to_votes = count(&plans, |plan| plan.schedule_toml().contains("\"vote\""));
     assert!((40..100).contains(&react_to_votes), "{react_to_votes}");
-
-    let faults = plans.iter().flat_map(|plan| &plan.schedule().faults);
-    assert!(faults.filter_map(|fault| fault.duration).max() > Some(Duration::from_secs(15)));
 }
 
 #[test]
@@ -756,6 +753,23 @@ fn crashes_cover_both_phases_of_each_maintenance_call() {
         CrashPoint::Remove,
     ] {
         assert!(points.contains(&(Some(call), false)) && points.contains(&(Some(call), true)));
+    }
+}
+
+#[test]
+fn long_outage_spans_many_periods_of_the_slowest_timer() {
+    let profile = Profile {
+        longest_period: Duration::from_secs(10),
+        ..profile(200)
+    };
+    for draw in draws_of("long-outage", &program("lin-kv").build(), &profile) {
+        let duration = fault_tables(&draw)[0]
+            .duration
+            .as_ref()
+            .unwrap()
+            .get_ref()
+            .0;
+        assert!(duration > 5 * profile.longest_period, "{duration:?}");
     }
 }
 
