@@ -268,7 +268,7 @@ fn inconclusive_anomaly_is_no_finding() {
 fn diskless_node_is_crashed_only_once() {
     let directory = tempfile::tempdir().unwrap();
     let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/local_set.py");
-    let flags = format!("-w g-set --node-count 1 --rate 5 --jobs 1 --stress-count 6 --bin {node}");
+    let flags = format!("-w g-set --node-count 1 --rate 5 --jobs 1 --stress-count 12 --bin {node}");
     let results = hunt(directory.path(), &flags);
     let finding = only_finding(&results);
     assert_eq!(finding["runs"], 1);
