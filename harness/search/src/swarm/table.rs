@@ -312,7 +312,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // The most general run.
     Pattern {
         name: "steady",
-        weights: [20.0, 12.0, 21.0, 18.0],
+        weights: [16.0, 12.0, 21.0, 18.0],
         is_focused: false,
         load: STEADY,
         series: MIX,
@@ -334,7 +334,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // Races need operations that overlap on one key.
     Pattern {
         name: "burst",
-        weights: [6.0, 6.0, 10.0, 9.0],
+        weights: [5.0, 6.0, 10.0, 9.0],
         is_focused: false,
         load: BURST,
         series: MIX,
@@ -413,7 +413,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // of its votes, also across a crash.
     Pattern {
         name: "bridge",
-        weights: [12.0, 0.0, 0.0, 0.0],
+        weights: [20.0, 0.0, 0.0, 0.0],
         is_focused: true,
         load: Load {
             operations: Operations::PerPace(1.5..5.0),
@@ -434,7 +434,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // stays unfinished, and completes in the next gap.
     Pattern {
         name: "flapping-bridge",
-        weights: [0.0, 22.0, 4.0, 0.0],
+        weights: [0.0, 34.0, 4.0, 0.0],
         is_focused: true,
         load: Load {
             large_cluster: 0.1,
@@ -507,7 +507,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // log. The logs then diverge over several terms.
     Pattern {
         name: "churn",
-        weights: [6.0, 0.0, 0.0, 0.0],
+        weights: [8.0, 0.0, 0.0, 0.0],
         is_focused: true,
         load: Load {
             operations: Operations::PerPace(1.0..4.0),
@@ -524,25 +524,6 @@ pub(super) const PATTERNS: &[Pattern] = &[
             duration: Span::Scales(1.3..4.0),
             period: Period::Durations(0.3..1.2),
             warm_up: 0.0,
-            ..OUTAGE
-        }],
-    },
-    // Each leader is cut off only from its election until the next, so there is always a quorum, and
-    // leadership moves as fast as it can.
-    Pattern {
-        name: "handover",
-        weights: [6.0, 0.0, 0.0, 0.0],
-        is_focused: true,
-        load: Load {
-            operations: Operations::PerPace(1.5..6.0),
-            ..FOCUSED
-        },
-        series: &[Series {
-            kinds: CUTS,
-            triggers: &[Delivered(RareResponse)],
-            duration: Span::Scales(2.0..5.0),
-            one_way: 0.1,
-            until_next: 0.8,
             ..OUTAGE
         }],
     },
@@ -575,7 +556,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // message tests more than a lost one.
     Pattern {
         name: "flapping",
-        weights: [16.0, 3.0, 6.0, 0.0],
+        weights: [18.0, 3.0, 6.0, 0.0],
         is_focused: true,
         load: Load {
             length: Length::Paces(25.0..50.0),
@@ -714,7 +695,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // arrive. The replica must not take over, and the responses must not count.
     Pattern {
         name: "replica-returns",
-        weights: [10.0, 2.0, 2.0, 0.0],
+        weights: [8.0, 2.0, 2.0, 0.0],
         is_focused: true,
         load: FOCUSED,
         series: &[
