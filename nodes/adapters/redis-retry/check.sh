@@ -7,6 +7,7 @@ swelkie=$(realpath "$1")
 cd "$(dirname "$0")"
 . ../environment.sh
 
+# The surplus shows in the final sum, or in a read before it.
 results=$("$swelkie" hunt -w g-counter --server ./server.sh --bin ./adapter.py --node-count 1 \
     --seed 1 --stress-count 8 --budget 30s --store "$root/target/ci-store" --json "${@:2}") || [ $? = 1 ]
-jq -er '.findings[].cause | select(startswith("wrong-sum"))' <<< "$results" || { echo "$results"; exit 1; }
+jq -er '.findings[].cause | select(test("^(wrong-sum|impossible-read)"))' <<< "$results" || { echo "$results"; exit 1; }
