@@ -92,6 +92,7 @@ pub struct Hunt {
     spec: RunSpec,
     options: SearchOptions,
     fail_fast: bool,
+    disabled_patterns: Vec<String>,
     stages: Vec<Stage>,
     first_run: RunSpec,
 }
@@ -121,6 +122,7 @@ impl Hunt {
         let swarm = Swarm {
             given: &spec,
             profile: &Profile::default(),
+            disabled: &[],
         };
         let first_run = validate_first_run(swarm, runner)?;
         let stages = swarm.stages();
@@ -133,9 +135,15 @@ impl Hunt {
             spec,
             options,
             fail_fast,
+            disabled_patterns: Vec::new(),
             stages,
             first_run,
         })
+    }
+
+    /// Leaves out the generator's rows with these `names`, to measure what they are worth.
+    pub fn disable_patterns(&mut self, names: &[String]) {
+        self.disabled_patterns = names.to_vec();
     }
 
     /// Returns the specification of the first, fault-free run, which has the first seed.
@@ -179,6 +187,7 @@ impl Hunt {
         let swarm = Swarm {
             given: &self.spec,
             profile: &profile,
+            disabled: &self.disabled_patterns,
         };
         let budget = self.budget(start);
 
@@ -253,6 +262,7 @@ impl Hunt {
         let swarm = Swarm {
             given: &self.spec,
             profile: &Profile::unmeasured(&self.spec)?,
+            disabled: &[],
         };
         let spec = swarm.draw(Stage::FaultFree, PROFILE_SEED).spec;
         let needs_recovery_time = self.spec.recovery.is_none();
@@ -324,11 +334,11 @@ impl Hunt {
         hunter.finish(scheduler)
     }
 
-    /// Returns the number of runs, if the user has limited the seeds.
+    /// Returns the number of runs that any node gets, if the user has limited the seeds.
     fn requested_runs(&self, scheduler: &dyn Scheduler) -> Option<u64> {
         self.stages
             .iter()
-            .positions(|stage| *stage != Stage::Profiling)
+            .positions(|stage| !matches!(stage, Stage::Profiling | Stage::Blackout))
             .try_fold(0, |sum, index| scheduler.run_count(index)?.checked_add(sum))
     }
 
@@ -526,6 +536,7 @@ mod tests {
             let swarm = Swarm {
                 given: &hunt.spec,
                 profile: &Profile::default(),
+                disabled: &[],
             };
 
             let mut tally = Tally::default();

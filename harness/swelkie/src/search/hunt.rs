@@ -36,6 +36,9 @@ pub struct HuntOptions {
     pub shard: Option<Shard>,
     /// The settings for all runs, including the registry of nodes.
     pub harness: Harness,
+    /// The names of the generator's rows to leave out, with which the benchmark measures their value.
+    #[doc(hidden)]
+    pub disabled_patterns: Vec<String>,
 }
 
 /// Searches for failures of the node in `spec`, and minimizes one run for each cause.
@@ -67,8 +70,9 @@ impl Hunt {
     /// # Errors
     /// Returns an error if the first run cannot be planned, or if `no_store` or `keep` is set.
     pub fn new(spec: &RunSpec, options: HuntOptions) -> Result<Hunt, UsageError> {
-        let search =
+        let mut search =
             swelkie_search::Hunt::new(spec, options.search, options.fail_fast, &options.harness)?;
+        search.disable_patterns(&options.disabled_patterns);
 
         let mut tests: Vec<TestCase> = search
             .stages()
