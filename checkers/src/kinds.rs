@@ -321,11 +321,10 @@ impl AnomalyKind {
     }
 
     /// Returns `true` if the kind violates safety, but later operations can still refute it. A poll
-    /// may return a write that earlier polls have passed over, and a final read an append that the
-    /// earlier ones lacked.
+    /// may return a write that earlier polls have passed over.
     #[must_use]
     pub fn is_provisional(&self) -> bool {
-        matches!(self, Self::LostWrite | Self::LostAppend)
+        matches!(self, Self::LostWrite)
     }
 
     /// Returns `true` if a lost update in a service can produce the kind. The anomalies of

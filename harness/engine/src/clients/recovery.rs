@@ -152,10 +152,11 @@ impl RecoveryPhase {
         self.rounds
     }
 
-    /// Returns `true` during the pause after a round that has not satisfied the workload.
+    /// Returns `true` during the pause after a repeated round that has not satisfied the workload.
+    /// The first round alone cannot tell a loss from a stale read.
     pub(crate) fn awaits_convergence(&self) -> bool {
         let is_between_rounds = self.next_reads.is_some() && self.round.rejected.is_empty();
-        self.rounds > 0 && is_between_rounds && self.recovered.is_none()
+        self.rounds > 1 && is_between_rounds && self.recovered.is_none()
     }
 
     /// Returns the time from which the final reads have continuously satisfied the workload.

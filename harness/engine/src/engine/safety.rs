@@ -1,8 +1,8 @@
 //! Ends a run that waits for its nodes although it has violated safety, which no wait can repair.
 //!
 //! Checking the history is expensive, so a run that does not wait is not checked. The first check
-//! follows a round of final reads that has failed. Further checks follow whenever the length of the
-//! run has doubled.
+//! follows the second round of final reads that has failed. Further checks follow whenever the length
+//! of the run has doubled.
 
 use swelkie_checkers::{Anomaly, Class, Validity};
 use swelkie_protocol::Time;
