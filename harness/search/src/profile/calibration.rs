@@ -414,7 +414,7 @@ impl<'a> Calibration<'a> {
 
         // The run may have recorded nothing, or a node may have replaced a file.
         let traffic = match archive.journal() {
-            Ok(journal) => Traffic::read(&spec, journal)?,
+            Ok(journal) => Traffic::read(&spec, archive.report.milestones.limit, journal)?,
             Err(_) => Traffic::default(),
         };
         let operations = archive.operations().unwrap_or_default();

@@ -55,17 +55,20 @@ pub(super) struct Traffic {
     pub segments: Vec<Segment>,
     /// The messages of each type to other nodes.
     node_messages: BTreeMap<MessageKind, Vec<Transmission>>,
-    /// The size in bytes of each message to a node or a service, in order. Segments do not count.
-    sizes: Vec<usize>,
+    /// The time and the size in bytes of each message to a node or a service, in order. Segments do
+    /// not count, and neither do the messages after the time limit.
+    sizes: Vec<(Time, usize)>,
 }
 
 impl Traffic {
-    /// Reads the `journal` of a run of `spec`.
-    pub(super) fn read(spec: &RunSpec, journal: impl BufRead) -> io::Result<Traffic> {
+    /// Reads the `journal` of a run of `spec`, which reached its time limit at `limit`.
+    pub(super) fn read(spec: &RunSpec, limit: Time, journal: impl BufRead) -> io::Result<Traffic> {
         let mut reader = JournalReader::new(spec);
         journal::read(journal, &mut reader)?;
 
         let mut traffic = reader.traffic;
+        // The data no longer grows during the final reads, which may be repeated many times.
+        traffic.sizes.retain(|&(time, _)| time <= limit);
         traffic.replies.remove(&"init_ok".into());
         traffic.replies.remove(&"topology_ok".into());
         Ok(traffic)
@@ -114,8 +117,9 @@ impl Traffic {
     /// the last.
     pub(super) fn has_growing_messages(&self) -> bool {
         let third = self.sizes.len() / 3;
-        let early = self.sizes.iter().take(third).max().unwrap_or(&0);
-        let late = self.sizes.iter().rev().take(third).max().unwrap_or(&0);
+        let sizes = self.sizes.iter().map(|&(_, size)| size);
+        let early = sizes.clone().take(third).max().unwrap_or(0);
+        let late = sizes.rev().take(third).max().unwrap_or(0);
         2 * late > 3 * early
     }
 
@@ -260,7 +264,7 @@ impl JournalReader {
         }
 
         if !message.is_segment {
-            self.traffic.sizes.push(body.len());
+            self.traffic.sizes.push((now, body.len()));
         }
         self.detect_timer(sender, started, now);
         let Some(peer) = recipient.filter(|&recipient| recipient != sender) else {
@@ -351,7 +355,7 @@ mod tests {
         .concat();
 
         let spec = RunSpec::builder("lin-kv").node_count(2).build();
-        let traffic = Traffic::read(&spec, journal.as_bytes()).unwrap();
+        let traffic = Traffic::read(&spec, Time::MAX, journal.as_bytes()).unwrap();
         assert!(traffic.has_connections && traffic.has_peer_traffic);
         assert_eq!(traffic.segments.len(), 1);
     }
@@ -369,7 +373,7 @@ mod tests {
             .concat();
 
         let spec = RunSpec::builder("g-set").node_count(2).build();
-        let traffic = Traffic::read(&spec, journal.as_bytes()).unwrap();
+        let traffic = Traffic::read(&spec, Time::MAX, journal.as_bytes()).unwrap();
         assert_eq!(traffic.timer_intervals, [Duration::from_secs(3)]);
     }
 

@@ -38,6 +38,8 @@ fn time_scale_follows_the_election_timeout() {
 #[test]
 fn messages_that_carry_the_whole_database_grow() {
     assert!(profile("txn-list-append", "txn").has_growing_messages);
+    // The final reads of this node are repeated, because appends are missing.
+    assert!(profile("txn-list-append", "broken-lost-update").has_growing_messages);
     assert!(!profile("lin-kv", "raft").has_growing_messages);
 }
 
