@@ -179,10 +179,10 @@ fn hunt_is_incomplete_if_a_named_kind_had_no_effect() {
     for (faults, reason) in [
         ("pause", None),
         ("partition", None),
-        ("pause,loss", Some(format!("no `loss` {no_messages}"))),
+        ("pause,loss", Some(format!("the `loss` {no_messages}"))),
         (
             "pause --faults random.toml",
-            Some(format!("no `slow` {no_messages}")),
+            Some(format!("the `slow` {no_messages}")),
         ),
         (
             "pause,operator",
