@@ -33,12 +33,20 @@ impl Recording {
         watcher: &mut dyn Watcher,
     ) -> Result<Recording, RunError> {
         let store = scratch::create()?;
+        // The user's checker could replace the files, and its verdict is not needed. The run must
+        // still be as long as one that the checker examines.
+        let trial = setup.trial_spec();
+        let rules = Rules {
+            ends_at_violation: rules.ends_at_violation && trial.checker.is_none(),
+            ..rules
+        };
         let spec = RunSpec {
+            checker: None,
             store: Some(store.path().to_owned()),
             keep: Some(Keep::All),
             no_report: Some(true),
             no_messages: None,
-            ..setup.trial_spec()
+            ..trial
         };
         let report = run_unimpeded(&spec, rules, runner, watcher)?;
 
