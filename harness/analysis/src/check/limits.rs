@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::assertion::Assertion;
-use swelkie_checkers::{Anomaly, History, StaleRead, Validity, Verdict};
+use swelkie_checkers::{Anomaly, History, Metric, StaleRead, Validity, Verdict};
 use swelkie_engine::FinishedRun;
 use swelkie_protocol::text::short;
 
@@ -32,6 +32,13 @@ pub(super) fn check(
         anomaly.value = Some(history.values.text(stale.value).to_owned());
         sentences.push(describe_stale_read(history, stale));
         sentences.extend(propagation.and_then(|paths| paths.describe_delay(history, stale)));
+    } else if assertion.name().contains(".propagation.time-to-all.")
+        && let Some(Metric::Duration(time)) = found.metrics.get(assertion.name())
+        && let Some(value) = propagation.and_then(|paths| paths.value_that_took(time, history))
+    {
+        let value = history.values.text(value);
+        anomaly.value = Some(value.to_owned());
+        sentences.push(format!("Value {} took that long", short(value)));
     } else if assertion.name().ends_with(".msgs-per-op")
         && let Some(propagation) = propagation
     {

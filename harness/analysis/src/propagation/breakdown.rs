@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::{History, Metrics, StaleRead};
+use swelkie_checkers::{History, Metrics, Nanos, StaleRead, ValueId};
 use swelkie_protocol::text::{counted, list};
 
 use super::{INFERRED_CAVEAT, Propagation};
@@ -64,6 +64,19 @@ impl Propagation {
             format!("It took {hops} to get there, without waiting on any node")
         };
         Some(self.with_caveat(text))
+    }
+
+    /// Returns a value that took exactly `time` from its add to the last of the checked nodes.
+    pub(crate) fn value_that_took(&self, time: Nanos, history: &History) -> Option<ValueId> {
+        let time_to_all = |value| {
+            let add = self.added.add_times(value).filter(|add| !add.failed)?;
+            let mut last = add.invoked;
+            for node in (0..history.nodes.len()).filter(|&node| history.nodes[node].checked) {
+                last = last.max(self.first_arrival(value, node)?);
+            }
+            Some(last - add.invoked)
+        };
+        (0..self.added.id_bound() as ValueId).find(|&value| time_to_all(value) == Some(time))
     }
 
     fn with_caveat(&self, text: String) -> String {
