@@ -214,10 +214,11 @@ impl Store {
         for entry in fs::read_dir(source).map_err(|error| path_error("read", source, &error))? {
             let name = entry?.file_name();
             let target = directory.join(&name);
-            // A checker may have put a link in the place of a file that this store has created.
-            let is_link = source.join(&name).is_symlink();
-            if name != RESULTS && !is_link {
-                tree::copy_tree(&source.join(&name), &target)
+            // A checker may have put something else in the place of a file that this store has created.
+            let entry = source.join(&name);
+            let is_replaced = entry.is_symlink() || (entry.is_dir() && target.is_file());
+            if name != RESULTS && !is_replaced {
+                tree::copy_tree(&entry, &target)
                     .map_err(|error| path_error("write", &target, &error))?;
             }
         }
