@@ -296,9 +296,24 @@ impl<'a> Hunter<'a> {
         watcher: &mut dyn Watcher,
     ) -> Result<(Report, CompletedRun), RunError> {
         let stage = self.stages[run.stage];
-        let Draw { spec, pattern, .. } = self.swarm.draw(stage, run.seed);
+        let Draw {
+            spec,
+            pattern,
+            backgrounds,
+            ..
+        } = self.swarm.draw(stage, run.seed);
         let max_events = self.event_limit(&spec);
-        let log = |report: &Report| info!(seed = run.seed, pattern, events = report.run.events.total, validity = ?report.validity, result = ?report.headline, "drawn run finished");
+        let log = |report: &Report| {
+            info!(
+                seed = run.seed,
+                pattern,
+                backgrounds = backgrounds.join(","),
+                events = report.run.events.total,
+                validity = ?report.validity,
+                result = ?report.headline,
+                "drawn run finished"
+            );
+        };
 
         // The first trial is hasty whatever is known, so that it is the same with any number of jobs.
         let hasty = Rules {

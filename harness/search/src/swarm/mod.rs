@@ -146,6 +146,8 @@ pub(super) struct Draw {
     pub has_service_fault: bool,
     /// The name of the run's pattern, for display.
     pub pattern: &'static str,
+    /// The names of the backgrounds that have added faults, for display.
+    pub backgrounds: Vec<&'static str>,
 }
 
 /// The inputs that all runs of a hunt are drawn from.
@@ -273,13 +275,18 @@ impl<'a> Swarm<'a> {
 
         let mut faults = Faults::default();
         run.add_row(pattern.name, pattern.series, &mut faults);
+        let mut backgrounds = Vec::new();
         if stage == Stage::Swarm && !pattern.series.is_empty() {
             for row in BACKGROUNDS.iter().filter(|row| self.is_enabled(row.name)) {
                 let chance = row.chances[usize::from(pattern.is_focused)];
                 let is_preferred = matches!(row.series[0].kinds, [(kind, _)]
                     if Some(*kind) == run.cluster.preferred_kind());
                 if is_preferred || seed.child(row.name).fork("choice").random_bool(chance) {
+                    let known = faults.tables.len();
                     run.add_row(row.name, row.series, &mut faults);
+                    if faults.tables.len() > known {
+                        backgrounds.push(row.name);
+                    }
                 }
             }
         }
@@ -291,6 +298,7 @@ impl<'a> Swarm<'a> {
         }
         let mut draw = self.finish(drawn, faults, pattern.name, seed);
         draw.spec.spares = spares.or(draw.spec.spares);
+        draw.backgrounds = backgrounds;
         draw
     }
 
@@ -347,6 +355,7 @@ impl<'a> Swarm<'a> {
             kinds: failed.kinds.clone(),
             has_service_fault: false,
             pattern: "profiling",
+            backgrounds: Vec::new(),
         }
     }
 
@@ -391,6 +400,7 @@ impl<'a> Swarm<'a> {
             kinds,
             has_service_fault: faults.has_service_fault,
             pattern,
+            backgrounds: Vec::new(),
         }
     }
 
