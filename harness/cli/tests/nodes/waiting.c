@@ -30,6 +30,11 @@ static void *write_after_delay(void *unused) {
     return unused;
 }
 
+static void *release(void *unused) {
+    released = 1;
+    return unused;
+}
+
 static void *release_on_input(void *unused) {
     char byte;
     released = read(channel[0], &byte, 1);
@@ -84,6 +89,15 @@ static void wait_unusually(void) {
         for (int round = 0; round < 20; round++) {
             release_later();
             for (volatile long spins = 0; !released;) spins++;
+        }
+    }
+    if (MODE("polling") || MODE("computing")) {
+        // On a machine of any speed, only a preemption lets the other thread end the first loop.
+        for (int round = 0; round < 6; round++) {
+            released = 0;
+            pthread_create(&(pthread_t){0}, 0, release, 0);
+            for (volatile long steps = 0; !released;) steps++;
+            if MODE("computing") for (volatile long steps = 0; steps < 200000000; steps++) {}
         }
     }
     if MODE("backoff") {

@@ -77,6 +77,13 @@ fn spin_loops_are_released() {
 
 #[test]
 #[ignore = "slow"]
+fn only_busy_waits_limit_the_preemptions() {
+    assert_verdict("polling", Validity::Unknown, &["simulator-limit"]);
+    assert_verdict("computing", Validity::Valid, &[]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn opaque_busy_wait_is_unknown() {
     for mode in ["counting", "ioctl", "backoff"] {
         assert_verdict(mode, Validity::Unknown, &["simulator-limit"]);

@@ -106,7 +106,7 @@ pub struct Tracer {
     early_children: FxHashSet<Tid>,
     next_id: u64,
     nondeterminism: BTreeMap<Nondeterminism, u64>,
-    /// The number of preemptions of threads that may have been busy-waiting.
+    /// The number of preemptions of loops that have turned out to be busy-waits.
     busy_waits: u32,
     /// The number of times that the running thread was found asleep in the kernel.
     native_waits: u32,

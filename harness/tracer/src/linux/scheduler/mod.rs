@@ -358,19 +358,6 @@ impl Tracer {
         }
     }
 
-    /// Records that the computation of a thread was finite.
-    fn end_computation(&mut self, id: ThreadId) {
-        let thread = &mut self.threads[id];
-        let was_preempted = thread.preemptions > 0;
-        thread.preemptions = 0;
-        thread.is_computing = false;
-
-        // The point of a preemption depends on real time.
-        if was_preempted {
-            self.record_nondeterminism(Nondeterminism::LongComputation);
-        }
-    }
-
     /// Handles a ptrace stop of a thread other than the running one.
     fn handle_background_stop(&mut self, tid: Tid, event: StopReason) {
         let Some(id) = self.threads.find(|thread| thread.tid == tid) else {

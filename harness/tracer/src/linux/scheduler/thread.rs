@@ -64,6 +64,8 @@ pub(crate) struct Thread {
 
     /// The number of consecutive preemptions without any other ptrace stop.
     pub(crate) preemptions: u32,
+    /// CPU time in nanoseconds at the last of those preemptions.
+    pub(crate) cpu_time_at_preemption: u64,
     /// CPU time in nanoseconds at the watchdog's last sample.
     pub(crate) cpu_time: u64,
     /// The spin loop in which the thread is parked.
@@ -95,6 +97,7 @@ impl Thread {
             lock_wait: None,
             slice_syscalls: 0,
             preemptions: 0,
+            cpu_time_at_preemption: 0,
             cpu_time: 0,
             spin_loop: None,
             spin_count: 0,

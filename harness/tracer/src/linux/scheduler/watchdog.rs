@@ -7,7 +7,7 @@
 //! All real times and CPU times here are those of a machine without a [`slowdown`].
 
 use crate::system::calls::call::ThreadId;
-use crate::system::kernel::sys::StopReason;
+use crate::system::kernel::sys::{StopReason, Tid};
 use crate::system::kernel::{proc, slowdown, sys};
 use crate::system::scheduler::spin_loop::{
     INITIAL_SEARCH_LEN, MAX_LOOP_LEN, SpinLoop, makes_system_calls,
@@ -26,9 +26,10 @@ const CPU_TIME_SLICE: u64 = SECOND;
 /// same time.
 const MAX_THREAD_PREEMPTIONS: u32 = 2;
 const MAX_TOTAL_PREEMPTIONS: u32 = 4;
-/// Number of preemptions of possible busy-waits that a run tolerates. Each takes
-/// [`CPU_TIME_SLICE`].
+/// Number of preemptions of busy-waits that a run tolerates. Each takes [`CPU_TIME_SLICE`].
 const MAX_BUSY_WAITS: u32 = 5;
+/// The CPU time in nanoseconds within which a busy-wait ends once it has been released.
+const MAX_RELEASE_TIME: u64 = CPU_TIME_SLICE / 100;
 /// Number of waits inside the kernel that a run tolerates. Each takes up to
 /// [`INSPECT_AFTER_TICKS`].
 const MAX_NATIVE_WAITS: u32 = 200;
@@ -186,7 +187,7 @@ impl Tracer {
 
     fn sample_cpu_time(&mut self, id: ThreadId) {
         let thread = &mut self.threads[id];
-        let cpu_time = proc::cpu_time(thread.tid) / slowdown::factor();
+        let cpu_time = scaled_cpu_time(thread.tid);
         let used = cpu_time.saturating_sub(thread.cpu_time);
         thread.cpu_time = cpu_time;
         self.stagnation.sample(&self.nodes[thread.node].clock, used);
@@ -321,7 +322,7 @@ impl Tracer {
 
     /// Preempts a thread that has used up its [`CPU_TIME_SLICE`], and advances virtual time.
     ///
-    /// Returns a halt once the loop appears to be endless, or the run has had too many possible
+    /// Returns a halt once the loop appears to be endless, or the run has had too many
     /// busy-waits.
     fn preempt(&mut self, id: ThreadId) -> Option<Halt> {
         // The thread may be waiting for a sleeping thread, so virtual time must pass.
@@ -342,10 +343,13 @@ impl Tracer {
         self.sync_clock_reads(id);
         self.make_ready(id, resume);
 
+        // The thread is stopped, so this sample is exact.
+        let thread = &mut self.threads[id];
+        thread.cpu_time_at_preemption = scaled_cpu_time(thread.tid);
+
         let is_endless = self.appears_endless(id);
         let halt = if may_be_waiting {
-            self.busy_waits += 1;
-            let gives_up = is_endless || self.busy_waits > MAX_BUSY_WAITS;
+            let gives_up = is_endless || self.busy_waits >= MAX_BUSY_WAITS;
             gives_up.then_some(Halt::BusyWait)
         } else {
             is_endless.then_some(Halt::InfiniteLoop)
@@ -358,6 +362,27 @@ impl Tracer {
             }
         }
         halt
+    }
+
+    /// Records that the computation of a thread was finite.
+    pub(super) fn end_computation(&mut self, id: ThreadId) {
+        let thread = &mut self.threads[id];
+        thread.is_computing = false;
+        let preemptions = std::mem::take(&mut thread.preemptions);
+        if preemptions == 0 {
+            return;
+        }
+
+        // A busy-wait ends as soon as the other threads have had their turn. A thread that has
+        // gone on computing was doing real work, which must not count toward a limit: whether that
+        // work fits into one time slice depends on the speed and the load of the machine.
+        let computed = scaled_cpu_time(thread.tid).saturating_sub(thread.cpu_time_at_preemption);
+        if computed <= MAX_RELEASE_TIME {
+            self.busy_waits += preemptions;
+        }
+
+        // The point of a preemption depends on real time.
+        self.record_nondeterminism(Nondeterminism::LongComputation);
     }
 
     /// Returns `true` if a thread has been preempted too often to expect its loop to end.
@@ -447,6 +472,11 @@ impl Tracer {
             }
         }
     }
+}
+
+/// Returns the CPU time of a thread in nanoseconds, as on a machine without a [`slowdown`].
+fn scaled_cpu_time(tid: Tid) -> u64 {
+    proc::cpu_time(tid) / slowdown::factor()
 }
 
 /// Returns the virtual nanoseconds that pass at a preemption. The step doubles with each of the
