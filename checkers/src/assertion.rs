@@ -344,10 +344,11 @@ impl Assertion {
 
         let measured = self.format_measured(metric);
         let text = format!("`{}` does not hold: measured {measured}", short(&self.text));
-        Err((
-            Validity::Invalid,
-            Anomaly::new(AnomalyKind::Assertion, text),
-        ))
+        let anomaly = Anomaly {
+            metric: Some(self.name.clone()),
+            ..Anomaly::new(AnomalyKind::Assertion, text)
+        };
+        Err((Validity::Invalid, anomaly))
     }
 
     fn undecided(&self, reason: impl fmt::Display) -> (Validity, Anomaly) {

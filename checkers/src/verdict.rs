@@ -50,6 +50,9 @@ pub struct Anomaly {
     /// The name of the [node assertion](crate::node_assertions) that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assertion: Option<String>,
+    /// The name of the metric that did not meet the limit of an [assertion](crate::assertion).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metric: Option<String>,
     /// The identity of the node's crash, or of the panic that preceded its stall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash: Option<Box<Crash>>,
@@ -97,6 +100,7 @@ impl Anomaly {
             time: None,
             operations: Vec::new(),
             assertion: None,
+            metric: None,
             crash: None,
             counterexample: None,
             omitted: None,

@@ -9,7 +9,9 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
 use swelkie::suite::{self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile, SuiteKind};
-use swelkie::{ExitStatus, Harness, Key, NodePath, Registry, RunSpec, UsageError, ValueLabels};
+use swelkie::{
+    ExitStatus, Harness, Keep, Key, NodePath, Registry, RunSpec, UsageError, ValueLabels,
+};
 
 use crate::arguments::TestArguments;
 use crate::error::{bail_usage, usage_error};
@@ -207,7 +209,10 @@ impl CompareArguments {
         let mut tests = Vec::new();
         let mut plans = Vec::new();
         for Contender { name, spec } in &contenders {
-            let (test, plan) = match plan_test(name, spec.clone(), seeds.clone(), harness) {
+            // The records of many valid runs would fill the disk.
+            let mut test_spec = spec.clone();
+            test_spec.keep.get_or_insert(Keep::Failed);
+            let (test, plan) = match plan_test(name, test_spec, seeds.clone(), harness) {
                 Err(UsageError::InvalidValue {
                     key: Key::Bin,
                     error,

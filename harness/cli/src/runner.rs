@@ -15,7 +15,7 @@ use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
     self, Ranking, Results, RunResult, Seeds, SuiteKind, SuiteLimits, SuiteState, TestCase, Watcher,
 };
-use swelkie::{ExitStatus, Harness, Keep, Plan, RunSpec, Seed, UsageError};
+use swelkie::{ExitStatus, Harness, Plan, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
 use swelkie_report::summary::{SummaryWriter, safe};
@@ -118,8 +118,6 @@ pub(crate) fn plan_test(
     harness: &Harness,
 ) -> Result<(TestCase, Plan), UsageError> {
     spec.seed = seeds.get(0).map(Seed);
-    // The records of many valid runs would fill the disk.
-    spec.keep.get_or_insert(Keep::Failed);
     let plan = Plan::with_harness(&spec, harness)?;
     let test = TestCase {
         seeds,

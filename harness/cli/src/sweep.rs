@@ -24,6 +24,9 @@ pub(crate) fn run(
     if harness.maelstrom_files {
         // Maelstrom keeps the records of valid runs too.
         spec.keep.get_or_insert(Keep::All);
+    } else {
+        // The records of many valid runs would fill the disk.
+        spec.keep.get_or_insert(Keep::Failed);
     }
     let (test, plan) = plan_test(name, spec, seeds, harness)?;
     let suite = Suite::new(name, vec![test], &arguments.runner);

@@ -29,18 +29,18 @@ pub enum Stage {
     Finished,
 }
 
-/// Formats the stage as one word for a progress display, such as `running`.
+/// Formats the stage for a progress display, as what the user is waiting for, such as `running`.
 impl fmt::Display for Stage {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(match self {
             Stage::Starting => "starting",
             Stage::Operating => "running",
-            Stage::Degraded => "degraded",
-            Stage::Draining => "draining",
+            Stage::Degraded => "testing each majority",
+            Stage::Draining => "awaiting the last replies",
             Stage::Recovering => "recovering",
-            Stage::Probing => "probing",
-            Stage::Stabilizing => "stabilizing",
-            Stage::Finished => "done",
+            Stage::Probing => "testing that nodes still work",
+            Stage::Stabilizing => "watching a restarted node",
+            Stage::Finished => "checking the history",
         })
     }
 }

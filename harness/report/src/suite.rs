@@ -136,12 +136,12 @@ impl SuiteSummary<'_> {
         }
 
         let mut runs = self.passed.iter().flat_map(|test| &test.runs);
-        let lacks_reports = runs.any(|run| run.file_url(store, REPORT).is_none());
+        let lacks_reports = runs.any(|run| run.report_url(store).is_none());
         let content = html! {
             @for test in &self.passed { (test.list(store)) }
             @if lacks_reports {
                 p.muted {
-                    "A run without a report links to its results.json. To keep all reports, pass "
+                    "A run without a link has no report. To keep the report of every seed, pass "
                     code { "--keep all" } "."
                 }
             }
@@ -254,17 +254,13 @@ impl PassedTest<'_> {
 }
 
 impl ListedRun<'_> {
-    /// Renders the name of the run as a link, followed by its outcome. The link leads to the run's
-    /// report, or else to its results, which are always kept.
+    /// Renders the name of the run as a link to its report, if it has one, followed by its outcome.
     fn link(&self, store: &Path) -> Markup {
-        let url = self
-            .file_url(store, REPORT)
-            .or_else(|| self.file_url(store, "results.json"));
-        html! { a href=[url] { (self.name) } ": " (safe_line(self.description)) }
+        html! { a href=[self.report_url(store)] { (self.name) } ": " (safe_line(self.description)) }
     }
 
-    fn file_url(&self, store: &Path, name: &str) -> Option<String> {
-        page::file_url(store, &self.directory?.join(name))
+    fn report_url(&self, store: &Path) -> Option<String> {
+        page::file_url(store, &self.directory?.join(REPORT))
     }
 }
 

@@ -3,7 +3,9 @@
 //! The catalog is used to reject assertions on unknown metrics before any node starts, and to
 //! restore the units of metrics read from `results.json`.
 
-use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
+use std::fmt;
+
+use swelkie_checkers::catalog::{MEDIAN, MetricCatalog, MetricKind};
 use swelkie_checkers::{Metrics, availability, node_assertions};
 use swelkie_workloads::Workload;
 
@@ -11,6 +13,65 @@ use swelkie_workloads::Workload;
 pub const MESSAGES_PER_OPERATION: &str = "net.servers.msgs-per-op";
 /// The name of the metric for the bytes between nodes, per client operation.
 pub const BYTES_PER_OPERATION: &str = "net.servers.bytes-per-op";
+
+/// A metric that reports name in words, and whose value they can explain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyMetric {
+    /// [`MESSAGES_PER_OPERATION`].
+    MessagesPerOperation,
+    /// [`BYTES_PER_OPERATION`].
+    BytesPerOperation,
+    /// One of the [`Metrics::QUANTILES`] of the time for which reads lacked a known value.
+    StableLatency(&'static str),
+    /// One of the [`Metrics::QUANTILES`] of the time in which messages took a value to all nodes.
+    TimeToAll(&'static str),
+}
+
+impl KeyMetric {
+    /// Returns the metric that has this `name` in a run of `workload`, if it is a key metric.
+    #[must_use]
+    pub fn find(name: &str, workload: &str) -> Option<KeyMetric> {
+        let latencies = Metrics::QUANTILES.map(KeyMetric::StableLatency);
+        let times = Metrics::QUANTILES.map(KeyMetric::TimeToAll);
+        [
+            KeyMetric::MessagesPerOperation,
+            KeyMetric::BytesPerOperation,
+        ]
+        .into_iter()
+        .chain(latencies)
+        .chain(times)
+        .find(|metric| metric.name(workload) == name)
+    }
+
+    fn name(self, workload: &str) -> String {
+        match self {
+            KeyMetric::MessagesPerOperation => MESSAGES_PER_OPERATION.to_owned(),
+            KeyMetric::BytesPerOperation => BYTES_PER_OPERATION.to_owned(),
+            KeyMetric::StableLatency(quantile) => format!("{workload}.stable-latency.{quantile}"),
+            KeyMetric::TimeToAll(quantile) => {
+                format!("{workload}.propagation.time-to-all.{quantile}")
+            }
+        }
+    }
+}
+
+/// Formats the metric in words, such as `median latency`.
+impl fmt::Display for KeyMetric {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        let (quantile, noun) = match *self {
+            KeyMetric::MessagesPerOperation => return f.write_str("messages per operation"),
+            KeyMetric::BytesPerOperation => return f.write_str("bytes per operation"),
+            KeyMetric::StableLatency(quantile) => (quantile, "latency"),
+            KeyMetric::TimeToAll(quantile) => (quantile, "time to all nodes"),
+        };
+        let quantile = if quantile == MEDIAN {
+            "median"
+        } else {
+            quantile
+        };
+        write!(f, "{quantile} {noun}")
+    }
+}
 
 /// Returns the catalog of the metrics that a run of `workload` can report.
 #[must_use]

@@ -46,7 +46,7 @@ pub(super) fn add(causes: &mut Vec<Cause>, anomalies: &[Anomaly], records: &Reco
             continue;
         };
 
-        let text = format!("no {} succeeded. {}", short(f), example.description);
+        let text = format!("no {} succeeded; {}", short(f), example.description);
         let mut cause = Cause::unexplained(AnomalyKind::NeverSucceeded, 1, vec![index])
             .explained_by(Reason::MalformedReply, text);
         let symptoms = positions(anomalies, |other| {

@@ -6,6 +6,7 @@ use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::{Anomaly, History, Metric, StaleRead, Validity, Verdict};
 use swelkie_engine::FinishedRun;
 use swelkie_protocol::text::short;
+use swelkie_store::KeyMetric;
 
 use super::{JournalAnalysis, circumstances};
 
@@ -24,6 +25,15 @@ pub(super) fn check(
         return Ok(());
     };
     anomaly.scope.period = circumstances::until(run, run.milestones.end);
+    if validity == Validity::Unknown {
+        return Err((validity, anomaly));
+    }
+
+    // The text ends with the measured value. These are the words that a suite's table has for it.
+    let metric = KeyMetric::find(assertion.name(), run.workload.name());
+    if let Some(metric) = metric {
+        let _ = write!(anomaly.text, " {metric}");
+    }
 
     let history = &run.history;
     let propagation = journal.propagation.as_ref();
@@ -32,17 +42,15 @@ pub(super) fn check(
         anomaly.value = Some(history.values.text(stale.value).to_owned());
         sentences.push(describe_stale_read(history, stale));
         sentences.extend(propagation.and_then(|paths| paths.describe_delay(history, stale)));
-    } else if assertion.name().contains(".propagation.time-to-all.")
+    } else if let Some(KeyMetric::TimeToAll(_)) = metric
         && let Some(Metric::Duration(time)) = found.metrics.get(assertion.name())
         && let Some(value) = propagation.and_then(|paths| paths.value_that_took(time, history))
     {
         let value = history.values.text(value);
         anomaly.value = Some(value.to_owned());
         sentences.push(format!("Value {} took that long", short(value)));
-    } else if assertion.name().ends_with(".msgs-per-op")
-        && let Some(propagation) = propagation
-    {
-        sentences.extend(propagation.describe_messages(&found.metrics));
+    } else if metric == Some(KeyMetric::MessagesPerOperation) {
+        sentences.extend(propagation.and_then(|paths| paths.describe_messages(&found.metrics)));
     }
     for sentence in sentences {
         let _ = write!(anomaly.text, ". {sentence}");

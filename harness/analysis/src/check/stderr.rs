@@ -15,9 +15,9 @@ pub(super) fn append(text: &mut String, heading: &str, output: &str) {
     }
 }
 
-/// Appends the end of a process's stderr, if there is any, to the clause `text`.
+/// Appends the end of a process's stderr, if there is any, to the sentence `text`.
 pub(super) fn append_tail(text: &mut String, tail: &str) {
-    append(text, "; its stderr ends with:", tail.trim());
+    append(text, ". Its stderr ends with:", tail.trim());
 }
 
 /// Replaces tabs, which indent many tracebacks and would otherwise be escaped.

@@ -134,7 +134,8 @@ impl Propagation {
     }
 
     /// Returns `true` if the inference may have mistaken a field for a carrier of values, or missed one.
-    pub(crate) fn is_ambiguous(&self) -> bool {
+    #[must_use]
+    pub fn is_ambiguous(&self) -> bool {
         self.ambiguous
     }
 

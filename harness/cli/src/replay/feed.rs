@@ -204,7 +204,7 @@ fn read_recording(stored: &Archive, node: &str, incarnation: u32) -> Result<Reco
     let journal = stored.journal().map_err(|error| {
         usage_error(anyhow!(
             "cannot read {display}: {error}\n\
-             help: sweeps and suites keep the records of valid runs only with --keep all"
+             help: sweeps keep the records of valid runs only with --keep all"
         ))
     })?;
     let recording = replay::read_input(journal, node, incarnation)

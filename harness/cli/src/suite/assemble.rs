@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Result, anyhow};
 use itertools::Itertools as _;
 use swelkie::suite::{self, BUILTIN_SUITES, Seeds, SuiteFile, SuiteTest, TestCase};
-use swelkie::{Faults, Harness, Key, RunSpec, UsageError};
+use swelkie::{Faults, Harness, Keep, Key, RunSpec, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
 use swelkie_protocol::text::{closest, excerpt, hint, list};
 
@@ -120,8 +120,12 @@ impl LoadedSuite {
             }
             written.push(&test_in_file.spec);
 
-            let test = self.apply_flags(test_in_file, &overrides);
+            let mut test = self.apply_flags(test_in_file, &overrides);
             let seeds = seeds(&test, &mut base_seed, runner)?;
+            // A single run keeps its report, as in `swelkie test`. Many would fill the disk.
+            if seeds.count() != Some(1) || test.repeat > 1 {
+                test.spec.keep.get_or_insert(Keep::Failed);
+            }
             let (case, _) =
                 plan_test(&test.name, test.spec.clone(), seeds, harness).map_err(|error| {
                     let node = project_node.as_ref();

@@ -701,10 +701,10 @@ fn page_links_to_each_run() {
 
         [[test]]
         name = "discarded"
+        seeds = 2
 
         [[test]]
         name = "kept"
-        keep = "all"
 
         [[test]]
         name = "failed"
@@ -722,5 +722,45 @@ fn page_links_to_each_run() {
         assert!(page.with_file_name("..").join(url).is_file(), "{url}");
         files.push(url.rsplit('/').next().unwrap());
     }
-    assert_eq!(files, ["report.html", "results.json", "report.html"]);
+    assert_eq!(files, ["report.html", "report.html"]);
+    assert!(html.contains("<li><a>seed 2</a>"), "{html}");
+}
+
+#[test]
+fn failure_to_start_is_explained_once() {
+    let directory = suite(
+        r#"
+        [defaults]
+        workload = "echo"
+        node-count = 1
+        bin = "/usr/bin/false"
+
+        [[test]]
+        name = "first"
+
+        [[test]]
+        name = "second"
+
+        [[test]]
+        name = "other program"
+        bin = "/usr/bin/true"
+        "#,
+    );
+    let (status, stdout, stderr) = swelkie(directory.path(), &["suite", "ci.toml", "--seed", "1"]);
+    assert_eq!(status, 1, "{stdout}{stderr}");
+
+    assert_eq!(
+        stdout.matches("exited with status 1").count(),
+        1,
+        "{stdout}"
+    );
+    assert_eq!(
+        stdout.matches("exited with status 0").count(),
+        1,
+        "{stdout}"
+    );
+    assert!(
+        stdout.contains("second, seed 1: crashed, as in first\n"),
+        "{stdout}"
+    );
 }

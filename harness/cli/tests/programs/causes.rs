@@ -148,6 +148,19 @@ fn silence_before_the_first_fault_blames_none_and_quotes_its_node() {
 }
 
 #[test]
+fn losses_in_a_large_cluster_are_not_counted_node_by_node() {
+    let run = Run::sim("broadcast", "broken-never-gossip").with(|options| {
+        options.node_count = Some(12);
+        options.time_limit = Some(Duration::from_secs(10));
+    });
+    let report = simulate(run, 1, "");
+
+    let text = report.causes[0].description(&report.anomalies);
+    assert!(text.contains("never reached one or more of n"), "{text}");
+    assert_eq!(text.matches("never reached").count(), 1, "{text}");
+}
+
+#[test]
 fn failed_latency_limit_offers_the_path_of_the_measured_value() {
     let run = Run::sim("broadcast", "flood").with(|options| {
         options.time_limit = Some(Duration::from_secs(2));

@@ -103,8 +103,9 @@ fn terminal_shows_anomaly_with_timeline() {
         "{stdout}{}",
         text(&output.stderr)
     );
-    // The run is live, so only the anomaly kind and the diagram's bars are stable.
-    assert!(stdout.contains("  not-linearizable: "), "{stdout}");
+    // The run is live, so its values and times vary.
+    let explanation = "  not-linearizable: Stale read on n0\n    n0 returned ";
+    assert!(stdout.contains(explanation), "{stdout}");
     assert!(stdout.contains("|--|"), "{stdout}");
 }
 

@@ -5,10 +5,11 @@ use std::{fs, io, panic, thread};
 
 use serde::Serialize;
 use swelkie_checkers::assertion::{Assertion, Operand};
-use swelkie_checkers::{Metrics, Nanos, ValueId};
+use swelkie_checkers::{Nanos, ValueId};
 use swelkie_faults::FaultKind;
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::timestamp;
+use swelkie_store::KeyMetric;
 use swelkie_store::archive::{Archive, Messages, Operations, Window};
 use swelkie_store::regular_file;
 use swelkie_store::report::{MergedTrace, Report};
@@ -105,21 +106,17 @@ fn missed_latency_limit(assertion: &Assertion, report: &Report) -> Option<Latenc
         return None;
     }
 
-    // The limit of one priority, such as `stable-latency.urgent.max`, does not apply to every value.
-    let (_workload, metric) = assertion.name().split_once('.')?;
-    let (distribution, quantile) = metric.rsplit_once('.')?;
-    let from_acknowledgment = match distribution {
-        "stable-latency" => true,
-        "propagation.time-to-all" => false,
-        _ => return None,
+    // The limit of one priority is no key metric, and does not apply to every value.
+    let from_acknowledgment = match KeyMetric::find(assertion.name(), report.spec.workload())? {
+        KeyMetric::StableLatency(_) => true,
+        KeyMetric::TimeToAll(_) => false,
+        KeyMetric::MessagesPerOperation | KeyMetric::BytesPerOperation => return None,
     };
-    Metrics::QUANTILES
-        .contains(&quantile)
-        .then(|| LatencyLimit {
-            condition: assertion.to_string(),
-            nanos,
-            from_acknowledgment,
-        })
+    Some(LatencyLimit {
+        condition: assertion.to_string(),
+        nanos,
+        from_acknowledgment,
+    })
 }
 
 impl ReportData {

@@ -1,14 +1,16 @@
 //! What went wrong in a run or a history: its causes in brief, and each anomaly with its evidence.
 
 use maud::{Markup, html};
-use swelkie_checkers::Anomaly;
+use swelkie_checkers::{Anomaly, AnomalyKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt, grouped};
-use swelkie_store::report::{Cause, Report, ViolationReport};
+use swelkie_store::KeyMetric;
+use swelkie_store::report::{Cause, LogLine, Report, ViolationReport};
 
 use crate::advice;
 use crate::counterexample::{self, Cluster};
 use crate::page::{self, safe_line};
+use crate::summary::is_reported;
 
 /// Longer names are not written to `data-*` attributes.
 const MAX_NAME_BYTES: usize = 200;
@@ -18,6 +20,7 @@ pub(super) struct Findings<'a> {
     pub anomalies: &'a [Anomaly],
     pub causes: &'a [Cause],
     pub cluster: Cluster<'a>,
+    pub workload: &'a str,
 }
 
 impl<'a> Findings<'a> {
@@ -26,14 +29,24 @@ impl<'a> Findings<'a> {
             anomalies: &report.anomalies,
             causes: &report.causes,
             cluster: report.into(),
+            workload: report.spec.workload(),
         }
     }
 
-    /// Renders each cause in a few lines, with links to its anomalies.
+    /// Renders each cause in one sentence, with links to its anomalies.
     pub(super) fn causes(&self) -> Markup {
         html! {
             section #causes aria-label="Causes" {
-                @for cause in self.causes { (self.cause(cause)) }
+                @for cause in self.causes {
+                    // Each limit is a requirement of its own, for which another one cannot stand.
+                    @if cause.kind == Some(AnomalyKind::Assertion) && cause.text.is_none() {
+                        @for &index in &cause.anomalies {
+                            (self.cause(&Cause::unexplained(AnomalyKind::Assertion, 1, vec![index])))
+                        }
+                    } @else {
+                        (self.cause(cause))
+                    }
+                }
             }
         }
     }
@@ -42,24 +55,37 @@ impl<'a> Findings<'a> {
         let listed = self.listed(cause);
         let target = listed.first().map(|&(index, _)| url(index));
         let heading = counterexample::cause_heading(cause, self.anomalies, self.cluster);
+
         let description = cause.description(self.anomalies);
+        let (sentence, explanation) = match (&heading, &cause.text) {
+            (None, _) => split_first_sentence(description),
+            (Some(_), Some(diagnosis)) => ("", diagnosis.as_str()),
+            // A figure explains its anomaly better than the checker's text does.
+            (Some(_), None) => ("", ""),
+        };
 
         html! {
             div.cause {
                 a.kind href=[target] { (safe_line(&cause.label(self.anomalies))) }
-                @if let Some(heading) = &heading { p.heading { (heading) } }
-                // A figure explains its anomaly better than the checker's text does.
-                @if heading.is_none() || cause.text.is_some() { p.sentence { (page::with_code(&first_line(description))) } }
+                @if let Some(heading) = &heading {
+                    p.heading { (heading) }
+                } @else {
+                    p.sentence { (page::with_code(&safe_line(sentence))) }
+                }
                 div.rest {
-                    @if let Some(diagnosis) = &cause.text { (further_lines(diagnosis)) }
                     @if let Some(advice) = advice::for_cause(cause) { p.advice { (page::advice(advice)) } }
                     button.jump type="button" { "Show in the timeline" }
-                    @if listed.len() > 1 {
+                    @if !explanation.is_empty() || listed.len() > 1 {
                         details {
-                            summary { (counted(listed.len() as u64, "example", "examples")) }
-                            ol {
-                                @for &(index, anomaly) in &listed {
-                                    li { a href=(url(index)) { (self.title(anomaly)) } }
+                            summary { "More" }
+                            p { (page::with_code(&first_line(explanation))) }
+                            (further_lines(explanation))
+                            @if listed.len() > 1 {
+                                p { strong { "Examples" } }
+                                ol {
+                                    @for &(index, anomaly) in &listed {
+                                        li { a href=(url(index)) { (self.title(anomaly)) } }
+                                    }
                                 }
                             }
                         }
@@ -70,7 +96,8 @@ impl<'a> Findings<'a> {
     }
 
     fn title(&self, anomaly: &Anomaly) -> String {
-        counterexample::heading(anomaly, self.cluster).unwrap_or_else(|| first_line(&anomaly.text))
+        counterexample::heading(anomaly, self.cluster)
+            .unwrap_or_else(|| safe_line(split_first_sentence(&anomaly.text).0))
     }
 
     /// Renders all anomalies in full. Drawings are large, so all but the first anomaly of each cause
@@ -92,12 +119,18 @@ impl<'a> Findings<'a> {
     }
 
     fn anomaly(&self, (index, anomaly): (usize, &Anomaly)) -> Markup {
+        let metric = anomaly.metric.as_deref();
+        let is_about_traffic = matches!(
+            metric.and_then(|name| KeyMetric::find(name, self.workload)),
+            Some(KeyMetric::MessagesPerOperation | KeyMetric::BytesPerOperation)
+        );
+
         html! {
-            li.anomaly id={ "anomaly-" (index) } {
+            li.anomaly.traffic[is_about_traffic] id={ "anomaly-" (index) } {
                 @if let Some(figure) = counterexample::figure(anomaly, self.cluster) {
                     (figure)
                 } @else {
-                    p { strong.kind { (safe_line(anomaly.kind.as_str())) } " " (first_line(&anomaly.text)) }
+                    p { strong.kind { (safe_line(anomaly.kind.as_str())) } " " (page::with_code(&first_line(&anomaly.text))) }
                     (further_lines(&anomaly.text))
                 }
             }
@@ -119,8 +152,25 @@ fn url(index: usize) -> String {
     format!("#anomaly-{index}")
 }
 
-/// Renders the section for protocol violations, or nothing if there are none.
-pub(super) fn violations(violations: &[ViolationReport]) -> Markup {
+/// Renders the log lines that the terminal's summary quotes, or nothing if there are none.
+pub(super) fn last_logs(lines: &[LogLine]) -> Markup {
+    if lines.is_empty() {
+        return html! {};
+    }
+
+    let quoted = html! {
+        div.quoted { @for line in lines { p { (safe_line(&line.node)) ": " (safe_line(&line.text)) } } }
+    };
+    page::collapsed_section("logs", "Last distinct log lines", quoted)
+}
+
+/// Renders the protocol violations that no cause describes, or nothing if there are none.
+pub(super) fn violations(report: &Report) -> Markup {
+    let violations: Vec<&ViolationReport> = report
+        .violations
+        .iter()
+        .filter(|violation| !is_reported(violation, &report.anomalies))
+        .collect();
     if violations.is_empty() {
         return html! {};
     }
@@ -138,7 +188,7 @@ fn violation_item(violation: &ViolationReport) -> Markup {
         li.violation {
             p {
                 strong.kind { (violation.kind.as_str()) } " " (safe_line(&violation.node)) ": "
-                (first_line(&violation.description)) (occurrences)
+                (page::with_code(&first_line(&violation.description))) (occurrences)
             }
             (further_lines(&violation.description))
             @if !violation.stderr_tail.is_empty() {
@@ -149,6 +199,23 @@ fn violation_item(violation: &ViolationReport) -> Markup {
             }
         }
     }
+}
+
+/// Splits `text` after its first sentence, which ends with its first line at the latest. A period
+/// between backticks belongs to a quotation, and ends nothing.
+fn split_first_sentence(text: &str) -> (&str, &str) {
+    let mut is_quoted = false;
+    for (index, character) in text.char_indices() {
+        match character {
+            '`' => is_quoted = !is_quoted,
+            '\n' => return text.split_at(index),
+            ' ' if !is_quoted && text[..index].ends_with('.') => {
+                return (&text[..index], &text[index + 1..]);
+            }
+            _ => {}
+        }
+    }
+    (text, "")
 }
 
 fn first_line(text: &str) -> String {
@@ -170,4 +237,21 @@ fn further_lines(text: &str) -> Markup {
 fn attribute_name(name: &str) -> Option<&str> {
     (name.len() <= MAX_NAME_BYTES && excerpt(name.as_bytes(), MAX_NAME_BYTES) == name)
         .then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_sentence_ends_outside_quotations_and_numbers() {
+        for (text, sentence, rest) in [
+            ("Lost at 1.5 s. Then. More", "Lost at 1.5 s.", "Then. More"),
+            ("n0 wrote `a. b`. Then", "n0 wrote `a. b`.", "Then"),
+            ("n0 wrote `a\nlog. line", "n0 wrote `a", "\nlog. line"),
+            ("n0 crashed.", "n0 crashed.", ""),
+        ] {
+            assert_eq!(split_first_sentence(text), (sentence, rest));
+        }
+    }
 }

@@ -41,6 +41,8 @@ pub(crate) struct ValuePaths {
 #[derive(Serialize)]
 pub(crate) struct PropagationHeader {
     exact: bool,
+    /// `true` if the inference of the values in messages may be wrong.
+    ambiguous: bool,
     carriers: Vec<String>,
     /// `true` if the drop columns list every drop.
     drops_complete: bool,
@@ -118,6 +120,7 @@ impl ValuePaths {
             // Without an analysis there are no paths, so no list of drops was cut short.
             return PropagationHeader {
                 exact: false,
+                ambiguous: false,
                 carriers: Vec::new(),
                 drops_complete: true,
                 has_manifest: false,
@@ -137,6 +140,7 @@ impl ValuePaths {
         let source = propagation.source();
         let header = PropagationHeader {
             exact: source.exact,
+            ambiguous: propagation.is_ambiguous(),
             carriers: source.carriers,
             drops_complete: propagation.has_all_losses(),
             has_manifest: manifest.is_some(),

@@ -108,7 +108,8 @@ fn summary(report: &Report, data: &ReportData) -> Markup {
         } @else {
             (Findings::of_run(report).causes())
         }
-        (findings::violations(&report.violations))
+        (findings::last_logs(&report.run.last_logs))
+        (findings::violations(report))
         (page::warnings(&warnings))
         @if !data.omissions.is_empty() {
             (page::collapsed_section("omissions", "Omitted from this report", omissions))
@@ -136,7 +137,7 @@ fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
         Tab::new("timeline", "Timeline", plots(&["diagram"])),
         Tab::new("values", "Values", plots(&values)),
         Tab::new("operations", "Operations", operations),
-        Tab::new("network", "Network", plots(&["rates", "links", "topology"])),
+        Tab::new("network", "Network", plots(&["links", "rates", "topology"])),
     ]);
     if let Some(graph) = flame_graph(report, data) {
         tabs.push(Tab::new("flame", "Flame graph", graph));
@@ -171,6 +172,7 @@ pub(super) fn render_history(
         anomalies: &verdict.anomalies,
         causes: &group_by_kind(&verdict.anomalies),
         cluster,
+        workload,
     };
     let body = html! {
         @if !verdict.anomalies.is_empty() {

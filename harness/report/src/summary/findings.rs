@@ -236,8 +236,7 @@ pub(crate) fn write_violations(
 ) {
     let (late, others): (Vec<_>, Vec<_>) = violations
         .iter()
-        .filter(|violation| !violation.quoted)
-        .filter(|violation| !anomalies.iter().any(|anomaly| reports(anomaly, violation)))
+        .filter(|violation| !is_reported(violation, anomalies))
         .partition(|violation| violation.kind == ViolationKind::LateReply);
 
     write_violation_kinds(out, &others, detail);
@@ -247,10 +246,13 @@ pub(crate) fn write_violations(
     write_maelstrom_rejections(out, violations);
 }
 
-/// Returns `true` if `anomaly` is about the same event as `violation`.
-fn reports(anomaly: &Anomaly, violation: &ViolationReport) -> bool {
-    anomaly.kind == AnomalyKind::Violation(violation.kind)
-        && anomaly.node_name.as_ref() == Some(&violation.node)
+/// Returns `true` if one of `anomalies` quotes `violation`, or is about the same event.
+pub(crate) fn is_reported(violation: &ViolationReport, anomalies: &[Anomaly]) -> bool {
+    violation.quoted
+        || anomalies.iter().any(|anomaly| {
+            anomaly.kind == AnomalyKind::Violation(violation.kind)
+                && anomaly.node_name.as_ref() == Some(&violation.node)
+        })
 }
 
 /// Writes one item per kind of violation, under a heading.

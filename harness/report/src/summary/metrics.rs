@@ -335,6 +335,8 @@ fn add_recovery(facts: &mut Vec<Fact>, report: &Report) {
             "{} after the last {last_event}, {rounds}",
             format_metric(duration)
         ),
+        // In a valid run, a replica was only behind or is excused, which a warning says.
+        None if report.validity == Validity::Valid => return,
         None => format!("no convergence after {rounds}"),
     };
     facts.push(("recovery", text));

@@ -22,7 +22,7 @@ use swelkie_store::report::{Determinism, Report};
 use crate::show::timeline;
 
 pub use findings::warnings;
-pub(crate) use findings::{format_fault_end, write_anomaly};
+pub(crate) use findings::{format_fault_end, is_reported, write_anomaly};
 pub use style::{BAD, FAINT, GOOD, HINT, SummaryWriter, TITLE, UNDECIDED, safe};
 
 /// The length of a summary, and of its lists of anomalies, violations and faults.
@@ -134,7 +134,7 @@ pub fn validity_label(validity: Validity) -> (&'static str, anstyle::Style) {
 
 fn write_headline(out: &mut SummaryWriter, (label, style): (&str, anstyle::Style), text: &str) {
     let label = out.paint(label, style);
-    out.line(&format!("{label}: {}", style::safe(text)));
+    out.wrapped(&format!("{label}: {}", style::safe(text)), 2);
 }
 
 fn write_operations(out: &mut SummaryWriter, metrics: &Metrics) {

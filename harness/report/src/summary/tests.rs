@@ -346,5 +346,16 @@ fn narrow_terminal_wraps_text_but_not_commands() {
     let plain = anstream::adapter::strip_str(&colored).to_string();
     let lost = "  lost: value 404 was acknowledged by n2\n    at 1.609 s, but is missing on n4\n";
     assert!(plain.contains(lost), "{plain}");
+    let headline = "Valid: all 52 acknowledged values\n  reached all 5 nodes\n";
+    assert!(plain.starts_with(headline), "{plain}");
     assert!(plain.contains(&report.run.command), "{plain}");
+}
+
+#[test]
+fn valid_run_is_not_said_to_lack_convergence() {
+    for (mut report, expected) in [(valid(), false), (invalid(), true)] {
+        report.metrics.0.remove("time.recovery");
+        let text = summary(&report, false);
+        assert_eq!(text.contains("no convergence"), expected, "{text}");
+    }
 }

@@ -104,13 +104,13 @@ test("charts zoom together, apart from the diagram", async () => {
   await withPage(reportPath("lost"), {}, async (page) => {
     await ready(page);
     await openTab(page, "network");
-    const period = async () => (await settled(page), textOf(page, "#links .note"));
+    const period = async () => (await settled(page), (await textOf(page, "#links .note")).split(",")[0]);
     await page.locator("#links").scrollIntoViewIfNeeded();
     assert.equal(await period(), "0.000 s to 20.000 s");
     assert.ok(await page.locator("#whole-run").isHidden());
 
     const diagram = await currentWindow(page);
-    await page.locator("#rates .timeline").last().press("+");
+    await page.locator("#rates .timeline").first().press("+");
     assert.equal(await period(), "4.000 s to 16.000 s");
     assert.deepEqual(await currentWindow(page), diagram);
     await page.click("#whole-run");

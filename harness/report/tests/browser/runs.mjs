@@ -30,10 +30,14 @@ export const RUNS = {
   killed: { status: 1, args: ["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--latency", "50", "--time-limit", "10", "--nemesis", "kill", "--nemesis-interval", "2", "--seed", "1"] },
   // Values take longer to cross 25 nodes than a limit allows.
   slow: { status: 1, args: [...flood, "--node-count", "25", "--rate", "20", "--time-limit", "1", "--assert", "broadcast.propagation.time-to-all.max < 550ms", "--seed", "1"] },
+  // The nodes miss two limits, of which the first is on their messages.
+  chatty: { status: 1, args: [...flood, "--node-count", "25", "--rate", "20", "--time-limit", "1", "--assert", "net.servers.msgs-per-op < 2", "--assert", "broadcast.stable-latency.max < 50ms", "--seed", "1"] },
   // The run is too short for a single broadcast, so there is nothing to check.
   unknown: { status: 2, args: [...retry, "--time-limit", "1", "--rate", "0.001", "--seed", "1"] },
   // A real node process that crashes.
   crashed: { status: 1, args: ["-w", "echo", "--bin", join(NODES, "bad.py"), "--node-count", "1", "--time-limit", "2", "--seed", "3"], node: ["crash"] },
+  // Nodes that misspell a field of their replies.
+  misspelled: { status: 1, args: ["-w", "broadcast", "--bin", join(NODES, "beginner.py"), "--sim", "--node-count", "2", "--time-limit", "1", "--rate", "20", "--recovery", "1", "--seed", "1"], node: ["typo"] },
   // Real node processes with a custom protocol, so propagation must be inferred.
   inferred: { status: 0, args: ["-w", "broadcast", "--bin", join(NODES, "gossip.py"), "--time-limit", "3", "--latency", "20", "--seed", "7"] },
   // Real node processes that each claim to be the leader of the same term.

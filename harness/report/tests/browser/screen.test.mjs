@@ -13,6 +13,7 @@ const SCREENS = [{ width: 1400, height: 900 }, { width: 1000, height: 700 }];
 const ANSWERS = {
   lost: [".cause.current", "#matrix .grid"],
   slow: [".cause.current", "#diagram .timeline"],
+  chatty: [".cause.current", ".cause:not(.current)", "#links .grid"],
   staleReads: [".cause.current", ".anomaly.current .operation.offender"],
   lostUpdates: [".cause.current", ".anomaly.current table"],
   crashed: [".cause.current", ".anomaly.current .quoted"],
@@ -59,6 +60,40 @@ test("missed limit opens on the path of the slowest value", async () => {
     const value = /Path of value (\d+)/.exec(await textOf(page, ".path h3"))[1];
     await page.locator(".entry .body").first().waitFor();
     for (const text of await page.locator(".entry .content").allTextContents()) assert.match(text, new RegExp(`[ =]${value}$`));
+  });
+});
+
+test("each missed limit has one sentence with one figure, and its own picture", async () => {
+  await withPage(reportPath("chatty"), {}, async (page) => {
+    await ready(page);
+    await settled(page);
+    const [messages, latency] = await page.locator(".cause .sentence").allInnerTexts();
+    assert.match(messages, /^net\S+ < 2 does not hold: measured [\d.]+ messages per operation\.$/);
+    assert.match(latency, /^broadcast\S+ < 50ms does not hold: measured [\d.]+ ms max latency\.$/);
+    assert.match(await textOf(page, "#links .note"), /highest: \d+$/);
+
+    await page.click(".cause >> nth=1");
+    await page.locator("#timeline").getByText(/following value/).waitFor();
+    assert.match(await textOf(page, ".path"), /reached all 25 nodes\./);
+  });
+});
+
+test("rest of an explanation and the logs are one click away", async () => {
+  await withPage(reportPath("logged"), {}, async (page) => {
+    await ready(page);
+    const summary = page.locator("#summary");
+    for (const [fold, text] of [[".cause.current summary", /were dropped by/], ["#logs summary", /^n\d: learned/m]]) {
+      assert.doesNotMatch(await summary.innerText(), text);
+      await page.click(fold);
+      assert.match(await summary.innerText(), text);
+    }
+  });
+});
+
+test("misspelled field is not repeated as a violation", async () => {
+  await withPage(reportPath("misspelled"), {}, async (page) => {
+    await ready(page);
+    assert.equal((await page.locator("#summary").innerText()).match(/messages is missing/g).length, 1);
   });
 });
 

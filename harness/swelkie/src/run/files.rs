@@ -163,10 +163,15 @@ impl<'a> RunFiles<'a> {
             return;
         };
 
-        let archive = Archive::new(directory.to_owned(), report.clone());
+        let mut archive = Archive::new(directory.to_owned(), report.clone());
         if has_records && !matches!(self.resolved.nodes, Nodes::InProcess(_)) {
             // The lines only add to an explanation, so a read error is not reported.
             report.run.last_logs = timeline::last_logs(&archive).unwrap_or_default();
+            archive
+                .report
+                .run
+                .last_logs
+                .clone_from(&report.run.last_logs);
         }
 
         let errors = &mut report.run.render_errors;

@@ -10,12 +10,53 @@ use super::table::short_name;
 use super::{RunResult, RunStatus, TestResults, group_anomalies};
 
 /// Writes why runs of `test` failed or were skipped. The first failure is shown as `swelkie test`
-/// shows it.
-pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults) {
+/// shows it, unless it only repeats that of an `earlier` test.
+pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlier: &[TestResults]) {
     if let Some(run) = test.first_failure() {
-        write_first_failure(out, test, run);
+        match earlier
+            .iter()
+            .find(|other| fails_to_start_alike(test, other))
+        {
+            Some(original) => write_repetition(out, test, run, original),
+            None => write_first_failure(out, test, run),
+        }
     }
     write_skipped(out, test);
+}
+
+/// Returns `true` if both tests failed before their first operation, with the same program and for
+/// the same causes. A node with such a bug fails every test of a suite.
+fn fails_to_start_alike(test: &TestResults, other: &TestResults) -> bool {
+    let reports = [test, other].map(|each| each.first_failure().and_then(RunResult::report));
+    let [Some(first), Some(second)] = reports else {
+        return false;
+    };
+
+    let [first_keys, second_keys] =
+        [first, second].map(|report| report.causes.iter().map(|cause| &cause.key));
+    first.milestones.zero.is_none()
+        && second.milestones.zero.is_none()
+        && first.spec.target() == second.spec.target()
+        && first_keys.eq(second_keys)
+}
+
+fn write_repetition(
+    out: &mut SummaryWriter,
+    test: &TestResults,
+    run: &RunResult,
+    original: &TestResults,
+) {
+    let heading = format!(
+        "{}  {}, {}: {}, as in {}",
+        out.paint("FAILED", BAD),
+        short_name(test.test),
+        run.name(),
+        safe(run.description()),
+        short_name(original.test)
+    );
+    out.blank_line();
+    out.wrapped(&heading, "FAILED  ".len());
+    out.fact_unwrapped("reproduce", &safe(&run.command));
 }
 
 fn write_first_failure(out: &mut SummaryWriter, test: &TestResults, run: &RunResult) {

@@ -9,12 +9,11 @@
 
 use itertools::Itertools as _;
 use swelkie_checkers::assertion::{Limit, Operand};
-use swelkie_checkers::catalog::MEDIAN;
 use swelkie_checkers::{Metric, Validity};
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
 use swelkie_protocol::units::{exact_fraction, percent};
 use swelkie_report::summary::format_metric;
-use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
+use swelkie_store::{KeyMetric, MESSAGES_PER_OPERATION};
 
 use super::table::{Table, describe_ignored, short_name};
 use super::worst::{TrackedMetric, tracked_metrics};
@@ -160,18 +159,11 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
     })
 }
 
-/// Returns plain words for the metrics of the Gossip Glomers challenges, and else the name.
+/// Returns plain words for a key metric, and else the name.
 fn label(name: &str, workload: &str) -> String {
-    match (
-        name,
-        name.strip_prefix(&format!("{workload}.stable-latency.")),
-    ) {
-        (MESSAGES_PER_OPERATION, _) => "messages per operation".to_owned(),
-        (BYTES_PER_OPERATION, _) => "bytes per operation".to_owned(),
-        (_, Some(MEDIAN)) => "median latency".to_owned(),
-        // The latency of one priority has a further segment.
-        (_, Some(statistic)) if !statistic.contains('.') => format!("{statistic} latency"),
-        _ => excerpt(name, MAX_METRIC_NAME),
+    match KeyMetric::find(name, workload) {
+        Some(metric) => metric.to_string(),
+        None => excerpt(name, MAX_METRIC_NAME),
     }
 }
 

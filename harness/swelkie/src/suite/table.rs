@@ -77,12 +77,13 @@ pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
         out.paint("FAILED", BAD)
     };
 
-    out.line(&format!(
+    let line = format!(
         "{verdict}: {}: {} ({})",
         excerpt(results.name, MAX_SUITE_NAME),
         headline(results),
         short_duration(results.wall)
-    ));
+    );
+    out.wrapped(&line, 2);
     for test in results.tests.iter().filter(|test| test.never_succeeded()) {
         let name = short_name(test.test);
         out.line(&format!("  {name}: no operation succeeded in any run"));
@@ -174,8 +175,8 @@ fn write_details(out: &mut SummaryWriter, results: &Results) {
     for test in &summarized {
         write_maelstrom_rejections(out, test);
     }
-    for test in &results.tests {
-        write_failures(out, test);
+    for (index, test) in results.tests.iter().enumerate() {
+        write_failures(out, test, &results.tests[..index]);
     }
 
     let warnings: Vec<String> = summarized

@@ -147,8 +147,16 @@ impl<'a> Group<'a> {
             _ => "never reached",
         };
 
+        // In a large cluster, almost every node would have a clause of its own.
+        let by_count = self.nodes_by_loss_count();
+        if by_count.len() > MAX_NAMES {
+            let names: Vec<&str> = by_count.into_values().rev().flatten().collect();
+            let names = list(&names, MAX_NAMES);
+            return format!("{} {verb} one or more of {names}", self.describe_values());
+        }
+
         let mut clauses = Vec::new();
-        for (count, names) in self.nodes_by_loss_count().into_iter().rev() {
+        for (count, names) in by_count.into_iter().rev() {
             // Only the first clause has the noun.
             let subject = if !clauses.is_empty() {
                 count.to_string()
@@ -217,7 +225,7 @@ impl<'a> Group<'a> {
 
     fn describe_never_sent(&self) -> String {
         format!(
-            "{}. No message containing {} was sent there",
+            "{}, and no message containing {} was sent there",
             self.describe_missing(),
             self.pronoun()
         )

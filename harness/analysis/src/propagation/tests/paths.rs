@@ -74,7 +74,7 @@ fn describes_value_never_sent() {
     .with_add(1, "17", 10);
     assert_eq!(
         run.explain("17", 0, &[]),
-        "value 17 never reached n0. No message containing it was sent there."
+        "value 17 never reached n0, and no message containing it was sent there."
     );
 }
 
@@ -96,7 +96,7 @@ fn describes_dropped_client_request() {
     );
     assert!(
         run.explain("18", 0, &[])
-            .contains("No message containing it was sent")
+            .contains("no message containing it was sent")
     );
 }
 

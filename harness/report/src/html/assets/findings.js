@@ -10,6 +10,8 @@ const linkedAnomaly = (link) => Number(link.hash.slice("#anomaly-".length));
 
 /** Returns the id of the tab with the picture that proves the anomaly with this index. */
 export function proofTab(run, index) {
+  if (anomalyElement(index).classList.contains("traffic") && run.messages.count > 0) return "network";
+
   const value = run.anomalyValue(index);
   if (value >= 0) {
     const isMissing = run.uptimes.some((_, node) => cellState(run, node, value) === CELLS.missing);

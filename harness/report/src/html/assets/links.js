@@ -16,6 +16,9 @@ const LINK_METRICS = {
   median: ["median latency", (link) => quantile(Float64Array.from(link.latencies).sort(), 0.5), formatDuration],
 };
 
+/** The roles whose messages count as being between nodes. */
+const SERVER_ROLES = ["node", "service"];
+
 /**
  * Returns `{ messages, dropped, bytes, latencies }` for each link on which a message was sent
  * within a window. The map's key is `src * endpoints.length + dest`.
@@ -57,13 +60,15 @@ export function mountLinks(run, container) {
   container.append(figure);
   const grid = cellGrid(figure, "Messages by link: senders are rows, receivers are columns", () => {
     const links = linksWithin(run, view.charts.window);
-    const endpoints = all.filter((endpoint) => run.endpoints[endpoint].role === "node" || (withClients && run.endpoints[endpoint].role !== "node"));
+    const endpoints = all.filter((endpoint) => withClients || SERVER_ROLES.includes(run.endpoints[endpoint].role));
     const linkAt = (row, column) => links.get(endpoints[row] * all.length + endpoints[column]);
     const [, read, format] = metric;
     const metricValue = (link) => (link ? read(link) : NaN);
     const max = Math.max(...endpoints.flatMap((_sender, row) => endpoints.map((_, column) => metricValue(linkAt(row, column)) || 0)));
     const names = endpoints.map((endpoint) => endpointName(run, endpoint));
     note.textContent = `${formatTime(view.charts.window.from)} to ${formatTime(view.charts.window.to)}`;
+    // The cells of a large cluster have no room for their numbers.
+    if (max > 0) note.textContent += `, highest: ${format(max)}`;
     return {
       rows: names,
       columns: endpoints.length,

@@ -189,9 +189,10 @@ function readOperations(file, header) {
 }
 
 function readPropagation(file, header) {
-  const { exact, carriers, drops_complete: complete, has_manifest: hasManifest, has_final_reads: hasFinalReads } = header.propagation;
+  const { exact, ambiguous, carriers, drops_complete: complete, has_manifest: hasManifest, has_final_reads: hasFinalReads } = header.propagation;
   return {
     exact,
+    ambiguous,
     carriers,
     ...readValues(file),
     arrivals: readArrivals(file, endpointArrayType(header)),

@@ -92,21 +92,23 @@ export function pathPanel(run, path) {
   const text = valueText(run, value);
   const nodes = run.endpoints.filter((endpoint) => endpoint.role === "node").length;
   const names = (endpoints) => endpoints.map((endpoint) => endpointName(run, endpoint)).join(", ");
-  const duration = formatDuration(computeReach(run).timeToAll[value]);
+  // A missed limit on stable latency has a figure already, which reads have measured.
+  const hasFigure = run.latencyLimits.some((limit) => limit.from_acknowledgment);
+  const duration = hasFigure ? "" : ` after ${formatDuration(computeReach(run).timeToAll[value])}`;
   return build(
     "section",
     { class: "path", "aria-label": `Path of value ${text}` },
     build("h3", { tabindex: -1 }, `Path of value ${text}`),
     unreached.length > 0
       ? build("p", { class: "bad" }, `∅ The value never reached ${names(unreached)}.`)
-      : build("p", {}, `The value reached all ${pluralize(nodes, "node")} after ${duration}.`),
+      : build("p", {}, `The value reached all ${pluralize(nodes, "node")}${duration}.`),
     missing.length > 0 ? build("p", { class: "bad" }, `∅ The value is missing from the final read of ${names(missing.map(({ endpoint }) => endpoint))}.`) : null,
     build("p", {}, describeRequest(run, value)),
     build("ol", {}, ...truncateList(steps.map((step) => stepLine(run, step)))),
     drops.length > 0 ? build("h4", {}, "Dropped messages") : null,
     build("ul", {}, ...truncateList(dropLines(run, drops))),
     run.propagation.drops.complete ? null : build("p", { class: "note" }, "The list of dropped messages is incomplete."),
-    run.propagation.exact ? null : build("p", { class: "note" }, "The values in each message are inferred, because these nodes use a custom protocol."),
+    run.propagation.ambiguous ? build("p", { class: "note" }, "The values in each message are inferred, and may be wrong.") : null,
   );
 }
 

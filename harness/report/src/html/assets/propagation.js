@@ -13,7 +13,7 @@ const SLOWEST_COUNT = 5;
 
 /** Appends the propagation chart and table to `container`. */
 export function mountPropagation(run, container) {
-  const { values, exact, carriers } = run.propagation;
+  const { values, ambiguous, carriers } = run.propagation;
   const { reached, timeToAll } = computeReach(run);
   // Skip values that reached no node, for example because the client's request was dropped.
   const delivered = Uint32Array.from(reached, (_, value) => value).filter((value) => reached[value] > 0);
@@ -21,7 +21,7 @@ export function mountPropagation(run, container) {
   const inWindow = () => delivered.filter((value) => values.invoked[value] >= view.charts.window.from && values.invoked[value] <= view.charts.window.to);
   chart(run, container, {
     title: "Time to reach all nodes",
-    unit: "per value, by invocation time",
+    unit: "until a message delivers it, per value",
     format: formatDuration,
     log: true,
     height: 180,
@@ -37,7 +37,7 @@ export function mountPropagation(run, container) {
   });
   const host = build("div", { class: "slowest" });
   container.append(host);
-  if (!exact) container.append(build("p", { class: "note" }, `Propagation is inferred from these message fields: ${fields}. A value that appears in them for another reason is also counted.`));
+  if (ambiguous) container.append(build("p", { class: "note" }, `Propagation is inferred from these message fields: ${fields}. A value that appears in them for another reason is also counted.`));
   const fill = () => {
     const slowest = Array.from(inWindow()).sort((a, b) => reached[a] - reached[b] || timeToAll[b] - timeToAll[a] || a - b).slice(0, SLOWEST_COUNT);
     const row = (value) => [
