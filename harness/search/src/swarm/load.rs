@@ -88,6 +88,7 @@ impl Swarm<'_> {
 
         let mut paces = match &load.length {
             Length::Paces(paces) => log_uniform(rng, paces),
+            Length::Scales(scales) => log_uniform(rng, scales) * self.scale() / self.pace(),
             Length::Timers(paces) => {
                 let stretch = self.profile.longest_period.as_secs_f64() / (4.0 * self.pace());
                 log_uniform(rng, paces) * stretch.max(1.0)

@@ -63,6 +63,8 @@ pub(super) struct Load {
 pub(super) enum Length {
     /// A number of [paces](super::Swarm::pace).
     Paces(Range<f64>),
+    /// A number of time scales, for a pattern that needs several failovers in a row.
+    Scales(Range<f64>),
     /// A number of paces, or of quarters of the slowest timer's period if those are longer.
     Timers(Range<f64>),
     /// A number of latencies for each operation.
@@ -211,6 +213,7 @@ pub(super) enum Period {
     /// The fault is armed at a uniform offset from the arming of the followed fault.
     FromStart(Range<f64>),
     /// The fault is armed at an offset from the end of the followed fault, most often close to zero.
+    /// With a trigger, it has no offset, and a delivery must come from the nodes of that fault.
     FromEnd(Range<f64>),
 }
 

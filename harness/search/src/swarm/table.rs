@@ -246,6 +246,13 @@ const SHORT: Load = Load {
     ..FOCUSED
 };
 
+/// The time for two faults in a row, each of which outlasts a failover.
+const FAILOVERS: Load = Load {
+    length: Length::Scales(20.0..32.0),
+    operations: Operations::PerPace(2.0..6.0),
+    ..FOCUSED
+};
+
 /// An operation takes a few latencies, so up to about ten of them overlap.
 const BURST: Load = Load {
     length: Length::Latencies(0.4..4.0),
@@ -312,7 +319,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // The most general run.
     Pattern {
         name: "steady",
-        weights: [16.0, 12.0, 21.0, 18.0],
+        weights: [13.0, 12.0, 21.0, 18.0],
         is_focused: false,
         load: STEADY,
         series: MIX,
@@ -321,7 +328,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // excuse a wrong result.
     Pattern {
         name: "brief",
-        weights: [2.0, 5.0, 8.0, 7.0],
+        weights: [0.0, 5.0, 8.0, 7.0],
         is_focused: false,
         load: Load {
             length: Length::Paces(4.0..14.0),
@@ -334,7 +341,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // Races need operations that overlap on one key.
     Pattern {
         name: "burst",
-        weights: [5.0, 6.0, 10.0, 9.0],
+        weights: [2.0, 4.0, 10.0, 9.0],
         is_focused: false,
         load: BURST,
         series: MIX,
@@ -343,7 +350,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // snapshot from its peers.
     Pattern {
         name: "bulk",
-        weights: [2.0, 1.0, 2.0, 6.0],
+        weights: [1.0, 0.5, 2.0, 6.0],
         is_focused: false,
         load: BULK,
         series: &[
@@ -368,7 +375,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // Operations within a tick or two overflow batches, and sequence numbers if the clock steps back.
     Pattern {
         name: "flood",
-        weights: [0.3, 0.3, 0.6, 3.0],
+        weights: [0.0, 0.0, 0.6, 3.0],
         is_focused: false,
         load: Load {
             length: Length::Paces(0.05..2.0),
@@ -389,7 +396,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // Retries run out, tombstones are collected, and members are declared dead.
     Pattern {
         name: "long-outage",
-        weights: [2.0, 3.5, 6.0, 5.0],
+        weights: [1.5, 2.0, 6.0, 5.0],
         is_focused: false,
         load: Load {
             length: Length::Timers(40.0..160.0),
@@ -413,7 +420,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // of its votes, also across a crash.
     Pattern {
         name: "bridge",
-        weights: [20.0, 0.0, 0.0, 0.0],
+        weights: [26.0, 0.0, 0.0, 0.0],
         is_focused: true,
         load: Load {
             operations: Operations::PerPace(1.5..5.0),
@@ -434,7 +441,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // stays unfinished, and completes in the next gap.
     Pattern {
         name: "flapping-bridge",
-        weights: [0.0, 34.0, 4.0, 0.0],
+        weights: [0.0, 30.0, 4.0, 0.0],
         is_focused: true,
         load: Load {
             large_cluster: 0.1,
@@ -452,31 +459,11 @@ pub(super) const PATTERNS: &[Pattern] = &[
             },
         ],
     },
-    // A single victim must recover from the state that its previous recovery has left.
+    // A node forgets a counter or a value. More crashes would leave so many indeterminate operations
+    // that any result is excused. Under a leader, the other nodes would hide the loss.
     Pattern {
         name: "crash-loop",
-        weights: [3.0, 12.0, 0.0, 0.0],
-        is_focused: true,
-        load: SHORT,
-        series: &[Series {
-            triggers: &[
-                Sent(Common),
-                Sent(Common),
-                Sent(Rare),
-                Sent(Reply),
-                Disk,
-                Disk,
-                Time,
-            ],
-            targets: &[Victim, Victim, Subject, All],
-            ..CRASH_LOOP
-        }],
-    },
-    // A node forgets a counter or a value. More crashes would leave so many indeterminate operations
-    // that any result is excused.
-    Pattern {
-        name: "few-crashes",
-        weights: [0.0, 0.0, 32.0, 32.0],
+        weights: [0.0, 6.0, 32.0, 32.0],
         is_focused: true,
         load: Load {
             length: Length::Paces(3.0..8.0),
@@ -507,7 +494,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // log. The logs then diverge over several terms.
     Pattern {
         name: "churn",
-        weights: [8.0, 0.0, 0.0, 0.0],
+        weights: [9.0, 0.0, 0.0, 0.0],
         is_focused: true,
         load: Load {
             operations: Operations::PerPace(1.0..4.0),
@@ -531,9 +518,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // nodes know of a new term, but have learned nothing else from it.
     Pattern {
         name: "cascade",
-        weights: [6.0, 0.0, 0.0, 0.0],
+        weights: [5.0, 0.0, 0.0, 0.0],
         is_focused: true,
-        load: FOCUSED,
+        load: FAILOVERS,
         series: &[
             Series {
                 kinds: FAILURES,
@@ -556,7 +543,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // message tests more than a lost one.
     Pattern {
         name: "flapping",
-        weights: [18.0, 3.0, 6.0, 0.0],
+        weights: [20.0, 3.0, 6.0, 0.0],
         is_focused: true,
         load: Load {
             length: Length::Paces(25.0..50.0),
@@ -577,7 +564,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // With three nodes, one response makes a quorum. With five, a node in a minority can miscount.
     Pattern {
         name: "minority",
-        weights: [3.0, 1.0, 0.0, 0.0],
+        weights: [6.0, 1.0, 0.0, 0.0],
         is_focused: true,
         load: Load {
             large_cluster: 1.0,
@@ -604,7 +591,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // links and types would mostly slow the whole cluster down.
     Pattern {
         name: "jitter",
-        weights: [1.0, 30.0, 3.0, 0.0],
+        weights: [0.0, 36.0, 3.0, 0.0],
         is_focused: true,
         load: Load {
             operations: Operations::PerPace(5.0..10.0),
@@ -646,7 +633,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // A leader is cut off, and its wall clock steps, so a lease by that clock outlasts the failover.
     Pattern {
         name: "lease",
-        weights: [4.0, 0.0, 0.0, 0.0],
+        weights: [6.0, 0.0, 0.0, 0.0],
         is_focused: true,
         load: Load {
             length: Length::Paces(15.0..30.0),
@@ -672,9 +659,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // that it is stale.
     Pattern {
         name: "leader-returns",
-        weights: [6.0, 0.0, 0.0, 0.0],
+        weights: [5.0, 0.0, 0.0, 0.0],
         is_focused: true,
-        load: FOCUSED,
+        load: FAILOVERS,
         series: &[
             Series {
                 kinds: CUTS,
@@ -695,9 +682,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // arrive. The replica must not take over, and the responses must not count.
     Pattern {
         name: "replica-returns",
-        weights: [8.0, 2.0, 2.0, 0.0],
+        weights: [6.0, 2.0, 2.0, 0.0],
         is_focused: true,
-        load: FOCUSED,
+        load: FAILOVERS,
         series: &[
             Series {
                 kinds: &[(Partition, 2.0), (Hold, 2.0), (Kill, 1.0), (Pause, 1.0)],
@@ -712,13 +699,13 @@ pub(super) const PATTERNS: &[Pattern] = &[
                 kinds: &[
                     (Restart, 2.0),
                     (Power, 2.0),
-                    (Kill, 1.0),
+                    (Kill, 2.0),
                     (Pause, 1.0),
                     (Partition, 1.0),
                 ],
-                triggers: &[Time, Time, Sent(Request)],
-                duration: Span::Scales(0.3..5.0),
-                period: Period::FromEnd(-0.3..1.5),
+                triggers: &[Time, Delivered(Response)],
+                duration: Span::Scales(0.5..5.0),
+                period: Period::FromEnd(-1.5..1.5),
                 ..OUTAGE
             },
         ],

@@ -420,7 +420,11 @@ impl Generator<'_> {
             let at = match &shared.series.period {
                 Period::FromStart(offsets) => followed.at + offset(offsets),
                 Period::FromEnd(offsets) => {
-                    let offset = offset(offsets) * self.rng.random::<f64>().powi(2);
+                    let offset = match shared.event.trigger {
+                        Trigger::Time => offset(offsets) * self.rng.random::<f64>().powi(2),
+                        // The fault would otherwise miss the first events.
+                        _ => 0.0,
+                    };
                     // A schedule cannot count back from an event, so an earlier start is a guess.
                     after = (offset >= 0.0).then_some(offset);
                     followed.at + (followed.duration + offset).max(0.0)
