@@ -10,8 +10,8 @@
 //! Each hunt has default flags, runs on one core, and ends at its first finding. Budgets are CPU
 //! time, which hardly depends on the load of the machine. Measuring it needs Linux.
 //!
-//! The benchmark prints each hunt to stderr, and two Markdown tables to stdout: one with the finds
-//! for each case, and one with the cost and the failing runs of each pattern.
+//! The benchmark prints each hunt to stderr, and Markdown tables to stdout: the finds for each
+//! case, and the cost and the failing runs of each pattern and background.
 
 mod measure;
 mod patterns;

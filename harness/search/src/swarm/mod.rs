@@ -500,11 +500,16 @@ impl<'a> Swarm<'a> {
     /// Returns the number of nodes that `seed` has in any pattern, if there is such a number.
     fn unusual_size(self, Seed(seed): Seed) -> Option<usize> {
         let size = UNUSUAL_CLUSTERS[(seed / 10) as usize % UNUSUAL_CLUSTERS.len()];
+        let is_allowed = !self.may_name_nodes() && size >= self.min_size();
+        (seed % 10 == 9 && is_allowed).then_some(size)
+    }
+
+    /// Returns the smallest number of nodes that may be drawn.
+    fn min_size(self) -> usize {
         // A corrupted node needs a quorum to repair it, and two nodes have no majority without one.
         let needs_three = self.given.nemesis().contains(&FaultKind::Corrupt)
             || self.given.availability().contains(&Availability::Majority);
-        let is_allowed = !self.may_name_nodes() && (size > SMALL_CLUSTER || !needs_three);
-        (seed % 10 == 9 && is_allowed).then_some(size)
+        if needs_three { SMALL_CLUSTER } else { 1 }
     }
 
     /// Draws the names of the nodes, and the number of spares among them if the user has set none.
@@ -534,11 +539,7 @@ impl<'a> Swarm<'a> {
             );
         }
 
-        let usual = if rng.random_bool(pattern.load.large_cluster) {
-            LARGE_CLUSTER
-        } else {
-            SMALL_CLUSTER
-        };
+        let usual = pick_weighted(rng, pattern.load.nodes).max(self.min_size());
         (self.nodes(self.unusual_size(seed).unwrap_or(usual)), None)
     }
 

@@ -52,8 +52,8 @@ pub(super) struct Load {
     pub keys: &'static [usize],
     /// The numbers of clients per node, if each key has clients of its own.
     pub grouped_clients: &'static [usize],
-    /// The probability of five nodes, which doubles the cost of a run.
-    pub large_cluster: f64,
+    /// The numbers of nodes, with relative weights. Five nodes cost twice as much as three.
+    pub nodes: &'static [(usize, f64)],
     /// `true` if the load depends on a rate at which live nodes could be overloaded.
     pub is_heavy: bool,
     /// `true` if faults get shorter until many of them fit into the run.

@@ -223,7 +223,7 @@ pub(super) const STEADY: Load = Load {
     keys: &[2, 4, 10, 10],
     // With many keys, a lost write is likely to be read before it is overwritten.
     grouped_clients: &[2, 4, 16, 16],
-    large_cluster: 0.15,
+    nodes: &[(3, 0.85), (5, 0.15)],
     is_heavy: false,
     is_compressed: false,
 };
@@ -235,7 +235,7 @@ const FOCUSED: Load = Load {
     clients: &[2, 4, 8],
     keys: &[2, 2, 3, 5],
     grouped_clients: &[8, 16, 16],
-    large_cluster: 0.04,
+    nodes: &[(3, 0.96), (5, 0.04)],
     ..STEADY
 };
 
@@ -286,7 +286,7 @@ pub(super) const CONTENTION: Pattern = Pattern {
         length: Length::Saturated,
         clients: &[5, 8],
         keys: &[5, 10],
-        large_cluster: 0.0,
+        nodes: &[(3, 1.0)],
         ..BURST
     },
     series: &[],
@@ -424,7 +424,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
         is_focused: true,
         load: Load {
             operations: Operations::PerPace(1.5..5.0),
-            large_cluster: 0.1,
+            nodes: &[(3, 0.9), (5, 0.1)],
             ..SHORT
         },
         series: &[
@@ -444,7 +444,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
         weights: [0.0, 30.0, 4.0, 0.0],
         is_focused: true,
         load: Load {
-            large_cluster: 0.1,
+            nodes: &[(3, 0.9), (5, 0.1)],
             ..SHORT
         },
         series: &[
@@ -548,7 +548,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
         load: Load {
             length: Length::Paces(25.0..50.0),
             operations: Operations::PerPace(2.0..6.0),
-            large_cluster: 0.15,
+            nodes: &[(3, 0.85), (5, 0.15)],
             ..FOCUSED
         },
         series: &[Series {
@@ -567,7 +567,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
         weights: [6.0, 1.0, 0.0, 0.0],
         is_focused: true,
         load: Load {
-            large_cluster: 1.0,
+            nodes: &[(5, 1.0)],
             length: Length::Paces(12.0..25.0),
             ..FOCUSED
         },
@@ -586,6 +586,23 @@ pub(super) const PATTERNS: &[Pattern] = &[
                 ..CONDITION
             },
         ],
+    },
+    // Every quorum of two nodes needs both. A node that an outage has left stuck then stalls the
+    // cluster, where a larger one would go on without it. This is how raft-rs 0.3.0 deadlocks.
+    Pattern {
+        name: "pair",
+        weights: [5.0, 1.0, 0.0, 0.0],
+        is_focused: true,
+        load: Load {
+            nodes: &[(2, 1.0)],
+            ..FAILOVERS
+        },
+        series: &[Series {
+            kinds: CUTS,
+            duration: Span::Scales(1.5..3.0),
+            period: Period::Durations(1.6..2.4),
+            ..OUTAGE
+        }],
     },
     // The phases of concurrent operations reach each node in a different order. Equal delays for all
     // links and types would mostly slow the whole cluster down.
@@ -787,15 +804,25 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             ..CONDITION
         }],
     },
-    // A request is applied twice, or a response is counted twice.
+    // A response is counted twice, or a request is applied twice. The copy of a write must be late
+    // to undo another write.
     Background {
         name: "duplication",
-        chances: [0.17, 0.08],
-        series: &[Series {
-            kinds: &[(Duplicate, 1.0)],
-            percent: 30.0..100.0,
-            ..CONDITION
-        }],
+        chances: [0.17, 0.1],
+        series: &[
+            Series {
+                kinds: &[(Duplicate, 1.0)],
+                percent: 30.0..100.0,
+                ..CONDITION
+            },
+            Series {
+                chance: 0.7,
+                kinds: &[(Reorder, 1.0)],
+                delay: 0.5..3.0,
+                percent: 10.0..30.0,
+                ..CONDITION
+            },
+        ],
     },
     // An old message undoes the effect of a newer one.
     Background {
@@ -876,7 +903,7 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             warm_up: 0.0,
             one_way: 0.75,
             delay: 1.0..30.0,
-            percent: 5.0..60.0,
+            percent: 10.0..70.0,
             ..OUTAGE
         }],
     },
