@@ -6,34 +6,19 @@
 
 use std::net::IpAddr;
 
-use axum::extract::{Request, State};
-use axum::http::header;
-use axum::middleware::Next;
-use axum::response::Response;
+use hyper::header;
+use hyper::http::request::Parts;
 
 use super::Listening;
-use super::response::HttpError;
-
-/// Middleware that rejects requests addressed to another host.
-pub(super) async fn require(
-    State(listening): State<Listening>,
-    request: Request,
-    next: Next,
-) -> Result<Response, HttpError> {
-    if !is_addressed_to(&listening, &request) {
-        return Err(HttpError::ForeignHost);
-    }
-    Ok(next.run(request).await)
-}
 
 /// Returns `true` if the request names this machine and no other host, both in its `Host` header
 /// and in the authority of an absolute-form target.
-fn is_addressed_to(listening: &Listening, request: &Request) -> bool {
-    let mut headers = request.headers().get_all(header::HOST).iter();
+pub(super) fn is_addressed_to(listening: &Listening, request: &Parts) -> bool {
+    let mut headers = request.headers.get_all(header::HOST).iter();
     let (Some(host), None) = (headers.next(), headers.next()) else {
         return false;
     };
-    let authority = request.uri().authority();
+    let authority = request.uri.authority();
     host.to_str().is_ok_and(|host| is_local(listening, host))
         && authority.is_none_or(|authority| is_local(listening, authority.as_str()))
 }
@@ -70,7 +55,7 @@ fn without_port(host: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
+    use hyper::Request;
 
     use super::*;
 
@@ -86,7 +71,8 @@ mod tests {
         for &host in hosts {
             request = request.header(header::HOST, host);
         }
-        is_addressed_to(listening, &request.body(Body::empty()).unwrap())
+        let (request, ()) = request.body(()).unwrap().into_parts();
+        is_addressed_to(listening, &request)
     }
 
     #[test]

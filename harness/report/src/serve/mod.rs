@@ -2,12 +2,12 @@
 //! of unfinished runs.
 //!
 //! ```text
-//!   request ─► security headers ─► host check ─► token check ─► routes ─┬► pages
-//!                                                                       └► files
+//!   request ─► host check ─► token check ─► routes ─┬► pages
+//!                                                   └► files
 //! ```
 //!
 //! Requests are untrusted, because any page in the same browser and any user of the machine can
-//! send them. The `host` and `token` middleware reject those. The files are untrusted too, because
+//! send them. The `host` and `token` checks reject those. The files are untrusted too, because
 //! nodes write into the store: `pages` escapes everything it shows, `files` follows no symlinks,
 //! and `response` sandboxes raw files.
 
@@ -21,19 +21,24 @@ mod routes;
 mod saved;
 mod token;
 
+use std::convert::Infallible;
 use std::io;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
-use axum::middleware::from_fn_with_state;
+use hyper::body::Incoming;
+use hyper::http::request::Parts;
 use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Method, Request};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use hyper_util::service::TowerToHyperService;
 use tempfile::TempPath;
+use tokio::task::spawn_blocking;
 
+use response::{HttpError, Response};
+use routes::Store;
 use token::Authenticator;
 
 pub use listen::{Listen, Listening, ParseListenError};
@@ -108,24 +113,61 @@ impl Server {
     /// # Errors
     /// Returns an error if the runtime or the listener cannot be set up.
     pub fn run(self, url_file: Option<TempPath>) -> io::Result<()> {
-        let authenticator = self.authenticator.delete_at_login(url_file);
-        // The layer that is added last sees a request first.
-        let routes = routes::router(self.store)
-            .layer(from_fn_with_state(Arc::new(authenticator), token::require))
-            .layer(from_fn_with_state(self.listening, host::require));
-        let app = response::with_security_headers(routes);
-
+        let site = Site {
+            listening: self.listening,
+            authenticator: self.authenticator.delete_at_login(url_file),
+            store: Store::new(self.store),
+        };
         tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .max_blocking_threads(READER_THREADS)
             .build()?
-            .block_on(serve(self.listener, app, HEADER_TIMEOUT))
+            .block_on(serve(self.listener, Arc::new(site), HEADER_TIMEOUT))
     }
 }
 
-/// Serves `app` over HTTP/1. Uses `hyper` directly, because `axum::serve` never closes an idle
-/// connection.
-async fn serve(listener: TcpListener, app: Router, header_timeout: Duration) -> io::Result<()> {
+/// The state that all connections share.
+struct Site {
+    listening: Listening,
+    authenticator: Authenticator,
+    store: Store,
+}
+
+impl Site {
+    /// Checks a request's access, and answers it. Reads files with blocking calls.
+    fn respond(&self, request: &Parts) -> Result<Response, HttpError> {
+        if !host::is_addressed_to(&self.listening, request) {
+            return Err(HttpError::ForeignHost);
+        }
+
+        let token = path::parameter(&request.uri, "token");
+        if self.authenticator.is_valid(token.as_bytes()) {
+            return Ok(self.authenticator.log_in(&request.headers));
+        }
+        if !self.authenticator.has_cookie(&request.headers) {
+            return Err(HttpError::MissingToken);
+        }
+
+        match request.method {
+            // `hyper` omits the body of the response to `HEAD`.
+            Method::GET | Method::HEAD => routes::get(&self.store, &request.uri),
+            _ => Err(HttpError::WriteMethod),
+        }
+    }
+}
+
+/// Answers a request on a thread that may block. A failure becomes an error page.
+async fn handle(site: Arc<Site>, request: Request<Incoming>) -> Result<Response, Infallible> {
+    let (request, _body) = request.into_parts();
+    Ok(match spawn_blocking(move || site.respond(&request)).await {
+        Ok(Ok(response)) => response,
+        Ok(Err(error)) => error.into_response(),
+        Err(panic) => HttpError::Panicked(panic).into_response(),
+    })
+}
+
+/// Serves `site` over HTTP/1. Uses no web framework, which would lengthen the build for few routes.
+async fn serve(listener: TcpListener, site: Arc<Site>, header_timeout: Duration) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let listener = tokio::net::TcpListener::from_std(listener)?;
 
@@ -137,7 +179,8 @@ async fn serve(listener: TcpListener, app: Router, header_timeout: Duration) -> 
         match listener.accept().await {
             // An error on a connection concerns only that client, so the result is ignored.
             Ok((stream, _)) => {
-                let service = TowerToHyperService::new(app.clone());
+                let site = Arc::clone(&site);
+                let service = service_fn(move |request| handle(Arc::clone(&site), request));
                 tokio::spawn(http.serve_connection(TokioIo::new(stream), service));
             }
             // The process may be out of file descriptors until another connection closes.
@@ -155,13 +198,19 @@ mod tests {
 
     #[tokio::test]
     async fn idle_connection_is_closed() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let server = Server::bind(PathBuf::new(), &"0".parse().unwrap()).unwrap();
+        let site = Arc::new(Site {
+            listening: server.listening,
+            authenticator: server.authenticator,
+            store: Store::new(server.store),
+        });
+        let listener = server.listener;
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         // Shorter than any default timeout of the server, so only ours can pass the test.
         client
             .set_read_timeout(Some(Duration::from_secs(8)))
             .unwrap();
-        tokio::spawn(serve(listener, Router::new(), Duration::from_millis(50)));
+        tokio::spawn(serve(listener, site, Duration::from_millis(50)));
         let read = tokio::task::spawn_blocking(move || client.read_to_end(&mut Vec::new()));
         read.await
             .unwrap()

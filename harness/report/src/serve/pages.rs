@@ -6,7 +6,7 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 
-use axum::http::StatusCode;
+use hyper::StatusCode;
 use maud::{Markup, html};
 use swelkie_protocol::text::{excerpt, grouped, printable};
 use swelkie_store::archive::RunState;

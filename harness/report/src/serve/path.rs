@@ -1,16 +1,12 @@
-//! The extractor for paths below the store.
+//! The parts of a URL: a path below the store, and the parameters of the query.
 //!
-//! `axum::extract::Path` does not fit: it requires UTF-8, while nodes may create files with any
-//! name, and it does not distinguish `%2f` from `/` in a wildcard.
+//! A path need not be UTF-8, because nodes may create files with any name.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 
-use axum::extract::FromRequestParts;
-use axum::http::request::Parts;
+use hyper::Uri;
 use percent_encoding::percent_decode_str;
-
-use super::response::HttpError;
 
 /// The decoded segments of a request's path. Each is a plain file name, so the path cannot leave
 /// the store except through a symlink.
@@ -19,21 +15,13 @@ pub(crate) struct StorePath(pub Vec<OsString>);
 
 impl StorePath {
     /// Decodes each segment once. Returns `None` if a segment is not a plain file name.
-    fn parse(path: &str) -> Option<StorePath> {
+    pub(super) fn parse(path: &str) -> Option<StorePath> {
         let path = path.strip_prefix('/')?;
         let path = path.strip_suffix('/').unwrap_or(path);
         path.split('/')
             .map(file_name)
             .collect::<Option<_>>()
             .map(StorePath)
-    }
-}
-
-impl<S: Sync> FromRequestParts<S> for StorePath {
-    type Rejection = HttpError;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<StorePath, HttpError> {
-        StorePath::parse(parts.uri.path()).ok_or(HttpError::NotFound)
     }
 }
 
@@ -48,6 +36,16 @@ fn file_name(segment: &str) -> Option<OsString> {
         return None;
     }
     Some(OsString::from_vec(bytes))
+}
+
+/// Returns the decoded value of a query parameter. A missing parameter is empty, like a blank field
+/// of a form.
+pub(super) fn parameter(uri: &Uri, name: &str) -> String {
+    let query = uri.query().unwrap_or_default();
+    form_urlencoded::parse(query.as_bytes())
+        .find(|(key, _)| key == name)
+        .map(|(_, value)| value.into_owned())
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -2,22 +2,24 @@
 //! with them.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Cursor};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
-use axum::Router;
-use axum::body::Body;
-use axum::http::{HeaderName, HeaderValue, StatusCode, header};
-use axum::response::{Html, IntoResponse, Response};
+use hyper::StatusCode;
+use hyper::body::{Bytes, Frame};
+use hyper::header::{self, HeaderName, HeaderValue};
 use swelkie_protocol::units::UnitError;
-use tokio::io::AsyncReadExt as _;
+use tokio::io::{AsyncRead, AsyncReadExt as _, ReadBuf};
 use tokio::task::JoinError;
-use tokio_util::io::ReaderStream;
-use tower_http::set_header::SetResponseHeaderLayer;
 
 use super::pages;
 
-/// The size of the read buffer of each download.
-const CHUNK_BYTES: usize = 256 << 10;
+/// The maximum size of the read buffer of each response.
+const CHUNK_BYTES: u64 = 256 << 10;
+
+/// The content type of a page.
+pub(super) const HTML: &str = "text/html; charset=utf-8";
 
 /// The content security policy of the server's own pages: only its style sheet and its script.
 const PAGE_POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
@@ -37,7 +39,7 @@ pub(crate) const REPORT_POLICY: &str = "sandbox allow-scripts allow-downloads al
 pub(crate) const SAVED_PAGE_POLICY: &str = "sandbox allow-same-origin; default-src 'none'; \
      style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// The headers of every response, unless its handler sets them.
+/// The headers of every response, unless its handler replaces them.
 const SECURITY_HEADERS: [(&str, &str); 7] = [
     ("content-security-policy", PAGE_POLICY),
     ("x-content-type-options", "nosniff"),
@@ -48,36 +50,75 @@ const SECURITY_HEADERS: [(&str, &str); 7] = [
     ("cache-control", "no-store"),
 ];
 
-/// Adds the security headers to every response of `router`.
-pub(crate) fn with_security_headers(mut router: Router) -> Router {
-    for (name, value) in SECURITY_HEADERS {
-        router = router.layer(SetResponseHeaderLayer::if_not_present(
-            HeaderName::from_static(name),
-            HeaderValue::from_static(value),
-        ));
+pub(super) type Response = hyper::Response<Body>;
+
+/// The content of a response, which is read as fast as the client receives it.
+pub(super) struct Body {
+    reader: Pin<Box<dyn AsyncRead + Send>>,
+    buffer: Vec<u8>,
+}
+
+impl hyper::body::Body for Body {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context,
+    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
+        let body = self.get_mut();
+        let mut chunk = ReadBuf::new(&mut body.buffer);
+        ready!(body.reader.as_mut().poll_read(context, &mut chunk))?;
+        Poll::Ready(match chunk.filled() {
+            [] => None,
+            bytes => Some(Ok(Frame::data(Bytes::copy_from_slice(bytes)))),
+        })
     }
-    router
+}
+
+/// Returns a response with the security headers and the first `length` bytes of `reader`.
+fn stream(
+    reader: impl AsyncRead + Send + 'static,
+    length: u64,
+    content_type: &'static str,
+) -> Response {
+    let mut response = Response::new(Body {
+        reader: Box::pin(reader.take(length)),
+        buffer: vec![0; length.min(CHUNK_BYTES) as usize],
+    });
+    response
+        .headers_mut()
+        .insert(header::CONTENT_LENGTH, length.into());
+    set_header(&mut response, header::CONTENT_TYPE, content_type);
+    for (name, value) in SECURITY_HEADERS {
+        set_header(&mut response, HeaderName::from_static(name), value);
+    }
+    response
+}
+
+/// Sets a header, replacing its previous value.
+pub(super) fn set_header(response: &mut Response, name: HeaderName, value: &'static str) {
+    let value = HeaderValue::from_static(value);
+    response.headers_mut().insert(name, value);
+}
+
+/// Returns a response with text that the server has produced.
+pub(super) fn text(content_type: &'static str, text: impl Into<Bytes>) -> Response {
+    let bytes: Bytes = text.into();
+    let length = bytes.len() as u64;
+    stream(Cursor::new(bytes), length, content_type)
 }
 
 /// Streams a file up to its current length; a running test may still append to it.
-pub(crate) fn stream_file(
+pub(super) fn stream_file(
     file: File,
     content_type: &'static str,
     policy: &'static str,
 ) -> io::Result<Response> {
     let length = file.metadata()?.len();
-    let reader = tokio::fs::File::from_std(file).take(length);
-    let body = Body::from_stream(ReaderStream::with_capacity(reader, CHUNK_BYTES));
-
-    let headers = [
-        (header::CONTENT_TYPE, HeaderValue::from_static(content_type)),
-        (
-            header::CONTENT_SECURITY_POLICY,
-            HeaderValue::from_static(policy),
-        ),
-        (header::CONTENT_LENGTH, HeaderValue::from(length)),
-    ];
-    Ok((headers, body).into_response())
+    let mut response = stream(tokio::fs::File::from_std(file), length, content_type);
+    set_header(&mut response, header::CONTENT_SECURITY_POLICY, policy);
+    Ok(response)
 }
 
 /// A failed request. The response is an HTML page with the error's message.
@@ -93,6 +134,8 @@ pub(crate) enum HttpError {
          which ends with ?token=…. Each start generates a new token."
     )]
     MissingToken,
+    #[error("The server is read-only.")]
+    WriteMethod,
     #[error("There is no such run or file. It may have been removed, or it is a symlink.")]
     NotFound,
     #[error("{parameter}: {error}")]
@@ -107,21 +150,27 @@ pub(crate) enum HttpError {
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error("This is a bug in Swelkie. Please report the output on its stderr.")]
-    Panicked(#[from] JoinError),
+    Panicked(#[source] JoinError),
 }
 
-impl IntoResponse for HttpError {
-    fn into_response(self) -> Response {
+impl HttpError {
+    pub(super) fn into_response(self) -> Response {
         let status = match self {
             HttpError::ForeignHost => StatusCode::MISDIRECTED_REQUEST,
             HttpError::MissingToken => StatusCode::FORBIDDEN,
+            HttpError::WriteMethod => StatusCode::METHOD_NOT_ALLOWED,
             HttpError::NotFound => StatusCode::NOT_FOUND,
             HttpError::InvalidTime { .. } | HttpError::EmptyWindow => StatusCode::BAD_REQUEST,
             HttpError::UnreadableRun(_) | HttpError::Io(_) | HttpError::Panicked(_) => {
                 StatusCode::INTERNAL_SERVER_ERROR
             }
         };
-        let page = pages::error(status, &self.to_string());
-        (status, Html(page)).into_response()
+
+        let mut response = text(HTML, pages::error(status, &self.to_string()));
+        *response.status_mut() = status;
+        if status == StatusCode::METHOD_NOT_ALLOWED {
+            set_header(&mut response, header::ALLOW, "GET, HEAD");
+        }
+        response
     }
 }

@@ -1,27 +1,23 @@
 //! The routes and their handlers. URL paths mirror the paths in the store.
 //!
-//! Handlers read files with blocking calls, so they do their work in `spawn_blocking`.
+//! Handlers read files with blocking calls, so they must not run on the thread of the runtime.
 
 use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
-use axum::Router;
-use axum::extract::{Query, State};
-use axum::http::header;
-use axum::response::{Html, IntoResponse as _, Response};
-use axum::routing::get;
-use axum_extra::response::{Css, JavaScript};
-use serde::Deserialize;
+use hyper::{Uri, header};
 use swelkie_protocol::units::{Unit, parse_duration};
 use swelkie_store::archive::{self, Archive, StoredRun, Window};
-use tokio::task::spawn_blocking;
 
-use super::path::StorePath;
-use super::response::{HttpError, RAW_FILE_POLICY, REPORT_POLICY, SAVED_PAGE_POLICY, stream_file};
+use super::path::{StorePath, parameter};
+use super::response::{
+    self, HTML, HttpError, RAW_FILE_POLICY, REPORT_POLICY, Response, SAVED_PAGE_POLICY, set_header,
+    stream_file,
+};
 use super::saved::{self, SavedPage};
 use super::{files, pages};
 use crate::html::{self, HtmlOptions};
@@ -32,8 +28,6 @@ use crate::summary::Detail;
 
 const RUNS_PER_PAGE: usize = 100;
 
-const HTML: &str = "text/html; charset=utf-8";
-
 /// The imaginary terminal for which the progress of an unfinished run is formatted.
 const PROGRESS_TERMINAL: Terminal = Terminal {
     width: 120,
@@ -41,22 +35,22 @@ const PROGRESS_TERMINAL: Terminal = Terminal {
     ascii: false,
 };
 
-/// Returns the routes for the store in `directory`, without access control.
-pub(crate) fn router(directory: PathBuf) -> Router {
-    let store = Store {
-        directory,
-        loading: Mutex::default(),
-    };
-    Router::new()
-        .route("/", get(list_runs))
-        .route("/serve.css", get(Css(crate::page::STYLE)))
-        .route("/serve.js", get(JavaScript(pages::SCRIPT)))
-        .route("/{workload}/{run}", get(show_run))
-        .route("/{workload}/{run}/", get(show_run))
-        .route("/{workload}/{run}/report.html", get(show_report))
-        .route("/{workload}/{run}/{*file}", get(download_file))
-        .fallback(async || HttpError::NotFound)
-        .with_state(Arc::new(store))
+/// Returns the response to a `GET` request, without access control.
+pub(super) fn get(store: &Store, uri: &Uri) -> Result<Response, HttpError> {
+    match uri.path() {
+        "/" => list_runs(store, uri),
+        "/serve.css" => Ok(response::text("text/css", crate::page::STYLE)),
+        "/serve.js" => Ok(response::text("text/javascript", pages::SCRIPT)),
+        encoded => {
+            let StorePath(path) = StorePath::parse(encoded).ok_or(HttpError::NotFound)?;
+            match &path[..] {
+                [] | [_] => Err(HttpError::NotFound),
+                [_workload, _run] => show_run(store, &path),
+                [_workload, _run, file] if file == REPORT => show_report(store, &path, uri),
+                [_workload, _run, ..] => download_file(store, &path),
+            }
+        }
+    }
 }
 
 /// The runs that one page of the list shows.
@@ -67,13 +61,20 @@ struct PageOfRuns {
 }
 
 /// The state that all handlers share.
-struct Store {
+pub(super) struct Store {
     directory: PathBuf,
     /// A lock that is held while a run's journal is loaded, which can take a lot of memory.
     loading: Mutex<()>,
 }
 
 impl Store {
+    pub(super) fn new(directory: PathBuf) -> Store {
+        Store {
+            directory,
+            loading: Mutex::default(),
+        }
+    }
+
     /// Opens a run, after checking that neither the run nor the files that [`Archive`] opens by
     /// name are symlinks.
     fn open_run(&self, run: &[OsString]) -> Result<StoredRun, HttpError> {
@@ -107,13 +108,7 @@ impl Store {
     }
 
     /// Renders one page of the list of runs, newest first.
-    fn list_page(&self, query: &ListQuery, now: SystemTime) -> io::Result<String> {
-        let verdict = match query.verdict.as_str() {
-            "" => None,
-            name => Some(name),
-        };
-        let skip = query.skip.parse().unwrap_or(0);
-
+    fn list_page(&self, verdict: Option<&str>, skip: usize, now: SystemTime) -> io::Result<String> {
         let page = self.find_runs(verdict, skip, now)?;
 
         let is_start_page = skip == 0 && verdict.is_none();
@@ -171,75 +166,55 @@ impl Store {
     }
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct ListQuery {
-    /// The verdict to filter by, or empty for all runs.
-    verdict: String,
-    /// The number of newer runs to skip. Anything but a number counts as 0.
-    skip: String,
-}
-
 #[expect(clippy::disallowed_methods, reason = "shows the age of each run")]
-async fn list_runs(
-    State(store): State<Arc<Store>>,
-    Query(query): Query<ListQuery>,
-) -> Result<Html<String>, HttpError> {
-    let page = spawn_blocking(move || store.list_page(&query, SystemTime::now())).await??;
-    Ok(Html(page))
+fn list_runs(store: &Store, uri: &Uri) -> Result<Response, HttpError> {
+    let verdict = parameter(uri, "verdict");
+    let verdict = match verdict.as_str() {
+        "" => None,
+        name => Some(name),
+    };
+    let skip = parameter(uri, "skip").parse().unwrap_or(0);
+
+    let page = store.list_page(verdict, skip, SystemTime::now())?;
+    Ok(response::text(HTML, page))
 }
 
 #[expect(clippy::disallowed_methods, reason = "shows the age of the run")]
-async fn show_run(
-    State(store): State<Arc<Store>>,
-    StorePath(path): StorePath,
-) -> Result<Html<String>, HttpError> {
-    spawn_blocking(move || {
-        if let Ok(page) = SavedPage::open(&store.directory, &path) {
-            let files = files::list(&store.directory, &path)?;
-            return Ok(Html(pages::saved_page_files(&page, &files)));
-        }
-
-        let run = store.open_run(&path)?;
-        let files = files::list(&store.directory, &path)?;
-        let progress = match &run.archive {
-            Ok(archive) if !archive.report.is_finished() => Some(store.progress(archive)),
-            _ => None,
-        };
-
-        let row = RunRow::new(&run, SystemTime::now());
-        Ok(Html(pages::run(&row, progress.as_deref(), &files)))
-    })
-    .await?
-}
-
-/// The part of a run to report on. A form submits a blank field as an empty string.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct WindowQuery {
-    from: String,
-    to: String,
-}
-
-impl WindowQuery {
-    /// Returns the requested window, or `None` for the whole run.
-    fn window(&self) -> Result<Option<Window>, HttpError> {
-        let from = parse_time("from", &self.from)?;
-        let to = parse_time("to", &self.to)?;
-        if from.is_none() && to.is_none() {
-            return Ok(None);
-        }
-
-        let window = Window {
-            from: from.unwrap_or(0),
-            to: to.unwrap_or(u64::MAX),
-            ..HtmlOptions::default().window
-        };
-        if window.from >= window.to {
-            return Err(HttpError::EmptyWindow);
-        }
-        Ok(Some(window))
+fn show_run(store: &Store, path: &[OsString]) -> Result<Response, HttpError> {
+    if let Ok(page) = SavedPage::open(&store.directory, path) {
+        let files = files::list(&store.directory, path)?;
+        return Ok(response::text(HTML, pages::saved_page_files(&page, &files)));
     }
+
+    let run = store.open_run(path)?;
+    let files = files::list(&store.directory, path)?;
+    let progress = match &run.archive {
+        Ok(archive) if !archive.report.is_finished() => Some(store.progress(archive)),
+        _ => None,
+    };
+
+    let row = RunRow::new(&run, SystemTime::now());
+    let page = pages::run(&row, progress.as_deref(), &files);
+    Ok(response::text(HTML, page))
+}
+
+/// Returns the part of a run to report on, or `None` for the whole run.
+fn requested_window(uri: &Uri) -> Result<Option<Window>, HttpError> {
+    let from = parse_time("from", &parameter(uri, "from"))?;
+    let to = parse_time("to", &parameter(uri, "to"))?;
+    if from.is_none() && to.is_none() {
+        return Ok(None);
+    }
+
+    let window = Window {
+        from: from.unwrap_or(0),
+        to: to.unwrap_or(u64::MAX),
+        ..HtmlOptions::default().window
+    };
+    if window.from >= window.to {
+        return Err(HttpError::EmptyWindow);
+    }
+    Ok(Some(window))
 }
 
 /// Parses the time in a query parameter. A bare number means seconds.
@@ -253,58 +228,47 @@ fn parse_time(parameter: &'static str, text: &str) -> Result<Option<u64>, HttpEr
 }
 
 /// Sends the stored report. Renders a report if none is stored or a window is requested.
-async fn show_report(
-    State(store): State<Arc<Store>>,
-    StorePath(path): StorePath,
-    Query(query): Query<WindowQuery>,
-) -> Result<Response, HttpError> {
-    spawn_blocking(move || {
-        // The path may name the saved page of a suite, hunt or experiment instead of a run's report.
-        if let Some(response) = store.saved_page_response(&path) {
-            return Ok(response?);
-        }
+fn show_report(store: &Store, path: &[OsString], uri: &Uri) -> Result<Response, HttpError> {
+    // The path may name the saved page of a suite, hunt or experiment instead of a run's report.
+    if let Some(response) = store.saved_page_response(path) {
+        return Ok(response?);
+    }
 
-        // The last segment is `report.html`.
-        let (_, run) = path.split_last().ok_or(HttpError::NotFound)?;
-        let archive = store
-            .open_run(run)?
-            .archive
-            .map_err(HttpError::UnreadableRun)?;
+    // The last segment is `report.html`.
+    let (_, run) = path.split_last().ok_or(HttpError::NotFound)?;
+    let archive = store
+        .open_run(run)?
+        .archive
+        .map_err(HttpError::UnreadableRun)?;
 
-        let mut options = HtmlOptions::default();
-        if let Some(window) = query.window()? {
-            options.window = window;
-        } else if let Ok(file) = store.open_file(run, REPORT) {
-            let response = stream_file(file, HTML, REPORT_POLICY)?;
-            return Ok(response);
-        }
+    let mut options = HtmlOptions::default();
+    if let Some(window) = requested_window(uri)? {
+        options.window = window;
+    } else if let Ok(file) = store.open_file(run, REPORT) {
+        let response = stream_file(file, HTML, REPORT_POLICY)?;
+        return Ok(response);
+    }
 
-        let _guard = store.lock_for_loading();
-        let html = html::render(&archive, &options).html;
-        let headers = [(header::CONTENT_SECURITY_POLICY, REPORT_POLICY)];
-        Ok((headers, Html(html)).into_response())
-    })
-    .await?
+    let _guard = store.lock_for_loading();
+    let mut response = response::text(HTML, html::render(&archive, &options).html);
+    set_header(
+        &mut response,
+        header::CONTENT_SECURITY_POLICY,
+        REPORT_POLICY,
+    );
+    Ok(response)
 }
 
 /// Sends a file: a saved page as HTML, an SVG as a sandboxed image, and anything else as plain text.
-///
-/// `tower_http::services::ServeDir` does not fit, because it follows symlinks.
-async fn download_file(
-    State(store): State<Arc<Store>>,
-    StorePath(path): StorePath,
-) -> Result<Response, HttpError> {
-    spawn_blocking(move || {
-        if let Some(response) = store.saved_page_response(&path) {
-            return Ok(response?);
-        }
+fn download_file(store: &Store, path: &[OsString]) -> Result<Response, HttpError> {
+    if let Some(response) = store.saved_page_response(path) {
+        return Ok(response?);
+    }
 
-        let file = files::open(&store.directory, &path).map_err(|_| HttpError::NotFound)?;
-        let content_type = match path.last() {
-            Some(name) if name.as_encoded_bytes().ends_with(b".svg") => "image/svg+xml",
-            _ => "text/plain; charset=utf-8",
-        };
-        Ok(stream_file(file, content_type, RAW_FILE_POLICY)?)
-    })
-    .await?
+    let file = files::open(&store.directory, path).map_err(|_| HttpError::NotFound)?;
+    let content_type = match path.last() {
+        Some(name) if name.as_encoded_bytes().ends_with(b".svg") => "image/svg+xml",
+        _ => "text/plain; charset=utf-8",
+    };
+    Ok(stream_file(file, content_type, RAW_FILE_POLICY)?)
 }

@@ -10,18 +10,14 @@
 //! The token appears in the URL on stdout, and in no link, log or command line.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
-use axum::extract::{Query, Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
-use axum::middleware::Next;
-use axum::response::{Html, IntoResponse as _, Response};
-use axum_extra::extract::cookie::{Cookie, CookieJar, SameSite};
-use serde::Deserialize;
+use hyper::header::{self, HeaderValue};
+use hyper::{HeaderMap, StatusCode};
 use subtle::ConstantTimeEq as _;
 use tempfile::TempPath;
 
-use super::response::HttpError;
+use super::response::{self, HTML, Response, set_header};
 
 /// The number of random bytes in a token.
 const TOKEN_BYTES: usize = 24;
@@ -40,28 +36,6 @@ impl fmt::Debug for Authenticator {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.debug_struct("Authenticator").finish_non_exhaustive()
     }
-}
-
-#[derive(Deserialize)]
-struct Login {
-    token: String,
-}
-
-/// Middleware that handles logins and rejects requests without the token.
-pub(super) async fn require(
-    State(authenticator): State<Arc<Authenticator>>,
-    request: Request,
-    next: Next,
-) -> Result<Response, HttpError> {
-    if let Ok(Query(Login { token })) = Query::try_from_uri(request.uri())
-        && authenticator.is_valid(&token)
-    {
-        return Ok(authenticator.log_in(request.headers()));
-    }
-    if !authenticator.has_cookie(request.headers()) {
-        return Err(HttpError::MissingToken);
-    }
-    Ok(next.run(request).await)
 }
 
 impl Authenticator {
@@ -89,26 +63,35 @@ impl Authenticator {
         format!("?token={}", self.token)
     }
 
-    fn is_valid(&self, token: &str) -> bool {
-        self.token.as_bytes().ct_eq(token.as_bytes()).into()
+    /// Returns `true` if `token` is this server's. The time taken does not reveal a matching prefix.
+    pub(super) fn is_valid(&self, token: &[u8]) -> bool {
+        self.token.as_bytes().ct_eq(token).into()
     }
 
-    fn has_cookie(&self, headers: &HeaderMap) -> bool {
-        CookieJar::from_headers(headers)
-            .get(&self.cookie_name)
-            .is_some_and(|cookie| self.is_valid(cookie.value()))
+    /// Returns `true` if the request has the cookie that [`Authenticator::log_in`] sets.
+    pub(super) fn has_cookie(&self, headers: &HeaderMap) -> bool {
+        // The cookies of other servers on this host arrive too, and need not be ASCII.
+        let prefix = format!("{}=", self.cookie_name);
+        headers
+            .get_all(header::COOKIE)
+            .iter()
+            .flat_map(|cookies| cookies.as_bytes().split(|&byte| byte == b';'))
+            .filter_map(|cookie| cookie.trim_ascii().strip_prefix(prefix.as_bytes()))
+            .any(|token| self.is_valid(token))
     }
 
     /// Stores the token in a cookie and sends the browser to the start page.
-    fn log_in(&self, headers: &HeaderMap) -> Response {
+    pub(super) fn log_in(&self, headers: &HeaderMap) -> Response {
         // Dropping the path deletes the file.
         *self.url_file.lock().unwrap_or_else(PoisonError::into_inner) = None;
 
-        let cookie = Cookie::build((self.cookie_name.clone(), self.token.clone()))
-            .path("/")
-            .http_only(true)
-            .same_site(SameSite::Strict);
-        let jar = CookieJar::new().add(cookie);
+        let cookie = format!(
+            "{}={}; HttpOnly; SameSite=Strict; Path=/",
+            self.cookie_name, self.token
+        );
+        let cookie = HeaderValue::try_from(cookie).expect("the cookie is ASCII");
+        let mut response = response::text(HTML, "");
+        response.headers_mut().insert(header::SET_COOKIE, cookie);
 
         // After a link from another site, a browser withholds a strict cookie even across a
         // redirect. A refresh counts as a new navigation from this origin.
@@ -116,11 +99,12 @@ impl Authenticator {
             .get("sec-fetch-site")
             .is_some_and(|site| site == "cross-site")
         {
-            let refresh = [(header::REFRESH, "0; url=/")];
-            (jar, refresh, Html("")).into_response()
+            set_header(&mut response, header::REFRESH, "0; url=/");
         } else {
-            (StatusCode::FOUND, jar, [(header::LOCATION, "/")]).into_response()
+            *response.status_mut() = StatusCode::FOUND;
+            set_header(&mut response, header::LOCATION, "/");
         }
+        response
     }
 }
 
@@ -133,21 +117,23 @@ mod tests {
         let authenticator = Authenticator::new(4000).unwrap();
         let token = &authenticator.token;
         let accepts = |cookies: &str| {
-            let headers = HeaderMap::from_iter([(header::COOKIE, cookies.parse().unwrap())]);
+            let cookies = HeaderValue::from_bytes(cookies.as_bytes()).unwrap();
+            let headers = HeaderMap::from_iter([(header::COOKIE, cookies)]);
             authenticator.has_cookie(&headers)
         };
-        assert!(accepts(&format!("a=b; swelkie-4000={token}; c=")));
+        assert!(accepts(&format!("a=é; swelkie-4000={token}; c=")));
         for cookies in [
             String::new(),
             token.clone(),
             format!("swelkie-4001={token}"),
+            format!("other-swelkie-4000={token}"),
             format!("swelkie-4000={}", &token[1..]),
             format!("swelkie-4000={token}0"),
             "swelkie-4000=".to_owned(),
         ] {
             assert!(!accepts(&cookies), "{cookies}");
         }
-        assert!(!Authenticator::new(4000).unwrap().is_valid(token));
+        assert!(!Authenticator::new(4000).unwrap().is_valid(token.as_bytes()));
         assert!(!format!("{authenticator:?}").contains(token));
     }
 }
