@@ -2,6 +2,8 @@
 //!
 //! - `unoptimized`, if the crate is built without optimization.
 //! - `has_tracer`, without which the tests that simulate programs are reported as ignored.
+//!
+//! The other crates that need these options have a symlink to this script.
 
 use std::env;
 

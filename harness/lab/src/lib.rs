@@ -50,7 +50,7 @@ pub use swelkie_nodes::lab::Adjacency;
 pub use trial::{EndReason, Milestone, Reach, Trial, TrialTraffic};
 
 /// `true` if this crate was compiled with optimization. The program around it may not have been.
-pub const IS_OPTIMIZED: bool = !matches!(env!("OPT_LEVEL").as_bytes(), b"0");
+pub const IS_OPTIMIZED: bool = !cfg!(unoptimized);
 
 /// Advice for a user who names a program where the lab expects a strategy.
 pub const PROGRAM_HELP: &str = "the lab runs only strategies in Rust; to measure a program, use \
