@@ -178,10 +178,7 @@ fn assert_chains_match(
     values: usize,
     oracle: &dyn Fn(&[Call]) -> bool,
 ) -> Result<(), TestCaseError> {
-    let Some(chains) = Chains::new(calls, values) else {
-        // A cas whose new value equals its expected value.
-        return Ok(());
-    };
+    let chains = Chains::new(calls, values).expect("values are unique");
     let rejected = |call: &Call| matches!(call.operation, Access::FailedCas(_));
     let mut base = calls.to_vec();
     base.retain(|call| !rejected(call));
@@ -298,20 +295,20 @@ proptest! {
         let in_session = |earlier: usize, later: usize| {
             earlier < later && processes[earlier] == processes[later]
         };
-        if let Some(is_consistent) = is_sequentially_consistent(&calls, &processes, values) {
-            let context = format!("{processes:?} {calls:#?}");
-            prop_assert_eq!(is_consistent, brute_force_order(INITIAL, &calls, in_session), "{}", context);
+        let is_consistent = is_sequentially_consistent(&calls, &processes, values);
+        let is_consistent = is_consistent.expect("values are unique");
+        let context = format!("{processes:?} {calls:#?}");
+        prop_assert_eq!(is_consistent, brute_force_order(INITIAL, &calls, in_session), "{}", context);
 
-            let violations = session_guarantees::find_violations(&calls, &processes);
-            let monotonic_reads = brute_force_order(INITIAL, &calls, |earlier, later| {
-                in_session(earlier, later) && reads(earlier) == reads(later)
-            });
-            prop_assert!(violations.monotonic_reads.is_none() || !monotonic_reads, "{}", context);
-            let read_your_writes = brute_force_order(INITIAL, &calls, |earlier, later| {
-                in_session(earlier, later) && !reads(earlier)
-            });
-            prop_assert!(violations.read_your_writes.is_none() || !read_your_writes, "{}", context);
-        }
+        let violations = session_guarantees::find_violations(&calls, &processes);
+        let monotonic_reads = brute_force_order(INITIAL, &calls, |earlier, later| {
+            in_session(earlier, later) && reads(earlier) == reads(later)
+        });
+        prop_assert!(violations.monotonic_reads.is_none() || !monotonic_reads, "{}", context);
+        let read_your_writes = brute_force_order(INITIAL, &calls, |earlier, later| {
+            in_session(earlier, later) && !reads(earlier)
+        });
+        prop_assert!(violations.read_your_writes.is_none() || !read_your_writes, "{}", context);
     }
 }
 

@@ -205,21 +205,19 @@ fn compare_with_oracle(data: DataType) {
         }
     }
 
-    // Only the full sample has every rare kind of violation.
-    if history_count() < FULL_HISTORIES {
-        return;
-    }
+    let total = history_count();
     for ((name, _), (valid, subtle)) in DEFINITIONS.iter().zip(counts) {
         println!("{name}: {valid} valid, {subtle} violations beyond the cycle search");
         assert!(
-            (FULL_HISTORIES / 10..FULL_HISTORIES * 98 / 100).contains(&valid),
+            (total / 10..total * 98 / 100).contains(&valid),
             "{name}: {valid}"
         );
+
+        // Only the full sample has every rare kind of violation.
         let has_exact_check = !matches!(model(name).method(), Method::Adya | Method::Bracket);
-        assert!(
-            subtle > 0 || !has_exact_check || data == DataType::Lists,
-            "{name}"
-        );
+        if total == FULL_HISTORIES && has_exact_check && data != DataType::Lists {
+            assert!(subtle > 0, "{name}");
+        }
     }
 }
 

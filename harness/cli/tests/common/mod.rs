@@ -334,6 +334,21 @@ pub(crate) fn with_timeout(mut command: Command) -> Command {
     command
 }
 
+/// Makes the permissions of files apply to the process even if it runs as root on Linux.
+pub(crate) fn obeying_permissions(mut command: Command) -> Command {
+    let drop_capability = || {
+        // This fails for other users, who lack the capability anyway.
+        #[cfg(target_os = "linux")]
+        let _ = rustix::thread::remove_capability_from_bounding_set(
+            rustix::thread::CapabilitySet::DAC_OVERRIDE,
+        );
+        Ok(())
+    };
+    // SAFETY: the closure makes a single system call, and does not allocate.
+    unsafe { command.pre_exec(drop_capability) };
+    command
+}
+
 /// Polls `condition` until it holds. Panics after about a minute.
 pub(crate) fn eventually(description: &str, mut condition: impl FnMut() -> bool) {
     for _ in 0..12_000 {

@@ -33,7 +33,7 @@ fn assert_contains(printed: &str, expected: &str) {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn downloaded_run_works_in_another_checkout() {
     let project = project(
         r#"test -f "${1#*:}/faults.toml" || exit"#,
@@ -254,28 +254,14 @@ fn simulation_writes_no_bytecode() {
     assert!(!project.path().join("ci/__pycache__").exists());
 }
 
-#[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn root_cannot_write_kernel_settings_or_block_devices_by_any_path() {
+/// Asserts that a simulated node can write to its data directory, but to none of the `files`.
+/// `setup` is a shell command that creates them, and `wrapper` is a prefix of the simulation.
+fn assert_unwritable(setup: &str, wrapper: &str, files: &[&str]) {
     let project = project(
         r#"for file in "$@"; do (echo 99 > "$file"); done; echo 99 > /proc/self/cwd/own"#,
         "echo",
     );
-    // The setting belongs to the new network namespace.
-    let setting = "proc/sys/net/core/somaxconn";
-    let Some(wrapper) = ["unshare -n", "unshare -Urn"]
-        .into_iter()
-        .find(|wrapper| project.shell(&format!("{wrapper} true")).status.success())
-    else {
-        return;
-    };
-    project.expect(0, &format!("ln -s /proc/self/root/{setting} link"));
-    let mut files = vec![format!("/proc/self/root/{setting}"), "$PWD/link".to_owned()];
-
-    // No driver can have the major number 0, so this device leads to no disk.
-    if project.shell("mknod disk b 0 4095").status.success() {
-        files.push("$PWD/disk".to_owned());
-    }
+    project.expect(0, setup);
 
     let run = format!("{TEST} --bin ci/node.sh -- {}", files.join(" "));
     project.expect(0, &format!("WRAP='{wrapper}' {run}"));
@@ -285,10 +271,27 @@ fn root_cannot_write_kernel_settings_or_block_devices_by_any_path() {
         files.len(),
         "{log}"
     );
-    assert!(
-        project
-            .path()
-            .join("store/latest/nodes/n0/data/own")
-            .exists()
-    );
+    let own_file = project.path().join("store/latest/nodes/n0/data/own");
+    assert!(own_file.exists());
+}
+
+#[test]
+#[ignore = "needs root or user namespaces"]
+fn root_cannot_write_kernel_settings_by_any_path() {
+    let wrapper = if rustix::process::geteuid().is_root() {
+        "unshare -n"
+    } else {
+        "unshare -Urn"
+    };
+    // The setting belongs to the new network namespace.
+    let setting = "/proc/self/root/proc/sys/net/core/somaxconn";
+    let setup = format!("ln -s {setting} link");
+    assert_unwritable(&setup, wrapper, &[setting, "$PWD/link"]);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn as_root_node_cannot_write_block_devices() {
+    // No driver can have the major number 0, so this device leads to no disk.
+    assert_unwritable("mknod disk b 0 4095", "", &["$PWD/disk"]);
 }

@@ -78,6 +78,18 @@ impl Project {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn node_cannot_change_or_reach_the_host() {
+    // A container denies namespaces.
+    assert_host_is_out_of_reach(&["", &format!("./node {DOCKER} --")]);
+}
+
+#[test]
+#[ignore = "needs user namespaces"]
+fn root_of_a_user_namespace_cannot_change_or_reach_the_host() {
+    assert_host_is_out_of_reach(&["unshare -Urun"]);
+}
+
+/// Asserts that the calls of `host_calls.c` fail in a simulation under each of the `wrappers`.
+fn assert_host_is_out_of_reach(wrappers: &[&str]) {
     let project = Project::new();
     let calls = project.path().join("calls");
     fs::rename(&prepare("host_calls.c", project.path())[0], calls).unwrap();
@@ -91,11 +103,6 @@ fn node_cannot_change_or_reach_the_host() {
         UnixListener::bind_addr(&SocketAddr::from_abstract_name("").unwrap())
     };
 
-    // A user namespace makes any user root, and a container denies namespaces.
-    let mut wrappers = vec![String::new(), format!("./node {DOCKER} --")];
-    if project.shell("unshare -Urun true").status.success() {
-        wrappers.push("unshare -Urun".to_owned());
-    }
     for wrapper in wrappers {
         project.shell(&format!(
             "WRAP='{wrapper}' {TEST} --bin ./calls 9>inherited"

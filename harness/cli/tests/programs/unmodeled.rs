@@ -85,24 +85,18 @@ fn assert_survives_only_if_synced(mechanism: &str) {
     assert_invalid(&with_power_failures(&[mechanism, "nosync"]), "lost");
 }
 
-/// Returns `true` if a Python `statement` succeeds on a `file` in the temporary directory.
-fn file_system_supports(statement: &str) -> bool {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    let script = format!("import fcntl, os; file = 0; {statement}");
-    let mut python = std::process::Command::new("python3");
-    python.args(["-c", &script]).stdin(file.reopen().unwrap());
-    python.output().unwrap().status.success()
-}
-
 #[test]
 #[ignore = "slow"]
 fn metadata_survives_only_if_synced() {
     assert_survives_only_if_synced("Mtime");
     assert_survives_only_if_synced("Fifo");
-    if file_system_supports("os.setxattr(file, 'user.a', b'')") {
-        assert_survives_only_if_synced("Xattr");
-        assert_survives_only_if_synced("DirectoryXattr");
-    }
+}
+
+#[test]
+#[ignore = "needs extended attributes in the temporary directory"]
+fn extended_attributes_survive_only_if_synced() {
+    assert_survives_only_if_synced("Xattr");
+    assert_survives_only_if_synced("DirectoryXattr");
 }
 
 #[test]
@@ -124,11 +118,12 @@ fn rename_survives_in_a_directory_that_moves_meanwhile() {
 fn unmodeled_storage_is_unknown() {
     assert_limit(&with_power_failures(&["UncheckedAio"]), "`io_submit`");
     assert_limit(&with_power_failures(&["LinkedOut"]), "hard link outside");
-    let set_sync_flag = "flags = fcntl.ioctl(file, 0x80086601, bytes(8)); \
-                         fcntl.ioctl(file, 0x40086602, bytes([flags[0] | 8]) + flags[1:])";
-    if file_system_supports(set_sync_flag) {
-        assert_limit(&with_power_failures(&["SyncFlag"]), "inode flags");
-    }
+}
+
+#[test]
+#[ignore = "needs inode flags in the temporary directory"]
+fn synchronous_inode_flag_is_unknown() {
+    assert_limit(&with_power_failures(&["SyncFlag"]), "inode flags");
 }
 
 #[test]

@@ -383,8 +383,9 @@ mod tests {
             MissingInterpreter { interpreter, .. } if interpreter == Path::new("/opt/no/such/python")
         ));
         assert!(matches!(error("windows"), CrlfShebang(_)));
-        if !has_binfmt_misc_formats() {
-            assert!(matches!(error("prose"), UnknownFormat(_)));
-        }
+
+        // With `binfmt_misc`, the kernel may know any format.
+        let is_rejected = matches!(resolve("prose"), Err(UnknownFormat(_)));
+        assert_eq!(is_rejected, !has_binfmt_misc_formats());
     }
 }

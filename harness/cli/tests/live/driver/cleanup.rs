@@ -27,9 +27,7 @@ const STUBBORN: &str = "trap '' TERM INT HUP; sleep 1000 & a=$!; setsid sleep 10
 #[test]
 #[ignore = "helper process that other tests spawn and kill"]
 fn harness_process() {
-    let Some(dir) = std::env::var_os("HARNESS_DIR") else {
-        return;
-    };
+    let dir = std::env::var_os("HARNESS_DIR").expect("not a test: pass `--skip harness_process`");
     let dir = Path::new(&dir);
     let settings = settings(vec![sh(&with_sessions_if_hardened(STUBBORN))], dir);
     let received = Arc::new(AtomicUsize::new(0));

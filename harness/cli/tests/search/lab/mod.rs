@@ -12,7 +12,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie_nodes::registry;
 
-use crate::common::{command, swelkie, text};
+use crate::common::{command, obeying_permissions, swelkie, text};
 
 fn lab(directory: &Path, arguments: &[&str]) -> Output {
     swelkie(directory, &[&["lab"], arguments].concat())
@@ -66,7 +66,7 @@ fn results(directory: &Path) -> [Vec<u8>; 3] {
 /// runs a trial: topology, latency, loss and per-trial faults.
 const SMALL: &str = r#"
 title = "Small"
-trials = 300
+trials = 60
 [defaults]
 nodes = [3, 9, 20]
 [[cells]]
@@ -298,14 +298,16 @@ fn invalid_input_gets_one_error() {
     let mut permissions = fs::metadata(&read_only).expect("metadata").permissions();
     permissions.set_readonly(true);
     fs::set_permissions(&read_only, permissions).expect("set permissions");
-    // Root ignores permissions, so this case cannot be part of the snapshot.
-    if fs::write(read_only.join("probe"), "").is_err() {
-        let error = lab_error(path, &["small.toml", "--out", "read-only"]);
-        assert!(
-            error.contains("read-only/small/cells.jsonl: Permission denied"),
-            "{error}"
-        );
-    }
+    let arguments = ["lab", "small.toml", "--out", "read-only"];
+    let output = obeying_permissions(command(path, &arguments)).output();
+    let output = output.expect("swelkie starts");
+    let error = combined_output(&output);
+    assert_eq!(status(&output), 254, "{error}");
+    assert_eq!(error.matches("error: ").count(), 1, "{error}");
+    assert!(
+        error.contains("read-only/small/cells.jsonl: Permission denied"),
+        "{error}"
+    );
 
     let cells = path.join("garbage/small/cells.jsonl");
     fs::create_dir_all(cells.parent().expect("a parent")).expect("a directory");
