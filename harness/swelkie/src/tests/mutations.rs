@@ -504,28 +504,43 @@ fn every_workload_has_a_row_and_accepts_the_correct_store() {
     }
 }
 
+/// Describes each defect for which too many verdicts contradict `row`.
+fn contradictions(row: &Row) -> Vec<String> {
+    let mut failures = Vec::new();
+    let defects = DEFECTS.into_iter().map(Some).zip(row.catches.clone());
+    for (defect, must_catch) in defects.chain([(None, false)]) {
+        let (expected, required) = if must_catch {
+            (Validity::Invalid, SEEDS - 1)
+        } else {
+            (Validity::Valid, SEEDS)
+        };
+        let count = (1..=SEEDS)
+            .filter(|&seed| verdict(row, defect, seed).validity == expected)
+            .count() as u64;
+        if count < required {
+            failures.push(format!(
+                "{} {} with {defect:?}: {count} of {SEEDS} seeds are {expected:?}",
+                row.workload, row.option
+            ));
+        }
+    }
+    failures
+}
+
 #[test]
 #[ignore = "slow"]
 fn each_workload_catches_the_defects_that_the_guide_says() {
-    let mut failures = Vec::new();
-    for row in guide_rows() {
-        let defects = DEFECTS.into_iter().map(Some).zip(row.catches.clone());
-        for (defect, must_catch) in defects.chain([(None, false)]) {
-            let (expected, required) = if must_catch {
-                (Validity::Invalid, SEEDS - 1)
-            } else {
-                (Validity::Valid, SEEDS)
-            };
-            let count = (1..=SEEDS)
-                .filter(|&seed| verdict(&row, defect, seed).validity == expected)
-                .count() as u64;
-            if count < required {
-                failures.push(format!(
-                    "{} {} with {defect:?}: {count} of {SEEDS} seeds are {expected:?}",
-                    row.workload, row.option
-                ));
-            }
-        }
-    }
+    // Few other tests of this crate are slow, so one thread would leave the other cores idle.
+    let rows = guide_rows();
+    let failures: Vec<String> = std::thread::scope(|scope| {
+        let threads: Vec<_> = rows
+            .iter()
+            .map(|row| scope.spawn(|| contradictions(row)))
+            .collect();
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().unwrap())
+            .collect()
+    });
     assert!(failures.is_empty(), "{failures:#?}");
 }
