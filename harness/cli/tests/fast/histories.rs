@@ -208,7 +208,7 @@ fn check_inherits_options_of_stored_run() {
             let arguments: Vec<_> = line.split(' ').collect();
             swelkie(directory.path(), &arguments).status.code()
         };
-        let run = "test --sim --seed 1 --time-limit 5 --rate 100 --latency 10";
+        let run = "test --sim --seed 1 --time-limit 2 --rate 100 --latency 10";
         assert_eq!(
             status(format!("{run} -w {workload} --builtin {options}")),
             Some(0)

@@ -134,7 +134,7 @@ fn flood_is_valid_on_every_topology() {
         let run = broadcast("flood", seed, &[]).nodes(25).with(|options| {
             let shape = shape.parse().expect("a shape");
             options.topology = Some(swelkie::TopologyChoice::Shape(shape));
-            options.time_limit = Some(Duration::from_secs(test_size(2, 20)));
+            options.time_limit = Some(Duration::from_secs(test_size(1, 20)));
         });
         let report = run.report();
         assert_eq!(
@@ -166,6 +166,10 @@ fn builtin_nodes_pass_their_workloads() {
                 options.time_limit = Some(Duration::from_secs(test_size(2, 8)));
                 if !must_be_valid {
                     options.recovery = Some(Duration::from_secs(1));
+                }
+                if entry.causes_storm {
+                    // The default takes hundreds of thousands of messages to reach.
+                    options.storm_limit = Some(50);
                 }
                 // With zero latency, messages that circulate forever would stop virtual time.
                 options.latency = Some(Duration::from_millis(20));

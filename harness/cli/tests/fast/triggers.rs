@@ -24,8 +24,10 @@ fn simulate(workload: &str, node: &str, schedule: &str) -> Run {
 }
 
 fn raft(schedule: &str) -> Run {
-    simulate("lin-kv", "raft", schedule)
-        .with(|options| options.time_limit = Some(options.time_limit() * 3))
+    simulate("lin-kv", "raft", schedule).with(|options| {
+        options.time_limit = Some(Duration::from_secs(12));
+        options.rate = Some(Rate::PerSecond(15.0));
+    })
 }
 
 fn fault<'a>(report: &'a Report, name: &str) -> &'a FaultRecord {

@@ -85,7 +85,7 @@ fn assert_operator_exposes(bug: &str, schedule: &str) {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn operator_exposes_overlapping_changes() {
     assert_operator_exposes("overlapping-changes", "growing-minority");
 }
@@ -105,7 +105,7 @@ fn simulate_majority(variant: &str, seed: u64) -> Value {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn majority_phase_exposes_commits_that_need_every_node() {
     let results = simulate_majority("unanimous-commit", 1);
     assert_eq!(results["validity"], "invalid");

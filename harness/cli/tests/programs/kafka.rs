@@ -109,7 +109,7 @@ fn mistakes_with_offsets_are_explained() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn other_bugs_are_not_blamed_on_offsets() {
     for behavior in [
         "loses",

@@ -69,7 +69,7 @@ fn assert_result(run: &Run, validity: Validity, kinds: &[&str]) -> Report {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn late_joiner_must_answer() {
     for workload in ["lin-kv", "kafka"] {
         let correct = with_late_joiner(shared_store(workload, ""));

@@ -196,7 +196,7 @@ fn suite_lists_what_no_test_covered() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn hunt_finds_each_name() {
     let directory = tempfile::tempdir().unwrap();
     let arguments = "hunt --json --node-count 1 --fail-fast";

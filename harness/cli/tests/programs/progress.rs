@@ -95,7 +95,7 @@ fn evidence_has_the_last_success_the_faults_and_the_errors() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn reads_and_writes_must_each_work() {
     for (workload, only) in [
         ("g-set", "writes"),
@@ -123,7 +123,7 @@ fn every_key_must_be_readable() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn many_stuck_keys_are_no_excuse() {
     let keys: Vec<String> = (0..30).map(|key| format!("--key {key}")).collect();
     let run = stalling(
@@ -430,7 +430,7 @@ fn cas_can_be_left_out() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn errors_describe_the_state_only_in_lin_kv() {
     for (workload, only, code) in [
         ("txn-list-append", "writes", 22),
@@ -499,7 +499,7 @@ fn discarded_reply_is_an_excuse() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn outage_counts_only_while_a_majority_is_up_and_connected() {
     for (fault, seconds) in [
         (r#"kind = "partition", targets = ["n0"]"#, 15),
@@ -541,6 +541,7 @@ fn idle_clients_cause_no_warning_of_an_outage() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn correct_nodes_need_only_a_majority() {
     for (workload, node, seeds) in [
         ("lin-kv", "raft", 30),

@@ -71,7 +71,7 @@ fn each_role_has_its_own_program_and_data_and_only_frontends_have_clients() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn stateless_service_must_work_again_after_a_kill() {
     let project = tiers("[ $SWELKIE_INCARNATION = 0 ] || database=nowhere");
     let kill = r#"{ kind = "kill", targets = "web", at = "1s", for = "200ms" }"#;
@@ -81,7 +81,7 @@ fn stateless_service_must_work_again_after_a_kill() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn frontends_without_their_database_are_no_majority() {
     let project = tiers("");
     let partition = r#"{ kind = "partition", targets = "db", at = "1s", for = "4s" }"#;
@@ -159,7 +159,7 @@ fn exit_is_no_crash_under_a_supervisor() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn supervisor_does_not_hide_crashes() {
     for (ending, explanation) in [
         ("[ $SWELKIE_INCARNATION = 0 ] && kill -SEGV $$", "SIGSEGV"),

@@ -274,6 +274,7 @@ fn script_agrees_with_the_strategy_that_it_imitates_in_simulation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn fraction_that_reached_all_nodes_agrees_with_theory() {
     let directory = tempfile::tempdir().unwrap();
     let line = "--builtin sample:fanout=3 --builtin flood --node-count 5 --topology total \

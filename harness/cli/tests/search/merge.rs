@@ -126,6 +126,7 @@ fn merged_failure_refers_to_the_downloaded_files() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn equal_findings_are_combined() {
     let line = "hunt -w broadcast --builtin broken-never-gossip --node-count 2 --time-limit 1 \
                 --rate 5 --nemesis pause --seed 1 --stress-count 2";

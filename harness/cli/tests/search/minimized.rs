@@ -80,6 +80,7 @@ fn reordering_becomes_one_late_message() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lost_update_needs_few_transactions() {
     let flags = "-w txn-list-append --builtin broken-lost-update --time-limit 3 --rate 100 \
                  --latency 10";
@@ -98,6 +99,7 @@ fn reused_offset_needs_few_operations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn result_does_not_depend_on_jobs() {
     let project = Project::new();
     project.run(

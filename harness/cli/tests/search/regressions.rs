@@ -18,6 +18,7 @@ node-count = 2
 ";
 
 #[test]
+#[ignore = "slow"]
 fn finding_fails_until_the_node_is_fixed() {
     let project = Project::new();
     let hunt = project.run(

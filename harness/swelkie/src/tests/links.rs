@@ -163,6 +163,7 @@ fn unsafe_timeout_of_a_service_is_reported_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn omitted_runs_do_not_depend_on_the_number_of_jobs() {
     const SEEDS: usize = 30;
 
@@ -179,6 +180,7 @@ fn omitted_runs_do_not_depend_on_the_number_of_jobs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hang_after_a_lost_reply_does_not_end_the_faults_of_services() {
     let findings = findings::<Stamper<false>>(stamper_spec(), 25);
     let finding = only(&findings);

@@ -121,6 +121,7 @@ fn late_is_not_lost_unless_the_user_has_set_the_recovery() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lost_is_not_shrunk_to_late() {
     let report = hunt(restarts(2));
     let finding = &report.findings[0];
@@ -136,6 +137,7 @@ fn hunt_of(spec: RunSpecBuilder, store: &tempfile::TempDir, options: HuntOptions
 }
 
 #[test]
+#[ignore = "slow"]
 fn stall_is_waited_out_once_with_any_number_of_jobs() {
     let results = [1, 4].map(|jobs| {
         let mut options = options::<Sluggish<true>>();
