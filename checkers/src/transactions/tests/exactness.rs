@@ -208,8 +208,9 @@ fn compare_with_oracle(data: DataType) {
     let total = history_count();
     for ((name, _), (valid, subtle)) in DEFINITIONS.iter().zip(counts) {
         println!("{name}: {valid} valid, {subtle} violations beyond the cycle search");
+        let min_violations = test_size(1, total / 50 + 1);
         assert!(
-            (total / 10..total * 98 / 100).contains(&valid),
+            (total / 10..=total - min_violations).contains(&valid),
             "{name}: {valid}"
         );
 

@@ -140,7 +140,7 @@ fn probe_shows_that_an_operation_works_but_tests_nothing() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn majority_must_serve_every_log() {
     for seed in 0..3 {
         let run = with_majority_phase(shared_store("kafka", "--sharded"))

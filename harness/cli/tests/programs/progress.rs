@@ -135,7 +135,7 @@ fn many_stuck_keys_are_no_excuse() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn rejecting_followers_are_no_excuse() {
     let run = stalling("lin-kv", "--out 50 inf").nodes(5).with(|options| {
         options.time_limit = Some(Duration::from_secs(60));

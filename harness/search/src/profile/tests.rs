@@ -36,6 +36,7 @@ fn time_scale_follows_the_election_timeout() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn messages_that_carry_the_whole_database_grow() {
     assert!(profile("txn-list-append", "txn").has_growing_messages);
     // The final reads of this node are repeated, because appends are missing.

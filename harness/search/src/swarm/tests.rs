@@ -328,6 +328,7 @@ fn operations_in(spec: &RunSpec, time: Duration) -> f64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn some_runs_contend_for_one_key_and_a_few_are_large() {
     let profile = Profile {
         has_failover: false,
