@@ -10,7 +10,6 @@ use std::fs::File;
 use std::io::{Read as _, Seek as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
 
 use elf::ElfStream;
 use elf::abi::{SHF_ALLOC, SHF_EXECINSTR, SHT_PROGBITS};
@@ -18,7 +17,7 @@ use elf::endian::AnyEndian;
 use memchr::memmem;
 use swelkie_spec::RunSpec;
 
-use crate::environment::{Patterns, is_inherited};
+use crate::environment::{is_inherited, is_listed};
 use crate::harness::Harness;
 use crate::host::named_files;
 use crate::plan::user_commands;
@@ -94,11 +93,10 @@ pub fn dropped_variables<'a>(
 
 /// Returns `true` if the user may have set the variable for a node, and a simulation drops it.
 fn is_candidate(name: &str) -> bool {
-    static AMBIENT_PATTERNS: LazyLock<Patterns> = LazyLock::new(|| Patterns::new(&AMBIENT));
     name.len() >= MIN_NAME_LENGTH
         && !name.contains(' ')
         && !is_inherited(name)
-        && !AMBIENT_PATTERNS.matches(name)
+        && !is_listed(name, &AMBIENT)
 }
 
 /// Returns those of `names` that occur in `text` as words.

@@ -7,7 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::ffi::{OsStr, OsString};
-use std::sync::LazyLock;
 
 use swelkie_store::report::HostInputs;
 
@@ -98,39 +97,22 @@ impl Environment {
     }
 }
 
-/// Patterns for the names of variables.
-pub(crate) struct Patterns(Vec<Pattern>);
-
-enum Pattern {
-    Exact(&'static str),
-    /// A prefix and a suffix, with any text between them.
-    Wildcard(&'static str, &'static str),
-}
-
-impl Patterns {
-    /// Parses `lists`, which have the form of [`INHERITED`].
-    pub(crate) fn new(lists: &[&'static str]) -> Patterns {
-        let words = lists.iter().flat_map(|names| names.split_whitespace());
-        let patterns = words.map(|word| match word.split_once('*') {
-            Some((prefix, suffix)) => Pattern::Wildcard(prefix, suffix),
-            None => Pattern::Exact(word),
-        });
-        Patterns(patterns.collect())
-    }
-
-    pub(crate) fn matches(&self, name: &str) -> bool {
-        self.0.iter().any(|pattern| match *pattern {
-            Pattern::Exact(expected) => name == expected,
-            Pattern::Wildcard(prefix, suffix) => name
-                .strip_prefix(prefix)
-                .is_some_and(|rest| rest.ends_with(suffix)),
-        })
-    }
+fn patterns(lists: &[&'static str]) -> impl Iterator<Item = &'static str> {
+    lists.iter().flat_map(|names| names.split_whitespace())
 }
 
 pub(crate) fn is_inherited(name: &str) -> bool {
-    static PATTERNS: LazyLock<Patterns> = LazyLock::new(|| Patterns::new(&INHERITED));
-    PATTERNS.matches(name)
+    is_listed(name, &INHERITED)
+}
+
+/// Returns `true` if `name` matches a pattern in `lists`, which have the form of [`INHERITED`].
+pub(crate) fn is_listed(name: &str, lists: &[&'static str]) -> bool {
+    patterns(lists).any(|pattern| match pattern.split_once('*') {
+        Some((prefix, suffix)) => name
+            .strip_prefix(prefix)
+            .is_some_and(|rest| rest.ends_with(suffix)),
+        None => name == pattern,
+    })
 }
 
 /// Iterates over the absolute paths that do not exist, in a value that may be a list like `PATH`.
@@ -202,7 +184,7 @@ mod tests {
     fn guide_lists_every_inherited_variable() {
         let guide = concat!(env!("CARGO_MANIFEST_DIR"), "/../guide/simulation.md");
         let text = std::fs::read_to_string(guide).unwrap();
-        for pattern in INHERITED.iter().flat_map(|names| names.split_whitespace()) {
+        for pattern in patterns(&INHERITED) {
             assert!(text.contains(&format!("`{pattern}`")), "{pattern}");
         }
     }
