@@ -4,7 +4,8 @@
 //! faults, and repeats each many times. More would hide each other's effects: a restart, for example,
 //! clears the state that a long partition has built up.
 //!
-//! "Hunt" in the guide's benchmarks says how to measure the cost and the value of each row.
+//! "Hunt" in the guide's benchmarks has the cost and the value of each row, and says how to measure
+//! them. Rows without a seeded bug of their own are for systems that the benchmark lacks.
 
 use swelkie_faults::Change;
 use swelkie_faults::FaultKind::{

@@ -671,6 +671,42 @@ fn other_nodes_crash_as_the_isolated_leader_returns() {
 }
 
 #[test]
+fn leader_fails_at_a_response_of_the_returning_replica() {
+    // With frequent heartbeats, other runs would end before the replica returns.
+    let profile = Profile {
+        message_scale: Duration::from_millis(100),
+        ..profile(2000)
+    };
+    let mut triggered = 0;
+    for draw in draws_of("replica-returns", &program("lin-kv").build(), &profile) {
+        assert!(draw.spec.time_limit() >= 20 * profile.time_scale);
+        for fault in fault_tables(&draw) {
+            let (Some(outage), Some(trigger)) = (&fault.after, &fault.on) else {
+                continue;
+            };
+            let replica = NameList::from([outage.get_ref()]);
+            assert_eq!(trigger.get_ref().from, Some(replica.into()));
+            assert!(fault.at.as_ref().is_none_or(|at| at.get_ref().0.is_zero()));
+            triggered += 1;
+        }
+    }
+    assert!(triggered > 0);
+}
+
+#[test]
+fn pair_has_two_nodes_unless_the_user_has_chosen() {
+    for (given, expected) in [
+        (program("lin-kv").build(), 2),
+        (program("lin-kv").node_count(3).build(), 3),
+    ] {
+        let draws = draws_of("pair", &given, &profile(200));
+        // Every tenth seed has an unusual size in any pattern.
+        let mut usual = draws.iter().filter(|draw| draw.spec.seed().0 % 10 != 9);
+        assert!(usual.all(|draw| draw.spec.nodes().len() == expected));
+    }
+}
+
+#[test]
 fn blackout_cuts_the_power_of_all_nodes_that_store_data() {
     let given = &program("lin-kv").build();
     let diskless = Profile {
