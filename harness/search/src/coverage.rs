@@ -114,6 +114,8 @@ pub struct Undecided {
     pub runs_with_faults: u64,
     /// The headline of the first such run.
     pub first_headline: Option<String>,
+    /// The first line of the description of its main cause, which may have unescaped text from nodes.
+    pub first_reason: Option<String>,
 }
 
 impl Coverage {
@@ -172,6 +174,9 @@ impl Coverage {
             undecided
                 .first_headline
                 .clone_from(&other.undecided.first_headline);
+            undecided
+                .first_reason
+                .clone_from(&other.undecided.first_reason);
         }
 
         for (&kind, count) in &other.faults {
@@ -182,7 +187,7 @@ impl Coverage {
         }
     }
 
-    /// Counts a run as decided or undecided, and as having faults or not.
+    /// Counts the only run as decided or undecided, and as having faults or not.
     fn record_verdict(&mut self, report: &Report) {
         self.runs += 1;
 
@@ -199,9 +204,11 @@ impl Coverage {
         }
 
         self.undecided.runs += 1;
-        self.undecided
-            .first_headline
-            .get_or_insert_with(|| report.headline.clone());
+        self.undecided.first_headline = Some(report.headline.clone());
+        if let Some(cause) = report.causes.first() {
+            let reason = cause.description(&report.anomalies).lines().next();
+            self.undecided.first_reason = reason.map(str::to_owned);
+        }
 
         // An undecided run may have ended before its faults started, so planned faults count too.
         if !report.faults.is_empty() {

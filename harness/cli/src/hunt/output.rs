@@ -53,6 +53,8 @@ pub(super) fn summary(
 ) -> HuntSummary {
     let coverage = &report.coverage;
     let needs_assertions = report.findings.is_empty()
+        && !report.is_budget_too_short
+        && !coverage.is_mostly_undecided()
         && !coverage.has_assertions
         && spec.bin.is_some()
         && spec.server.is_none();
@@ -69,6 +71,11 @@ pub(super) fn summary(
     // Drawn faults are optional, so no single run warns that they had no effect.
     let missing = coverage.kinds.missing();
     if report.findings.is_empty() {
+        if let Some(reason) = &coverage.undecided.first_reason
+            && coverage.is_mostly_undecided()
+        {
+            warnings.push(format!("in the first undecided run, {reason}"));
+        }
         for reason in missing.iter().map(|&(_, reason)| reason).unique() {
             let kinds = missing.iter().filter(|(_, other)| *other == reason);
             let kinds = alternatives(kinds.map(|(kind, _)| kind.name()), "`");

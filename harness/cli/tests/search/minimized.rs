@@ -33,6 +33,30 @@ fn fragile_node(project: &Project) -> String {
 }
 
 #[test]
+fn missed_limit_keeps_its_operations() {
+    for limit in ["--availability 0.9", "--assert ops.fail<1"] {
+        let project = Project::new();
+        let faults = "fault = [{ kind = 'kill', targets = ['n0'], at = '0s', for = '1s' }, \
+                      { kind = 'slow', delay = '1ms' }]";
+        project.write("outage.toml", faults);
+        let flags = format!(
+            "-w echo --builtin echo --node-count 2 --time-limit 2 --rate 20 --faults outage.toml {limit}"
+        );
+        let schedule = minimized_schedule(&project, &flags);
+        assert_eq!(
+            schedule["fault"].as_array().unwrap().len(),
+            1,
+            "{schedule:#}"
+        );
+
+        let results: Value =
+            serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
+        let operations = results["metrics"]["ops.count"].as_u64().unwrap();
+        assert!(operations > 25, "{limit}: {operations}");
+    }
+}
+
+#[test]
 fn random_loss_becomes_one_lost_message() {
     for faults in [
         "fault = [{ kind = 'loss', probability = '30%' }]",

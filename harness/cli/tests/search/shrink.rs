@@ -114,6 +114,20 @@ fn hunt_with_only_undecided_runs_is_incomplete() {
 }
 
 #[test]
+fn undecided_hunt_gives_the_reason_of_its_first_run() {
+    let temp = tempfile::tempdir().unwrap();
+    let flags = "hunt -w echo --builtin echo --seed 1 --stress-count 1 --node-count 2 \
+                 --time-limit 1 --availability majority";
+    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+    let stdout = text(&run.stdout)
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
+    assert_eq!(run.status.code(), Some(2), "{stdout}");
+    assert!(stdout.contains("three members"), "{stdout}");
+}
+
+#[test]
 fn hunt_does_not_count_undecided_runs_as_failed() {
     let directory = tempfile::tempdir().unwrap();
     // At this rate, only some runs both write and read.

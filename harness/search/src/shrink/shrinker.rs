@@ -70,6 +70,13 @@ const STEPS: [Step; 22] = [
     Step::Reduce(times::round),
 ];
 
+/// The steps for a [missed limit](is_missed_limit), which keep the load and the cluster.
+const LIMIT_STEPS: [Step; 3] = [
+    Step::Reduce(reduce::remove_unrelated_faults),
+    Step::Reduce(reduce::remove_random_faults),
+    Step::RemoveFaults,
+];
+
 /// The work that is spent on each step.
 #[derive(Clone, Copy)]
 struct Effort {
@@ -104,17 +111,32 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
         }
     };
 
+    let steps: &[Step] = if is_missed_limit(original, trials.cause) {
+        &LIMIT_STEPS
+    } else {
+        &STEPS
+    };
+
     // A live run fails only by luck, so one attempt says little.
     let is_simulated = failing.setup.spec.sim();
     if is_simulated {
         let effort = Effort::QUICK;
-        Shrinker { trials, effort }.repeat_steps(&mut failing, &mut on_change);
+        Shrinker { trials, effort }.repeat_steps(steps, &mut failing, &mut on_change);
     }
     if !(is_simulated && is_small(&failing)) {
         let effort = Effort::THOROUGH;
-        Shrinker { trials, effort }.repeat_steps(&mut failing, &mut on_change);
+        Shrinker { trials, effort }.repeat_steps(steps, &mut failing, &mut on_change);
     }
     smallest
+}
+
+/// Returns `true` if the `cause` is a limit on a statistic of the whole run. Correct nodes would miss
+/// it too in a few selected operations.
+fn is_missed_limit(run: &FailingRun, cause: &str) -> bool {
+    let mut conditions = run.setup.spec.availability().iter();
+    let allows_failures = conditions.any(|each| each.fraction().is_some_and(|share| share < 1.0));
+    cause == AnomalyKind::Assertion.as_str()
+        || (cause == AnomalyKind::Unavailable.as_str() && allows_failures)
 }
 
 /// Lowers the rate of a run with many operations, which make every trial slow. In a smaller run, they
@@ -196,16 +218,21 @@ struct Shrinker<'a> {
 impl Shrinker<'_> {
     /// Cycles through the steps, because one can enable an earlier one, until all others have been
     /// tried since the last one that had an effect.
-    fn repeat_steps(self, failing: &mut FailingRun, on_change: &mut impl FnMut(&FailingRun)) {
-        let mut untried = STEPS.len();
-        for step in STEPS.into_iter().cycle() {
+    fn repeat_steps(
+        self,
+        steps: &[Step],
+        failing: &mut FailingRun,
+        on_change: &mut impl FnMut(&FailingRun),
+    ) {
+        let mut untried = steps.len();
+        for &step in steps.iter().cycle() {
             if untried == 0 || self.trials.should_stop() {
                 return;
             }
             untried -= 1;
             if self.apply(step, failing) {
                 on_change(failing);
-                untried = STEPS.len();
+                untried = steps.len();
             }
         }
     }
