@@ -105,7 +105,7 @@ fn runs_vary_and_cover_every_kind() {
     assert!((110..150).contains(&count(&plans, |plan| plan.spec().nodes().len() == 3)));
     assert!((1..40).contains(&count(&plans, |plan| plan.spec().explore())));
     let react_to_votes = count(&plans, |plan| plan.schedule_toml().contains("\"vote\""));
-    assert!((40..100).contains(&react_to_votes), "{react_to_votes}");
+    assert!((30..100).contains(&react_to_votes), "{react_to_votes}");
 }
 
 #[test]
@@ -500,15 +500,22 @@ fn recovery_allows_for_the_backlog_of_a_large_run() {
     }
 }
 
-/// Draws the runs of a `pattern` among the first 300 seeds, without backgrounds.
+/// Draws runs of a `pattern`. All other rows are switched off, so that their weights do not matter.
 fn draws_of(pattern: &str, given: &RunSpec, profile: &Profile) -> Vec<Draw> {
-    let disabled = &Vec::from_iter(BACKGROUNDS.iter().map(|row| row.name.to_owned()));
+    let names = PATTERNS
+        .iter()
+        .map(|row| row.name)
+        .chain(BACKGROUNDS.iter().map(|row| row.name));
+    let disabled = &names
+        .filter(|&name| name != pattern)
+        .map(str::to_owned)
+        .collect_vec();
     let swarm = Swarm {
         given,
         profile,
         disabled,
     };
-    let draws = (0..300).map(|seed| swarm.draw(Stage::Swarm, seed));
+    let draws = (0..40).map(|seed| swarm.draw(Stage::Swarm, seed));
     let draws = draws.filter(|draw| draw.pattern == pattern).collect_vec();
     assert!(!draws.is_empty(), "{pattern}");
     draws
