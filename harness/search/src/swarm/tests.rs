@@ -328,29 +328,25 @@ fn operations_in(spec: &RunSpec, time: Duration) -> f64 {
 }
 
 #[test]
-#[ignore = "slow"]
-fn some_runs_contend_for_one_key_and_a_few_are_large() {
+fn bursts_contend_for_one_key_and_bulk_runs_are_large() {
     let profile = Profile {
         has_failover: false,
         ..profile(200)
     };
     let given = program("lin-kv").build();
-    let swarm = swarm(&given, &profile);
-    // Both kinds of run are too rare to estimate their shares from a few hundred draws.
-    let specs: Vec<RunSpec> = (0..2000)
-        .map(|seed| swarm.draw(Stage::Swarm, seed).spec)
-        .collect();
 
-    let contended = specs.iter().filter(|spec| {
+    let bursts = draws_of("burst", &given, &profile);
+    let contended = bursts.iter().filter(|Draw { spec, .. }| {
         let has_one_key = spec.clients() < 4 * spec.nodes().len();
         has_one_key && operations_in(spec, spec.latency().mean) > 0.5
     });
-    assert!(contended.count() >= 60);
+    assert!(3 * contended.count() > bursts.len());
 
-    let large = specs
+    let bulk = draws_of("bulk", &given, &profile);
+    let large = bulk
         .iter()
-        .filter(|spec| operations_in(spec, spec.time_limit()) > 1000.0);
-    assert!((10..=190).contains(&large.count()));
+        .filter(|Draw { spec, .. }| operations_in(spec, spec.time_limit()) > 1000.0);
+    assert!(2 * large.count() > bulk.len());
 }
 
 #[test]
