@@ -141,7 +141,7 @@ fn crash_reason_survives_long_stack_trace() {
     ];
     assert_simulated!(diagnose_with(
         slow_echo,
-        "crash",
+        "long-crash",
         Validity::Invalid,
         "crashed",
         &excerpts

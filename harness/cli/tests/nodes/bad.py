@@ -38,10 +38,10 @@ def misbehave(msg):
     echoes += 1
     body = msg["body"]
     first = echoes == 1
-    if mode == "crash" and echoes == 2:
+    if mode in ("crash", "long-crash") and echoes == 2:
         print("Traceback: \x1b[31mboom\x1b[0m\x1b]0;title\n", file=sys.stderr)
         # Imitates Go, which dumps every goroutine after some fatal errors.
-        for number in range(20_000):
+        for number in range(20_000 if mode == "long-crash" else 100):
             print(f"goroutine {number} [running]:\nmain.f()\n\t/srv/a.go:1\n", file=sys.stderr)
         sys.stderr.flush()
         os._exit(3)

@@ -3,11 +3,11 @@
 //
 //     const directory = runDirectory("lost");  // store/broadcast/…: results.json, report.html, …
 //
-// Simulated runs are deterministic. All runs are stored in a temporary directory that is removed
-// when the process exits.
+// Simulated runs are deterministic. Each test file has its own process, so `npm test` creates a
+// directory, $FIXTURES, in which the files share their runs. A test must not change a fixture run.
 
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -70,23 +70,34 @@ export function swelkie() {
   return path;
 }
 
-let store = null;
-const cache = new Map();
+let store = process.env.FIXTURES;
 
-/** Creates a temporary directory that is removed when the process exits. */
-export function scratch() {
+/** Returns the directory of all runs. Without $FIXTURES, it is removed when the process exits. */
+function storeDirectory() {
   if (!store) {
     store = mkdtempSync(join(tmpdir(), "swelkie-browser-"));
     process.on("exit", () => rmSync(store, { recursive: true, force: true }));
   }
-  return mkdtempSync(join(store, "run-"));
+  return store;
 }
+
+/** Creates a temporary directory. */
+export const scratch = () => mkdtempSync(join(storeDirectory(), "run-"));
 
 /** Returns the directory of a fixture run, which is executed on first use. */
 export function runDirectory(kind) {
   const { status, args, node = [] } = RUNS[kind];
-  if (!cache.has(kind)) cache.set(kind, runWith(args, { status, node }));
-  return cache.get(kind);
+  const link = join(storeDirectory(), kind);
+  if (!existsSync(link)) {
+    const directory = runWith(args, { status, node });
+    try {
+      symlinkSync(directory, link);
+    } catch (error) {
+      // Another test file has finished the same run first.
+      if (error.code !== "EEXIST") throw error;
+    }
+  }
+  return realpathSync(link);
 }
 
 /** Executes a run with the given arguments and returns its directory. */
