@@ -73,38 +73,38 @@ impl Analysis<'_> {
         })
     }
 
-    /// Counts the reads of the `committed` transactions that began after another node had committed
-    /// a write of their key. Returns 0 if any read returned a value that another node wrote.
-    pub(super) fn count_misses_if_unreplicated(
+    /// Counts the reads of the `committed` transactions that began after another group, such as a node,
+    /// had committed a write of their key. Returns 0 if any read returned a value of another group.
+    pub(super) fn count_misses_if_unshared<G: Copy + Ord>(
         &self,
         committed: &[TransactionId],
-        node_of: impl Fn(TransactionId) -> usize,
+        group_of: impl Fn(TransactionId) -> G,
     ) -> usize {
         let log = self.log;
 
-        // For each key, the position of the first commit on each node.
-        let mut first_commits: BTreeMap<ValueId, BTreeMap<usize, u32>> = BTreeMap::new();
+        // For each key, the position of the first commit of each group.
+        let mut first_commits: BTreeMap<ValueId, BTreeMap<G, u32>> = BTreeMap::new();
         let mut misses = 0;
         for &id in committed {
-            let node = node_of(id);
+            let group = group_of(id);
             let transaction = log.transaction(id);
             for read in log.reads_of(id) {
                 let key = log.steps[read].key;
                 let values = log.values(read).iter();
                 let mut writers = values
                     .filter_map(|&value| self.versions[self.versions.find(key, value)?].writer);
-                if writers.any(|writer| node_of(writer) != node) {
+                if writers.any(|writer| group_of(writer) != group) {
                     return 0;
                 }
 
                 let mut commits = first_commits.get(&key).into_iter().flatten();
                 misses += usize::from(
-                    commits.any(|(&other, &commit)| other != node && commit < transaction.invoked),
+                    commits.any(|(&other, &commit)| other != group && commit < transaction.invoked),
                 );
             }
             for write in log.writes_of(id) {
                 let commits = first_commits.entry(log.steps[write].key).or_default();
-                commits.entry(node).or_insert(transaction.completed);
+                commits.entry(group).or_insert(transaction.completed);
             }
         }
         misses

@@ -45,8 +45,9 @@ use itertools::Itertools as _;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Phase};
+use crate::kinds::AnomalyKind;
 use crate::liveness;
-use crate::verdict::{Validity, Verdict};
+use crate::verdict::{Anomaly, Validity, Verdict};
 use analysis::Analysis;
 use decide::{Decider, Status};
 use log::{TransactionId, TransactionLog};
@@ -57,15 +58,16 @@ use report::Reporter;
 pub use log::DataType;
 pub use models::{Model, UnknownModel};
 
-/// The number of reads that must miss the writes of other nodes to cause a warning. A few may
-/// simply have come too early.
+/// The number of reads that must miss earlier writes to suggest that the nodes do not store or
+/// replicate them. A few may simply have come too early.
 const MIN_MISSES: usize = 5;
 
 /// Checks that the `txn` operations of a history satisfy each of `models`.
 ///
 /// The verdict is invalid if one of the models is violated. Anomalies that all of them allow are
 /// only counted. The verdict is unknown if a model has no exact check and is not settled by
-/// stronger or weaker models, or if a value was written twice to one key.
+/// stronger or weaker models, if a value was written twice to one key, or if the nodes seem to store
+/// nothing, which weak models allow.
 ///
 /// The exact checks share a deterministic budget of work and memory. If the budget runs out before
 /// a violation is found, the verdict is valid, with an `incomplete-check` warning.
@@ -99,7 +101,7 @@ fn check_with_budget(
 
     if verdict.validity != Validity::Invalid {
         warn_if_incomplete(&open_models.incomplete, &mut verdict);
-        warn_if_untested(&analysis, &committed, &mut verdict);
+        check_read_dependencies(&analysis, &committed, &mut verdict);
         warn_if_unreplicated(history, &analysis, &committed, &mut verdict);
     }
     if !committed.is_empty() {
@@ -209,7 +211,12 @@ fn warn_if_incomplete(incomplete: &[Model], verdict: &mut Verdict) {
     verdict.warn("incomplete-check", text);
 }
 
-fn warn_if_untested(analysis: &Analysis, committed: &[TransactionId], verdict: &mut Verdict) {
+/// Reports a history in which no transaction read the write of another.
+fn check_read_dependencies(
+    analysis: &Analysis,
+    committed: &[TransactionId],
+    verdict: &mut Verdict,
+) {
     if committed.is_empty() || analysis.has_foreign_read(committed) {
         return;
     }
@@ -219,11 +226,25 @@ fn warn_if_untested(analysis: &Analysis, committed: &[TransactionId], verdict: &
     } else {
         "no read ever returned a value"
     };
+    let conclusion = "so isolation was not tested; a node that stores nothing behaves the same way";
+
+    // A history of a few transactions, as in a regression test, may need no such read to test a bug.
+    let misses = analysis.count_misses_if_unshared(committed, |id| id);
+    if misses < MIN_MISSES {
+        verdict.warn(
+            "no-read-dependencies",
+            format!("{observation}, {conclusion}"),
+        );
+        return;
+    }
+
     let text = format!(
-        "{observation}, so isolation was not tested; a node that stores nothing behaves the same \
-         way"
+        "{observation}, although {misses} reads followed a committed write of their key, {conclusion}"
     );
-    verdict.warn("no-read-dependencies", text);
+    verdict.add_anomaly(
+        Validity::Unknown,
+        Anomaly::new(AnomalyKind::NoOperations, text),
+    );
 }
 
 fn warn_if_unreplicated(
@@ -232,13 +253,13 @@ fn warn_if_unreplicated(
     committed: &[TransactionId],
     verdict: &mut Verdict,
 ) {
-    // Without any such read, there is a warning already.
+    // Without any such read, that has been reported already.
     if !analysis.has_foreign_read(committed) {
         return;
     }
 
     let node_of = |id| history.operations[analysis.log.transaction(id).operation].node;
-    let misses = analysis.count_misses_if_unreplicated(committed, node_of);
+    let misses = analysis.count_misses_if_unshared(committed, node_of);
     if misses >= MIN_MISSES {
         let text = format!(
             "no transaction read a value that was written on another node, although {misses} reads \

@@ -708,6 +708,32 @@ fn warns_without_read_dependencies() {
 }
 
 #[test]
+fn node_that_stores_nothing_is_not_valid() {
+    let mut options = Options::default();
+    options.transactions.models = vec![Model::from_name("read-committed").unwrap()];
+    for (workload, write, missed, seen) in [
+        ("txn-rw-register", "[[:w 1 1]]", "nil", "1"),
+        ("txn-list-append", "[[:append 1 1]]", "[]", "[1]"),
+    ] {
+        let workload = registry::build(workload, &options).unwrap();
+        let check = |reads: &[&str]| {
+            let mut history = edn(&format!("txn {write} -> ok {write}"));
+            for value in reads {
+                history += &edn(&format!("txn [[:r 1 nil]] -> ok [[:r 1 {value}]]"));
+            }
+            histories::check(&mut history.as_bytes(), &*workload).unwrap()
+        };
+
+        let verdict = check(&[missed; 5]);
+        assert_eq!(verdict.validity, Unknown);
+        assert_eq!(verdict.anomalies[0].kind, "no-operations");
+
+        let late = [missed, missed, missed, missed, missed, seen];
+        assert_eq!(check(&late).validity, Valid);
+    }
+}
+
+#[test]
 fn warns_if_no_read_returned_a_value() {
     let history = edn("txn [[:r 1 nil] [:w 1 1]] -> ok [[:r 1 nil] [:w 1 1]]");
     let warning = &verdict("txn-rw-register", &history).warnings[0].text;
