@@ -148,15 +148,15 @@ impl<'a> Group<'a> {
         };
 
         // In a large cluster, almost every node would have a clause of its own.
-        let by_count = self.nodes_by_loss_count();
-        if by_count.len() > MAX_NAMES {
-            let names: Vec<&str> = by_count.into_values().rev().flatten().collect();
+        let groups = self.nodes_by_losses();
+        if groups.len() > MAX_NAMES {
+            let names: Vec<&str> = groups.into_iter().flat_map(|(_, names)| names).collect();
             let names = list(&names, MAX_NAMES);
             return format!("{} {verb} one or more of {names}", self.describe_values());
         }
 
         let mut clauses = Vec::new();
-        for (count, names) in by_count.into_iter().rev() {
+        for (count, names) in groups {
             // Only the first clause has the noun.
             let subject = if !clauses.is_empty() {
                 count.to_string()
@@ -170,18 +170,30 @@ impl<'a> Group<'a> {
         clauses.join("; ")
     }
 
-    /// Returns the names of the nodes, grouped by the number of values that they lack.
-    fn nodes_by_loss_count(&self) -> BTreeMap<u64, Vec<&'a str>> {
-        let mut by_node: BTreeMap<usize, u64> = BTreeMap::new();
-        for loss in self.losses() {
-            *by_node.entry(loss.evidence.node).or_default() += 1;
+    /// Groups the nodes that lack the same values. Returns the number of those values and the names of
+    /// the nodes, with the largest number first.
+    fn nodes_by_losses(&self) -> Vec<(u64, Vec<&'a str>)> {
+        let mut cases_by_node: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+        for (index, case) in self.cases.iter().enumerate() {
+            for evidence in &case.nodes {
+                cases_by_node.entry(evidence.node).or_default().push(index);
+            }
         }
 
-        let mut by_count: BTreeMap<u64, Vec<&str>> = BTreeMap::new();
-        for (node, count) in by_node {
-            by_count.entry(count).or_default().push(self.name(node));
+        let mut nodes_by_cases: BTreeMap<Vec<usize>, Vec<usize>> = BTreeMap::new();
+        for (node, cases) in cases_by_node {
+            nodes_by_cases.entry(cases).or_default().push(node);
         }
-        by_count
+
+        let mut groups = Vec::from_iter(nodes_by_cases);
+        groups.sort_by_key(|(cases, nodes)| (Reverse(cases.len()), nodes[0]));
+        groups
+            .into_iter()
+            .map(|(cases, nodes)| {
+                let names = nodes.into_iter().map(|node| self.name(node)).collect();
+                (cases.len() as u64, names)
+            })
+            .collect()
     }
 
     /// Formats one value as `value 17`, and several as `29 values`.
