@@ -437,9 +437,9 @@ fn forgotten_commits(history: &History) -> Option<String> {
 
     (unanswered >= MIN_FORGOTTEN).then(|| {
         format!(
-            "list_committed_offsets never returned a committed offset, although {unanswered} \
-             requests named a key with an acknowledged commit; the clients read from the start \
-             instead"
+            "list_committed_offsets never returned an offset that a client had committed, although \
+             {unanswered} requests named a key with an acknowledged commit; the clients read from \
+             the start instead"
         )
     })
 }
