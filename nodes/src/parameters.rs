@@ -26,9 +26,9 @@ pub enum ConfigError {
     /// `hunt` is set without `limit`.
     #[error("`hunt` applies only to rejected calls: also set `limit`")]
     HuntWithoutLimit,
-    /// The size of a sample is given both as a number and as a probability.
-    #[error("`share` replaces `fanout`: set only one of them")]
-    FanoutWithShare,
+    /// The size of a sample is given in more than one way.
+    #[error("set only one of `fanout`, `share` and `probability`")]
+    SeveralSampleSizes,
     /// Any other conflict, with a message for the user.
     #[error("{0}")]
     Other(String),

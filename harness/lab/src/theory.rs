@@ -8,7 +8,7 @@
 /// The largest cluster for which probabilities are computed exactly.
 const MAX_EXACT_NODES: u32 = 1000;
 
-/// The number of halvings in the search for a share, which gives about nine decimal places.
+/// The number of halvings in the search for a probability, which gives about nine decimal places.
 const BISECTION_STEPS: u32 = 30;
 
 /// States of the Markov chain with at most this probability are skipped.
@@ -20,7 +20,7 @@ const NEGLIGIBLE: f64 = 1e-20;
 pub(crate) fn min_fanout(nodes: u32, target: f64, loss: f64) -> Option<u32> {
     let others = nodes - 1;
     let estimate = (1..others).find(|&fanout| {
-        p_reach_all_asymptotic(nodes, arriving_share(nodes, fanout, loss)) >= target
+        p_reach_all_asymptotic(nodes, arrival_probability(nodes, fanout, loss)) >= target
     });
 
     // The asymptotic estimate is off by at most one. Refine it with exact values.
@@ -34,12 +34,12 @@ pub(crate) fn min_fanout(nodes: u32, target: f64, loss: f64) -> Option<u32> {
 /// Returns the smallest per-peer forwarding probability that reaches all nodes with probability
 /// `target`, or `None` if it would exceed 1.
 #[must_use]
-pub(crate) fn min_share(nodes: u32, target: f64, loss: f64) -> Option<f64> {
+pub(crate) fn min_probability(nodes: u32, target: f64, loss: f64) -> Option<f64> {
     let mut low = 0.0;
     let mut high = 1.0;
     for _ in 0..BISECTION_STEPS {
         let middle = f64::midpoint(low, high);
-        if p_reach_all_by_share(nodes, middle) < target {
+        if p_reach_all_by_probability(nodes, middle) < target {
             low = middle;
         } else {
             high = middle;
@@ -47,18 +47,18 @@ pub(crate) fn min_share(nodes: u32, target: f64, loss: f64) -> Option<f64> {
     }
 
     // A lost message is equivalent to one that was not sent.
-    let share = high / (1.0 - loss);
-    (share <= 1.0).then_some(share)
+    let probability = high / (1.0 - loss);
+    (probability <= 1.0).then_some(probability)
 }
 
 /// Returns the probability that a given peer receives one of a node's `fanout` messages.
-fn arriving_share(nodes: u32, fanout: u32, loss: f64) -> f64 {
+fn arrival_probability(nodes: u32, fanout: u32, loss: f64) -> f64 {
     f64::from(fanout) / f64::from(nodes - 1) * (1.0 - loss)
 }
 
-fn p_reach_all_asymptotic(nodes: u32, share: f64) -> f64 {
+fn p_reach_all_asymptotic(nodes: u32, probability: f64) -> f64 {
     let others = f64::from(nodes - 1);
-    (-others * (1.0 - share).powf(others)).exp()
+    (-others * (1.0 - probability).powf(others)).exp()
 }
 
 /// A table of ln k!, for binomial coefficients that would overflow a float.
@@ -80,15 +80,15 @@ impl LnFactorials {
 }
 
 /// Returns the probability of reaching all nodes if each node forwards to each peer with
-/// probability `share`. This equals the probability that the random graph G(n, p) is connected
+/// the given `probability`. This equals the probability that the random graph G(n, p) is connected
 /// (Gilbert, Ann. Math. Statist. 30 (1959), p. 1141).
-fn p_reach_all_by_share(nodes: u32, share: f64) -> f64 {
+fn p_reach_all_by_probability(nodes: u32, probability: f64) -> f64 {
     if nodes > MAX_EXACT_NODES {
-        return p_reach_all_asymptotic(nodes, share);
+        return p_reach_all_asymptotic(nodes, probability);
     }
     let nodes = nodes as usize;
     let factorials = LnFactorials::up_to(nodes);
-    let ln_missed = (1.0 - share).ln();
+    let ln_missed = (1.0 - probability).ln();
 
     // The probability that the graph is connected, by number of nodes.
     let mut connected = vec![0.0, 1.0];
@@ -109,7 +109,7 @@ fn p_reach_all_by_share(nodes: u32, share: f64) -> f64 {
 /// at a time, which gives a Markov chain whose state is the number of infected nodes.
 fn p_reach_all_by_fanout(nodes: u32, fanout: u32, loss: f64) -> f64 {
     if nodes > MAX_EXACT_NODES {
-        return p_reach_all_asymptotic(nodes, arriving_share(nodes, fanout, loss));
+        return p_reach_all_asymptotic(nodes, arrival_probability(nodes, fanout, loss));
     }
     let nodes = nodes as usize;
     let transitions = transition_table(nodes, fanout as usize, loss);
@@ -210,14 +210,14 @@ mod tests {
         assert!((p_reach_all_by_fanout(5, 3, 0.0) - 63.0 / 64.0).abs() < 1e-12);
         // Three nodes are connected if at least two of their three links exist.
         let [p, q] = [0.3, 0.7_f64];
-        assert!((p_reach_all_by_share(3, p) - (p * p * p + 3.0 * p * p * q)).abs() < 1e-12);
+        assert!((p_reach_all_by_probability(3, p) - (p * p * p + 3.0 * p * p * q)).abs() < 1e-12);
         // With two nodes, the broadcast succeeds unless its only message is lost.
         assert!((p_reach_all_by_fanout(2, 1, 0.25) - 0.75).abs() < 1e-12);
     }
 
     #[test]
     fn thresholds_match_known_values() {
-        for (nodes, fanouts, shares) in [
+        for (nodes, fanouts, probabilities) in [
             (5, [4, 4], [0.7908, 0.8817]),
             (10, [5, 6], [0.5359, 0.6407]),
             (25, [7, 9], [0.2781, 0.3442]),
@@ -225,13 +225,16 @@ mod tests {
         ] {
             let found = [0.99, 0.999].map(|target| min_fanout(nodes, target, 0.0));
             assert_eq!(found, fanouts.map(Some), "{nodes} nodes");
-            for (target, share) in [0.99, 0.999].into_iter().zip(shares) {
-                let found = min_share(nodes, target, 0.0).expect("the target is reachable");
-                assert!((found - share).abs() < 0.000_05, "{nodes} nodes: {found}");
+            for (target, probability) in [0.99, 0.999].into_iter().zip(probabilities) {
+                let found = min_probability(nodes, target, 0.0).expect("the target is reachable");
+                assert!(
+                    (found - probability).abs() < 0.000_05,
+                    "{nodes} nodes: {found}"
+                );
             }
         }
         assert_eq!(min_fanout(10_000, 0.99, 0.0), Some(14));
         assert_eq!(min_fanout(3, 0.999, 0.5), None);
-        assert_eq!(min_share(3, 0.999, 0.5), None);
+        assert_eq!(min_probability(3, 0.999, 0.5), None);
     }
 }

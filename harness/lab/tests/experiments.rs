@@ -130,10 +130,10 @@ fn rumor_mongering_matches_demers() {
 fn sampling_fails_on_sparse_graphs() {
     let filter = |cell: &Cell| {
         let tree = cell.topology.to_string().contains("tree");
-        let share = if tree { "share=90%," } else { "share=63%," };
-        cell.nodes == 25 && cell.strategy.contains(share)
+        let setting = if tree { "probability=90%" } else { "=63%" };
+        cell.nodes == 25 && cell.strategy.contains(setting)
     };
-    assert_agrees("sparse", 20_000, filter, 4);
+    assert_agrees("sparse", 20_000, filter, 5);
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn one_message_per_node_covers_63_percent() {
 
 #[test]
 fn probabilistic_flooding_covers_most_of_grid() {
-    let filter = |cell: &Cell| cell.strategy.starts_with("gossip:share=70%,");
+    let filter = |cell: &Cell| cell.strategy.starts_with("gossip:probability=70%,");
     assert_agrees("coin", 1_000, filter, 1);
 }
 

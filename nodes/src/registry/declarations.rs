@@ -130,9 +130,10 @@ fn share_replaces_fanout_even_if_it_is_zero() {
 
     for spec in [
         "sample:share=50%,fanout=4",
-        "sample-rounds:fanout=2,share=1",
+        "sample:share=50%,probability=50%",
+        "sample-rounds:fanout=2,probability=1",
     ] {
         let error = Registry::new().resolve(spec).unwrap_err().to_string();
-        assert!(error.contains("`share` replaces `fanout`"), "{error}");
+        assert!(error.contains("set only one of `fanout`"), "{error}");
     }
 }

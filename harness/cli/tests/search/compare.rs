@@ -266,7 +266,7 @@ fn script_agrees_with_the_strategy_that_it_imitates_in_simulation() {
     let script = include_str!("../nodes/share.py");
     std::fs::write(directory.path().join("share.py"), script).unwrap();
 
-    let line = "--contender 'python3 share.py 0.63' --builtin sample:share=0.63,among=neighbors,back=no \
+    let line = "--contender 'python3 share.py 0.63' --builtin sample:probability=0.63,among=neighbors \
                 --sim --node-count 4 --time-limit 6 --stress-count 3 --seed 1 --no-report --json";
     let json: Value = serde_json::from_slice(&compare(directory.path(), line).stdout).unwrap();
     let [first, second] = [0, 1].map(|row| json["nodes"][row]["reached_all"].as_f64().unwrap());

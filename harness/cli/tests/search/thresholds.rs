@@ -67,12 +67,13 @@ fn searches_with_other_conditions_keep_their_reports() {
 #[test]
 fn sampling_follows_the_named_topology() {
     let directory = tempfile::tempdir().unwrap();
-    let flags = "--builtin sample --vary share --target 0.5 --n 5 --resolution 0.1 --topology line";
+    let flags =
+        "--builtin sample --vary probability --target 0.5 --n 5 --resolution 0.1 --topology line";
     let output = threshold(directory.path(), &Vec::from_iter(flags.split(' ')));
 
     // All four links must be used, and 0.8⁴ < 0.5 < 0.9⁴. On a complete graph, 0.5 is enough.
     let out = text(&output.stdout);
-    let expected = "On a line of 5 nodes, a node must forward to 90% of its neighbors for 50%";
+    let expected = "On a line of 5 nodes, a node must forward to each of its neighbors with a probability of 90%";
     assert!(
         out.starts_with(expected) && !out.contains("theory"),
         "{out}"

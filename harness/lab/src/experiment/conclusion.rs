@@ -161,7 +161,7 @@ pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<Strin
         .collect()
 }
 
-/// States a threshold, as in `On a grid of 25 nodes, a node must forward to 96% of its neighbors
+/// States a threshold, as in `On a grid of 25 nodes, a node must forward to 3 of its neighbors
 /// for 99% of the values to reach all nodes.`
 fn sentence(search: &Search, threshold: &Threshold) -> String {
     let cell = search.candidate_cell(0);
@@ -213,13 +213,19 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
     } else {
         "the other nodes"
     };
-    // The same parameter means something else to other strategies: the `share` of `gossip` is the
-    // probability of forwarding at all.
+    // The same parameter means something else to other strategies: the `probability` of `gossip` is
+    // that of forwarding at all.
     let name = parsed.entry.name;
     match (name, parameter.as_str()) {
-        ("sample", "fanout" | "share") => {
+        ("sample", "fanout") => {
             format!("{setting}, a node must forward to {value} of {peers} {goal}.")
         }
+        ("sample", "share") => {
+            format!("{setting}, a node must forward to {value} of {peers}, rounded up, {goal}.")
+        }
+        ("sample", "probability") => format!(
+            "{setting}, a node must forward to each of {peers} with a probability of {value} {goal}."
+        ),
         _ => format!("{setting}, `{name}` needs a {parameter} of {value} {goal}."),
     }
 }

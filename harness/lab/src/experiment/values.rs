@@ -62,7 +62,9 @@ impl<'a> CellParser<'a> {
         };
 
         let mut strategy = self.strategy()?;
-        if self.get("topology").is_some() {
+        let topology = self.topology(nodes)?;
+        // The complete graph is the default, so naming it must not change the strategy.
+        if !matches!(topology, CellTopology::Shape(Shape::Total)) {
             strategy = self.loader.registry().for_named_topology(&strategy);
         }
 
@@ -71,7 +73,7 @@ impl<'a> CellParser<'a> {
             strategy,
             registry: self.loader.registry().clone(),
             nodes,
-            topology: self.topology(nodes)?,
+            topology,
             latency,
             clocks: self.choice("clocks", ClockMode::Unsynchronized, ClockMode::Synchronized)?,
             loss: self.fraction("loss")?,

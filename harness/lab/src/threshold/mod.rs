@@ -234,15 +234,19 @@ impl Search {
     pub fn theory(&self) -> Option<f64> {
         let cell = self.candidate_cell(0);
         let parsed = cell.parsed_strategy();
-        let is_complete_graph = matches!(cell.topology, CellTopology::Shape(Shape::Total))
-            || parsed.follows_topology() == Some(false);
+        let is_among_others = parsed.follows_topology() == Some(false);
+        let is_complete_graph =
+            is_among_others || matches!(cell.topology, CellTopology::Shape(Shape::Total));
         let may_end_early =
             cell.idle.is_some() || cell.written.iter().any(|(key, _)| key == "horizon");
 
         let ParsedSpec { entry, settings } = parsed;
         let is_plain_sampling = entry.name == "sample"
             && is_complete_graph
-            && settings.choice("back") == "yes"
+            && matches!(
+                (settings.choice("back"), is_among_others),
+                ("yes", _) | ("auto", true)
+            )
             && cell.faults.is_none()
             && cell.immune == 0.0
             && cell.immune_hubs == 0.0
@@ -253,7 +257,7 @@ impl Search {
 
         match self.parameter.as_str() {
             "fanout" => theory::min_fanout(cell.nodes, self.target, cell.loss).map(f64::from),
-            "share" => theory::min_share(cell.nodes, self.target, cell.loss),
+            "probability" => theory::min_probability(cell.nodes, self.target, cell.loss),
             _ => None,
         }
     }

@@ -7,11 +7,11 @@ use swelkie_workloads::topology::Shape;
 
 use super::unused_option;
 
-/// Returns the built-in node to run. It follows the topology if the user has named one and the node
-/// leaves that choice open.
+/// Returns the built-in node to run. It follows the topology if the user has named a sparse one and
+/// the node leaves that choice open.
 pub(super) fn resolve_node(spec: &RunSpec, registry: &Registry) -> Option<String> {
     let node = spec.builtin.as_ref()?;
-    if spec.is_set(Key::Topology) && spec.topology().is_some() {
+    if spec.is_set(Key::Topology) && has_sparse_topology(spec) {
         Some(registry.for_named_topology(node))
     } else {
         Some(node.clone())
@@ -98,6 +98,8 @@ mod tests {
         assert_eq!(planned_node(&spec), "sample:share=63%,among=neighbors");
         assert_eq!(warning_texts(&spec), [""; 0]);
         assert!(!ignores_topology(&spec, &Registry::new()));
+
+        assert_eq!(planned_node(&on(Shape::Total, "sample")), "sample");
 
         spec.topology = None;
         assert_eq!(planned_node(&spec), "sample:share=63%");

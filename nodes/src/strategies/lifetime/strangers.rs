@@ -7,22 +7,23 @@
 //!        n3          n7            n1 ◄─ wanted rumors ──────────── n9
 //! ```
 //!
-//! A node forwards each new rumor to its neighbors and, with probability `leap`, to a *stranger*: a
-//! node outside its neighborhood. A few such shortcuts turn any overlay into a small-world network.
+//! A node forwards each new rumor to its neighbors and, with the given `probability`, to a
+//! *stranger*: a node outside its neighborhood. A few such shortcuts turn any overlay into a
+//! small-world network.
 //!
 //! Once per `interval`, a node also runs push-pull anti-entropy with a random member, which is
 //! usually a stranger unless the cluster is small. This repairs lost messages and bridges a
 //! disconnected overlay.
 //!
 //! # Parameters
-//! - `leap` (10%): the probability of also forwarding to a stranger.
+//! - `probability` (10%): the chance of also forwarding to a stranger.
 //! - `interval` (200ms): the time between anti-entropy rounds, or `never`.
 //!
 //! # Cost
-//! One flood per rumor, plus `leap` messages per node and rumor. While the sets are equal, each
-//! node sends one small message per interval, indefinitely. Otherwise a round takes up to three
-//! more messages. One of them has 8 bytes per known rumor, so the strategy suits sets of thousands
-//! of rumors, not millions.
+//! One flood per rumor, plus `probability` messages per node and rumor. While the sets are equal,
+//! each node sends one small message per interval, indefinitely. Otherwise a round takes up to
+//! three more messages. One of them has 8 bytes per known rumor, so the strategy suits sets of
+//! thousands of rumors, not millions.
 //!
 //! # Fault tolerance
 //! Tolerates message loss, partitions, a disconnected overlay and kills. A rumor is stored before
@@ -53,7 +54,7 @@ pub(crate) struct Strangers {
 /// The parameters of [`Strangers`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Config {
-    leap: f64,
+    probability: f64,
     interval: Option<Duration>,
 }
 
@@ -99,7 +100,7 @@ impl Strategy for Strangers {
         summary: "durable flooding with random shortcuts to non-neighbors, plus anti-entropy",
         parameters: &[
             Parameter {
-                name: "leap",
+                name: "probability",
                 kind: Kind::Fraction,
                 default: "10%",
                 summary: "probability of also forwarding a new value to a non-neighbor",
@@ -123,7 +124,7 @@ impl Strategy for Strangers {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            leap: settings.fraction("leap"),
+            probability: settings.fraction("probability"),
             interval: settings.period("interval"),
         })
     }
@@ -175,7 +176,7 @@ impl Strangers {
     }
 
     /// Adds new rumors to the digest, and forwards them to the neighbors and, with probability
-    /// `leap`, to a stranger.
+    /// `probability`, to a stranger.
     fn spread(&mut self, rumors: Vec<Rumor>, from: Option<Peer>, cx: &mut Context<Self>) {
         if rumors.is_empty() {
             return;
@@ -184,8 +185,8 @@ impl Strangers {
             self.digest = self.digest.wrapping_add(cx.key(rumor));
         }
 
-        let leap = cx.config().leap;
-        let stranger = if cx.rng().random_bool(leap) {
+        let probability = cx.config().probability;
+        let stranger = if cx.rng().random_bool(probability) {
             pick_stranger(cx)
         } else {
             None
@@ -256,7 +257,7 @@ mod tests {
 
     #[test]
     fn reconciles_only_when_digests_differ() {
-        let mut probe = Probe::<Strangers>::new("strangers:leap=0", 9);
+        let mut probe = Probe::<Strangers>::new("strangers:probability=0", 9);
         probe.neighbors = vec![Peer(2)];
         probe.broadcast(1);
         probe.broadcast(2);
@@ -293,7 +294,7 @@ mod tests {
 
     #[test]
     fn shortcut_targets_a_non_neighbor() {
-        let mut probe = Probe::<Strangers>::new("strangers:leap=100%", 5);
+        let mut probe = Probe::<Strangers>::new("strangers:probability=100%", 5);
         probe.neighbors = vec![Peer(2), Peer(4)];
         for rumor in 0..50 {
             let dests = &probe.broadcast(rumor)[0].0;
@@ -314,8 +315,8 @@ mod tests {
     }
 
     /// Returns the mean number of hops in which a rumor reaches a whole ring of 400 nodes.
-    fn hops_around_ring(leap: &str) -> f64 {
-        let spec = format!("strangers:interval=never,leap={leap}");
+    fn hops_around_ring(probability: &str) -> f64 {
+        let spec = format!("strangers:interval=never,probability={probability}");
         let mut hops = Vec::new();
         for seed in 0..50 {
             let mut cluster =
@@ -339,7 +340,10 @@ mod tests {
 
     #[test]
     fn only_strangers_bridge_a_disconnected_overlay() {
-        for (spec, reached) in [("strangers", 60), ("strangers:interval=never,leap=0", 30)] {
+        for (spec, reached) in [
+            ("strangers", 60),
+            ("strangers:interval=never,probability=0", 30),
+        ] {
             let mut topology = ring(30);
             for neighbors in ring(30) {
                 topology.push(neighbors.iter().map(|peer| Peer(peer.0 + 30)).collect());

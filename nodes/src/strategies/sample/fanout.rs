@@ -1,14 +1,17 @@
 //! Infect-and-die gossip: each node forwards a new rumor once, to a random sample of peers.
 //!
-//! When a node first receives a rumor, it forwards the rumor to `fanout` distinct random peers, or
-//! to each peer with probability `share`. It never sends the rumor again.
+//! When a node first receives a rumor, it forwards the rumor to a random sample of its peers. It
+//! never sends the rumor again.
 //!
 //! # Parameters
 //! - `fanout` (4): the number of peers to forward to.
-//! - `share`: if set, forward to each peer with this probability instead.
+//! - `share`: if set, forward to this share of the peers instead, rounded up. If the sample
+//!   excludes the sender, it is a share of the remaining peers.
+//! - `probability`: if set, forward to each peer with this probability instead.
 //! - `among`: sample from all `others`, or from the topology's `neighbors`. The default is
 //!   `neighbors` if the user names a topology.
-//! - `back` (`yes`): with `no`, the sample excludes the rumor's sender.
+//! - `back` (`auto`): with `no`, the sample excludes the rumor's sender. `auto` means `no` among
+//!   `neighbors`, as in flooding, and `yes` among `others`, as in the literature.
 //!
 //! # Cost
 //! `fanout` messages per node reached. The number of hops grows as log n.
@@ -23,7 +26,7 @@
 
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategies::flood::once::Push;
-use crate::strategy::{Among, Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo};
+use crate::strategy::{Among, Context, Neighbors, NoRecord, Peer, Rumor, Strategy, StrategyInfo};
 
 /// The `sample` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,19 +46,53 @@ pub(crate) struct Config {
 pub(super) enum SampleSize {
     /// A fixed number of peers.
     Fixed(u32),
+    /// This fraction of the peers, rounded up.
+    Share(f64),
     /// Each peer, independently with this probability.
     Bernoulli(f64),
 }
 
 impl SampleSize {
-    /// Reads the `fanout` and `share` parameters of a node spec, which may set only one of them.
+    /// Reads the `fanout`, `share` and `probability` parameters of a node spec, which may set only
+    /// one of them.
     pub(super) fn from_settings(settings: &Settings) -> Result<SampleSize, ConfigError> {
-        match (settings.is_given("fanout"), settings.is_given("share")) {
-            (true, true) => Err(ConfigError::FanoutWithShare),
-            (false, true) => Ok(SampleSize::Bernoulli(settings.fraction("share"))),
-            (_, false) => Ok(SampleSize::Fixed(settings.number_u32("fanout"))),
+        match ["fanout", "share", "probability"].map(|name| settings.is_given(name)) {
+            [_, false, false] => Ok(SampleSize::Fixed(settings.number_u32("fanout"))),
+            [false, true, false] => Ok(SampleSize::Share(settings.fraction("share"))),
+            [false, false, true] => Ok(SampleSize::Bernoulli(settings.fraction("probability"))),
+            _ => Err(ConfigError::SeveralSampleSizes),
         }
     }
+
+    /// Sends `message` to a sample of this size from the peers in `among` other than `except`.
+    #[inline]
+    pub(super) fn send<S: Strategy>(
+        self,
+        among: Neighbors,
+        except: Option<Peer>,
+        message: S::Message,
+        cx: &mut Context<S>,
+    ) {
+        match self {
+            SampleSize::Fixed(count) => cx.send_to_sample(among, count, except, message),
+            SampleSize::Share(share) => {
+                let has_exception = except.is_some_and(|peer| among.contains(peer));
+                let count = share_of(among.len() - u32::from(has_exception), share);
+                cx.send_to_sample(among, count, except, message);
+            }
+            SampleSize::Bernoulli(probability) => {
+                cx.send_with_probability(among, probability, except, message);
+            }
+        }
+    }
+}
+
+/// Returns `share` of `peers`, rounded up.
+pub(super) fn share_of(peers: u32, share: f64) -> u32 {
+    // Decimal fractions are inexact in binary: 0.28 × 25 is slightly more than 7.
+    const TOLERANCE: f64 = 1e-12;
+
+    (share * f64::from(peers) * (1.0 - TOLERANCE)).ceil() as u32
 }
 
 impl Sample {
@@ -64,13 +101,7 @@ impl Sample {
         let config = cx.config();
         let among = config.among.peers(cx);
         let except = if config.include_sender { None } else { from };
-
-        match config.size {
-            SampleSize::Fixed(count) => cx.send_to_sample(among, count, except, Push { rumor }),
-            SampleSize::Bernoulli(probability) => {
-                cx.send_with_probability(among, probability, except, Push { rumor });
-            }
-        }
+        config.size.send(among, except, Push { rumor }, cx);
     }
 }
 
@@ -88,14 +119,20 @@ impl Strategy for Sample {
                 name: "share",
                 kind: Kind::Fraction,
                 default: "0",
+                summary: "if set, forward to this share of the peers instead, rounded up",
+            },
+            Parameter {
+                name: "probability",
+                kind: Kind::Fraction,
+                default: "0",
                 summary: "if set, forward to each peer with this probability instead",
             },
             Among::PARAMETER,
             Parameter {
                 name: "back",
-                kind: Kind::Choice(&["yes", "no"]),
-                default: "yes",
-                summary: "whether the sample may include the sender",
+                kind: Kind::Choice(&["auto", "yes", "no"]),
+                default: "auto",
+                summary: "whether the sample may include the sender; auto: only among others",
             },
         ],
         topology: TopologyUse::WhenNamed,
@@ -107,10 +144,16 @@ impl Strategy for Sample {
     type Record = NoRecord;
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
+        let among = Among::from_settings(settings);
+        let include_sender = match settings.choice("back") {
+            "auto" => among == Among::Others,
+            back => back == "yes",
+        };
+
         Ok(Config {
             size: SampleSize::from_settings(settings)?,
-            among: Among::from_settings(settings),
-            include_sender: settings.choice("back") == "yes",
+            among,
+            include_sender,
         })
     }
 
@@ -173,17 +216,50 @@ mod tests {
     }
 
     #[test]
-    fn can_exclude_sender_and_non_neighbors() {
-        let spec = "sample:share=100%,among=neighbors,back=no";
-        let mut probe = Probe::<Sample>::new(spec, 25);
-        probe.neighbors = vec![Peer(4), Peer(8), Peer(2)];
-        let sent = probe.receive(8, Push { rumor: Rumor(1) });
-        assert_eq!(sent, [(vec![4, 2], "Push { rumor: Rumor(1) }".to_owned())]);
+    fn sender_is_skipped_by_default_only_among_neighbors() {
+        for (parameters, expected) in [
+            ("among=neighbors", &[4, 2][..]),
+            ("among=neighbors,back=yes", &[4, 3, 2]),
+            ("among=others", &[1, 2, 3, 4]),
+            ("among=others,back=no", &[1, 2, 4]),
+        ] {
+            let mut probe = Probe::<Sample>::new(&format!("sample:share=100%,{parameters}"), 5);
+            probe.neighbors = vec![Peer(4), Peer(3), Peer(2)];
+            let sent = probe.receive(3, Push { rumor: Rumor(1) });
+            assert_eq!(sent[0].0, expected, "{parameters}");
+        }
+    }
+
+    #[test]
+    fn share_is_rounded_up_without_float_error() {
+        for percent in 0..=100 {
+            for peers in 0..=200 {
+                let count = share_of(peers, f64::from(percent) / 100.0);
+                assert_eq!(
+                    count,
+                    (percent * peers).div_ceil(100),
+                    "{percent}% of {peers}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn share_is_of_the_neighbors_other_than_the_sender() {
+        let mut probe = Probe::<Sample>::new("sample:share=63%,among=neighbors", 25);
+        probe.neighbors = vec![Peer(1), Peer(2), Peer(3), Peer(4)];
+        assert_eq!(probe.broadcast(0)[0].0.len(), 3);
+
+        // Node 9 is not a neighbor, so all four remain.
+        for (from, count) in [(2, 2), (9, 3)] {
+            let sent = probe.receive(from, Push { rumor: Rumor(from) });
+            assert_eq!(sent[0].0.len(), count, "from {from}");
+        }
     }
 
     /// Returns the fraction of broadcasts from node 0 that reach all nodes.
     fn all_reached(probability: f64, topology: &[Vec<Peer>]) -> Mean {
-        let spec = format!("sample:share={probability},among=neighbors,back=no");
+        let spec = format!("sample:probability={probability},among=neighbors");
         let size = topology.len() as u32;
         let reached: Vec<f64> = (0..2000)
             .map(|seed| {

@@ -1,18 +1,18 @@
 //! Probabilistic flooding: each node forwards a new rumor with a fixed probability.
 //!
 //! When a node first receives a rumor, it forwards the rumor to all neighbors except the sender
-//! with probability `share`, and otherwise to none. Nodes fewer than `sure` hops from the origin
-//! always forward, so that the rumor does not die out immediately. Messages carry a hop count that
-//! saturates at `sure`.
+//! with the given `probability`, and otherwise to none. Nodes fewer than `sure` hops from the
+//! origin always forward, so that the rumor does not die out immediately. Messages carry a hop
+//! count that saturates at `sure`.
 //!
 //! # Parameters
-//! - `share` (70%): the forwarding probability, p in the paper.
+//! - `probability` (70%): p in the paper.
 //! - `sure` (1): the number of hops with certain forwarding, k in the paper. The origin is hop 0,
 //!   so with 1 only the origin always forwards.
 //!
 //! # Cost
-//! The cost of `flood`, multiplied by `share`. The outcome is bimodal: a rumor reaches almost all
-//! nodes or almost none. In most networks, a probability of 0.6 to 0.8 reaches almost all.
+//! The cost of `flood`, multiplied by `probability`. The outcome is bimodal: a rumor reaches almost
+//! all nodes or almost none. In most networks, a probability of 0.6 to 0.8 reaches almost all.
 //!
 //! # Fault tolerance
 //! Tolerates only delay, and has no guarantees. A node misses a rumor if none of its neighbors
@@ -61,7 +61,7 @@ impl Strategy for Gossip {
         summary: "forwards each new value to all neighbors with a fixed probability",
         parameters: &[
             Parameter {
-                name: "share",
+                name: "probability",
                 kind: Kind::Fraction,
                 default: "70%",
                 summary: "probability that a node forwards a value",
@@ -83,7 +83,7 @@ impl Strategy for Gossip {
 
     fn configure(settings: &Settings) -> Result<Config, ConfigError> {
         Ok(Config {
-            probability: settings.fraction("share"),
+            probability: settings.fraction("probability"),
             certain_hops: settings.number_u32("sure"),
         })
     }
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn always_forwards_only_near_the_origin() {
-        let mut probe = Probe::<Gossip>::new("gossip:share=40%,sure=2", 9);
+        let mut probe = Probe::<Gossip>::new("gossip:probability=40%,sure=2", 9);
         probe.neighbors = vec![Peer(2), Peer(3)];
         let expected = |to: &[u32], rumor: u32, hops: u32| {
             let text = format!("Message {{ rumor: Rumor({rumor}), hops: {hops} }}");
@@ -160,7 +160,7 @@ mod tests {
         let reached: Vec<f64> = (0..4000)
             .map(|seed| {
                 let mut cluster = StrategyCluster::<Gossip>::with_topology(
-                    "gossip:share=.9",
+                    "gossip:probability=.9",
                     10,
                     line.clone(),
                     Seed(seed),

@@ -11,7 +11,8 @@
 //!
 //! # Parameters
 //! - `fanout` (4): the number of peers per round.
-//! - `share`: if set, select each peer with this probability instead.
+//! - `share`: if set, select this share of the peers instead, rounded up.
+//! - `probability`: if set, select each peer with this probability instead.
 //! - `subset` (1): the probability that a selected peer receives a given rumor.
 //! - `interval` (100ms): the length of a round.
 //! - `among`: sample from all `others`, or from the topology's `neighbors`. The default is
@@ -35,7 +36,7 @@ use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Rng;
 
-use super::fanout::SampleSize;
+use super::fanout::{SampleSize, share_of};
 use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 use crate::strategy::{
     Among, Context, NoRecord, Peer, Rumor, Strategy, StrategyInfo, Tag, Wire, wire,
@@ -85,6 +86,12 @@ impl Strategy for SampleRounds {
             },
             Parameter {
                 name: "share",
+                kind: Kind::Fraction,
+                default: "0",
+                summary: "if set, send to this share of the peers instead, rounded up",
+            },
+            Parameter {
+                name: "probability",
                 kind: Kind::Fraction,
                 default: "0",
                 summary: "if set, send to each peer with this probability instead",
@@ -158,13 +165,7 @@ impl SampleRounds {
 /// Sends all of `rumors` to a sample of the peers.
 fn send_all(rumors: Vec<Rumor>, cx: &mut Context<SampleRounds>) {
     let among = cx.config().among.peers(cx);
-    let batch = Batch { rumors };
-    match cx.config().size {
-        SampleSize::Fixed(count) => cx.send_to_sample(among, count, None, batch),
-        SampleSize::Bernoulli(probability) => {
-            cx.send_with_probability(among, probability, None, batch);
-        }
-    }
+    cx.config().size.send(among, None, Batch { rumors }, cx);
 }
 
 /// Sends an independent random subset of `rumors` to each peer of a sample.
@@ -173,6 +174,7 @@ fn send_subsets(rumors: &[Rumor], cx: &mut Context<SampleRounds>) {
     let among = config.among.peers(cx);
     let peers = match config.size {
         SampleSize::Fixed(count) => cx.pick_many(among, count),
+        SampleSize::Share(share) => cx.pick_many(among, share_of(among.len(), share)),
         SampleSize::Bernoulli(probability) => random_subset(among.iter(), probability, cx.rng()),
     };
 
@@ -254,7 +256,7 @@ mod tests {
             ("sample-rounds:fanout=7", 0.994),
             // Every peer is selected, and receives each rumor with this probability.
             ("sample-rounds:fanout=24,subset=.278", 0.99),
-            ("sample-rounds:share=.278", 0.99),
+            ("sample-rounds:probability=.278", 0.99),
         ] {
             let reached: Vec<f64> = (0..test_size(500, 2000))
                 .map(|seed| {

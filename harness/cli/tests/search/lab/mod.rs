@@ -532,7 +532,9 @@ fn full_flag_can_have_its_own_trials() {
 #[test]
 fn interval_of_a_fraction_stays_within_zero_and_one() {
     let directory = tempfile::tempdir().expect("a directory");
-    let experiment = "trials = 20\ndefaults = { strategy = 'sample:share=0.63', nodes = 5 }";
+    // Only a cell in which very few trials miss a node has an interval that needs clamping.
+    let experiment = "trials = 20\n[defaults]\nstrategy = 'sample:probability={p}'\nnodes = 5\n\
+        vary = { p = ['55%', '60%', '63%', '66%', '70%', '75%'] }";
     fs::write(directory.path().join("five.toml"), experiment).expect("a file");
     lab_ok(directory.path(), &["five.toml"]);
     let page = fs::read_to_string(directory.path().join("store/lab/five/report.html")).unwrap();

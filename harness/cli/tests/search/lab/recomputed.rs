@@ -116,12 +116,12 @@ fn random_strategies_match_exact_expectation() {
         (
             "link_probability",
             json!({"nodes": 5, "probability": 0.63}),
-            "strategy = \"sample:share=0.63\"\nnodes = 5",
+            "strategy = \"sample:probability=0.63\"\nnodes = 5",
         ),
         (
             "node_probability",
             json!({"links": grid, "probability": 0.7}),
-            "strategy = \"gossip:share=0.7\"\nnodes = 9\ntopology = \"grid\"",
+            "strategy = \"gossip:probability=0.7\"\nnodes = 9\ntopology = \"grid\"",
         ),
         (
             "rounds",

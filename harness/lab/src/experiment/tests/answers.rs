@@ -63,7 +63,7 @@ fn row_says_that_its_strategy_ignored_the_topology() {
 
 #[test]
 fn conclusion_and_notes_state_what_the_rows_leave_out() {
-    let results = run("nodes = 5\ntopology = 'line'\nstrategy = ['hub', 'sample:fanout=2']");
+    let results = run("nodes = 5\ntopology = 'line'\nstrategy = ['hub', 'sample:back=yes']");
     let sentence = conclusion::of_cells(&results).unwrap();
     assert!(
         sentence.starts_with("`hub` (which ignores the topology) sent"),
@@ -193,12 +193,12 @@ fn threshold_is_a_sentence_about_the_conditions_that_had_an_effect() {
             "strategy = 'sample:fanout={fanout},among=others', topology = 'line'",
         ),
         search(
-            "share",
-            "strategy = 'sample:share={share},back=no', topology = 'star'",
+            "probability",
+            "strategy = 'sample:probability={probability}', topology = 'star'",
         ),
         search(
-            "share",
-            "strategy = 'gossip:share={share}', topology = 'line'",
+            "probability",
+            "strategy = 'gossip:probability={probability}', topology = 'line'",
         ),
     ]
     .map(|(experiment, found)| conclusion::of_thresholds(&experiment.searches, &found).join(" "));
@@ -207,10 +207,17 @@ fn threshold_is_a_sentence_about_the_conditions_that_had_an_effect() {
 
 #[test]
 fn page_of_a_threshold_opens_with_its_curve() {
-    let (experiment, found) = search("share", "strategy = 'sample:share={share}'");
+    let (experiment, found) = search(
+        "probability",
+        "strategy = 'sample:probability={probability}'",
+    );
     let page = html::render(&experiment, &[], &found).into_string();
     let (first_figure, _) = page.split_once("</figure>").unwrap();
-    for text in ["share (%)", "reached all (%)", "target 90%: smallest share"] {
+    for text in [
+        "probability (%)",
+        "reached all (%)",
+        "target 90%: smallest probability",
+    ] {
         assert!(first_figure.contains(text), "{text}");
     }
     assert!(first_figure.matches("<circle").count() > 12);

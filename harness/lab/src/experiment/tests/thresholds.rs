@@ -51,7 +51,7 @@ fn fanout_thresholds_match_theory() {
 
 #[test]
 fn fraction_range_contains_theory() {
-    let search = search("share", 5, "0.9", "trials = 5_000");
+    let search = search("probability", 5, "0.9", "trials = 5_000");
     let theory = search.theory().expect("theory applies");
     let threshold = threshold(&search);
     let [low, high] = threshold
@@ -89,6 +89,7 @@ fn theory_applies_only_to_plain_sampling() {
     assert!(has_theory("sample:among=others,fanout={fanout}", grid));
     assert!(has_theory("sample:fanout={fanout}", ", topology = 'total'"));
     assert!(!has_theory("sample:fanout={fanout}", ", horizon = '2ms'"));
+    assert!(!has_theory("sample:among=neighbors,fanout={fanout}", ""));
     assert!(!has_theory("sample:back=no,fanout={fanout}", ""));
     assert!(!has_theory("sample:fanout={fanout}", ", broadcasts = 2"));
     assert!(!has_theory("sample-rounds:fanout={fanout}", ""));
