@@ -331,10 +331,6 @@ impl Cell {
 
     /// Returns the name and the formatted value of each condition.
     fn format_conditions(&self, strategy: &str) -> Vec<(&'static str, String)> {
-        let origin = match self.origin {
-            Origin::Node(node) => format!("n{}", node.0),
-            Origin::Random => "random".to_owned(),
-        };
         let uplink = self
             .uplink
             .map_or(UNLIMITED.to_owned(), |rate| rate.to_string());
@@ -354,7 +350,7 @@ impl Cell {
             ("uplink", uplink),
             ("payload", self.payload.to_string()),
             ("faults", faults.to_owned()),
-            ("origin", origin),
+            ("origin", self.origin.to_string()),
             ("broadcasts", self.broadcasts.to_string()),
             ("every-ms", format_millis(self.every)),
             ("start-ms", format_millis(self.start)),

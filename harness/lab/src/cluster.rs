@@ -136,9 +136,17 @@ impl Simulation {
         self.notify_all(transport, MemberInput::Neighbors);
 
         let end_reason = self.run_to_end(transport);
+        // A trial can end in the middle of a multicast, which has then left the transport's queue.
+        let traffic = &self.members.counters.trial.traffic;
+        let is_in_flight = traffic.sent > traffic.received + traffic.dropped;
+        // A fault that is still to come does not count, because the nodes have nothing left to do.
+        let is_cut_off = (self.members.counters.finished && is_in_flight)
+            || transport.next_due() != Time::MAX
+            || self.members.timers.next_due().is_some()
+            || self.next_broadcast < self.broadcasts.len();
         self.members
             .counters
-            .finish(self.members.shared.now, end_reason);
+            .finish(self.members.shared.now, end_reason, is_cut_off);
         &self.members.counters.trial
     }
 
@@ -176,7 +184,7 @@ impl Simulation {
                 return EndReason::Horizon;
             }
             if self.is_idle_at(next) {
-                return EndReason::Quiescent;
+                return EndReason::Idle;
             }
 
             // The order of these branches is the order of simultaneous events.

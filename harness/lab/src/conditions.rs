@@ -1,5 +1,6 @@
 //! The setup of a trial apart from the strategy: cluster, network and broadcasts.
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -165,6 +166,15 @@ pub enum Origin {
     Node(Peer),
     /// A node of the audience, chosen at random in each trial.
     Random,
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            Origin::Node(node) => write!(f, "n{}", node.0),
+            Origin::Random => f.write_str("random"),
+        }
+    }
 }
 
 impl Default for Origin {

@@ -82,6 +82,7 @@ impl Counters {
                 peak_load: 0,
                 met_fault: false,
                 end_reason: EndReason::Quiescent,
+                is_cut_off: false,
                 end_time: Time::ZERO,
             },
             finished: false,
@@ -330,8 +331,9 @@ impl Counters {
     }
 
     /// Stores the final measurements in `trial`.
-    pub(crate) fn finish(&mut self, now: Time, end: EndReason) {
+    pub(crate) fn finish(&mut self, now: Time, end: EndReason, is_cut_off: bool) {
         self.trial.end_reason = end;
+        self.trial.is_cut_off = is_cut_off;
         self.trial.end_time = now;
         for (reach, progress) in self.trial.rumors.iter_mut().zip(&self.rumors) {
             reach.reached = progress.reached;

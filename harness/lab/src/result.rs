@@ -16,7 +16,7 @@ use super::interval::Confidence;
 use super::measure::{Measurements, Metric, Scale};
 
 /// The version of the result format and of the simulation. Older results are not reused.
-pub const VERSION: u32 = 8;
+pub const VERSION: u32 = 9;
 
 /// The result of running a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -117,6 +117,22 @@ impl CellResult {
         self.measurements.estimate(metric, self.scale, confidence)
     }
 
+    /// Returns `true` if `metric` counts messages, and some trials ended before its total was known.
+    pub(crate) fn is_lower_bound(&self, metric: Metric) -> bool {
+        let Measurements {
+            cut_off, storms, ..
+        } = self.measurements;
+        let while_spreading = cut_off.reached_all + cut_off.horizon + storms;
+        match metric {
+            Metric::MessagesPerNode | Metric::MessagesPerBroadcast | Metric::BytesPerBroadcast => {
+                while_spreading + cut_off.idle > 0
+            }
+            // An idle cluster has stopped sending rumors.
+            Metric::RumorMessagesPerNode | Metric::CopiesPerNode => while_spreading > 0,
+            _ => false,
+        }
+    }
+
     /// Compares each expected value with the 99.9% interval of its metric.
     #[must_use]
     pub fn comparisons(&self) -> Vec<Comparison> {
@@ -128,8 +144,11 @@ impl CellResult {
 
     fn compare(&self, metric: Metric, expected: &ExpectedValue) -> Comparison {
         let estimate = self.estimate(metric, Confidence::P999);
-        let agreement = match &estimate {
-            Some(estimate) => expected.check(estimate),
+        let observed = self
+            .measurements
+            .observed(metric, self.scale, Confidence::P999);
+        let agreement = match observed.zip(estimate) {
+            Some((observed, estimate)) => expected.check_allowing_for_unseen(&observed, &estimate),
             None => Agreement::Inconclusive("no trial measured this metric".to_owned()),
         };
         Comparison {

@@ -68,6 +68,8 @@ pub struct Trial {
     pub met_fault: bool,
     /// The reason why the trial ended.
     pub end_reason: EndReason,
+    /// `true` if messages, timers or broadcasts were still pending at the end.
+    pub is_cut_off: bool,
     /// The time of the last event.
     pub end_time: Time,
 }
@@ -75,8 +77,10 @@ pub struct Trial {
 /// The reason why a trial ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EndReason {
-    /// No messages or timers were pending, or the idle timeout expired.
+    /// No messages or timers were pending.
     Quiescent,
+    /// No rumor was sent during the idle timeout.
+    Idle,
     /// All accepted rumors reached all nodes, and the trial was configured to end at that point.
     ReachedAll,
     /// The next event was after the horizon.

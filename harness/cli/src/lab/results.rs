@@ -63,7 +63,7 @@ impl ExperimentResults {
 
     /// Returns the answer of the experiment, sentence by sentence.
     fn conclusion(&self, experiment: &Experiment) -> Vec<String> {
-        // The author's conclusion was written before these results, which may contradict it.
+        // A shipped conclusion was written before these results, which may contradict it.
         let (status, _) = self.verdict();
         if let Some(written) = &experiment.conclusion
             && status == ExitStatus::Success
@@ -164,6 +164,9 @@ fn format_summary(
 
     for sentence in results.conclusion(experiment) {
         out.wrapped(&safe(&sentence), 0);
+    }
+    if let Some(note) = conclusion::authors_note(experiment) {
+        out.wrapped(&safe(&note), 2);
     }
 
     let metrics = table::shown_metrics(&experiment.metrics, cells);

@@ -54,6 +54,7 @@ impl RunningShard {
         let work = ShardResults::Experiment(ExperimentShard {
             title: experiment.title.clone(),
             conclusion: experiment.conclusion.clone(),
+            note: experiment.note.clone(),
             description: experiment.description.clone(),
             source: experiment.source.clone(),
             trials: experiment.trials,
@@ -165,6 +166,7 @@ impl MergedExperiment {
                 name: safe(&merge.name),
                 title: shard.title,
                 conclusion: shard.conclusion,
+                note: shard.note,
                 description: shard.description,
                 source: shard.source,
                 metrics: shard.metrics,

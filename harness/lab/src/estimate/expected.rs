@@ -68,19 +68,45 @@ impl ExpectedValue {
             return Agreement::Inconclusive("no trials yet".to_owned());
         }
 
-        // The expected value was rounded to its last digit, so it may be off by half a unit.
-        let rounding = self.unit / 2.0 + FLOAT_TOLERANCE * self.unit;
-        if estimate.interval.widened(rounding).contains(self.value) {
+        if self.is_within(estimate) {
             self.check_precision(estimate)
         } else {
             self.explain_mismatch(estimate)
         }
     }
 
+    /// Compares this value with a metric whose `estimate` allows for outcomes that no trial had, and
+    /// is therefore wider than what was `observed`.
+    ///
+    /// The trials that took place can bear a value out, but only `estimate` can rule it out.
+    pub(crate) fn check_allowing_for_unseen(
+        &self,
+        observed: &Estimate,
+        estimate: &Estimate,
+    ) -> Agreement {
+        if !self.is_within(estimate) {
+            return self.check(estimate);
+        }
+        match self.check(observed) {
+            Agreement::Agrees(_) => self.agreement(estimate),
+            Agreement::Disagrees(_) => Agreement::Inconclusive(format!(
+                "{} trials gave {}, but a rare outcome could explain the difference; run more \
+                 trials",
+                estimate.trials, estimate
+            )),
+            inconclusive @ Agreement::Inconclusive(_) => inconclusive,
+        }
+    }
+
+    fn is_within(&self, estimate: &Estimate) -> bool {
+        // The expected value was rounded to its last digit, so it may be off by half a unit.
+        let rounding = self.unit / 2.0 + FLOAT_TOLERANCE * self.unit;
+        estimate.interval.widened(rounding).contains(self.value)
+    }
+
     /// Decides whether an estimate that covers this value is precise enough to confirm it.
     fn check_precision(&self, estimate: &Estimate) -> Agreement {
-        let interval = estimate.interval;
-        let half_width = interval.half_width();
+        let half_width = estimate.interval.half_width();
         let max_half_width = (self.value.abs() / 5.0).max(self.unit);
         if half_width > max_half_width * (1.0 + FLOAT_TOLERANCE) {
             return Agreement::Inconclusive(format!(
@@ -90,8 +116,12 @@ impl ExpectedValue {
                 format_margin(max_half_width)
             ));
         }
+        self.agreement(estimate)
+    }
 
-        // The precision is the distance from the expected value to the farther bound.
+    /// Returns the agreement with `estimate`, whose precision is the distance to the farther bound.
+    fn agreement(&self, estimate: &Estimate) -> Agreement {
+        let interval = estimate.interval;
         let margin = (interval.high - self.value).max(self.value - interval.low);
         if margin == 0.0 {
             Agreement::Agrees("exactly".to_owned())

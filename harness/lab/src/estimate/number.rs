@@ -82,7 +82,8 @@ impl fmt::Display for Estimate {
 impl Estimate {
     /// Formats a fraction as a percentage without its interval: `14%`, `99.2%` or `>99.9%`.
     ///
-    /// Only the last digit is uncertain. The result is `0%` or `100%` only if the value is.
+    /// Only the last digit is uncertain. The result is `0%` or `100%` only if the value is. A
+    /// bound such as `>99.9%` holds for the whole interval.
     #[must_use]
     pub fn format_percent(&self) -> String {
         let percent = self.value * 100.0;
@@ -95,22 +96,43 @@ impl Estimate {
         let half_width = self.interval.half_width() * 100.0;
         let places = supported_places(half_width, wanted.min(MAX_PERCENT_PLACES));
         let unit = 10_f64.powi(-places);
-        let (sign, shown) = if percent < unit / 2.0 {
-            ("<", unit)
+        if percent < unit / 2.0 {
+            match enclosing_unit(self.interval.high * 100.0, places) {
+                Some((unit, places)) => {
+                    format!("<{}%", format_places(unit, places, Notation::Plain))
+                }
+                None => "≈0%".to_owned(),
+            }
         } else if percent >= 100.0 - unit / 2.0 {
-            (">", 100.0 - unit)
+            match enclosing_unit(100.0 - self.interval.low * 100.0, places) {
+                Some((unit, places)) => {
+                    format!(">{}%", format_places(100.0 - unit, places, Notation::Plain))
+                }
+                None => "≈100%".to_owned(),
+            }
         } else {
-            ("", percent)
-        };
-        format!("{sign}{}%", format_places(shown, places, Notation::Plain))
+            format!("{}%", format_places(percent, places, Notation::Plain))
+        }
     }
 
     /// Formats the value without its interval. Only the last digit is uncertain, and decimals
-    /// end at the third significant digit.
+    /// end at the third significant digit. The first two digits of an integer are always kept.
     #[must_use]
     pub fn format_value(&self) -> String {
         let wanted = places_for(self.value, 3);
-        let places = supported_places(self.interval.half_width(), wanted);
+        let half_width = self.interval.half_width();
+
+        let integer_places = if half_width.is_finite() {
+            places_for(2.0 * half_width, 1).max(places_for(self.value, 2))
+        } else {
+            places_for(self.value, 2)
+        };
+        if integer_places < 0 {
+            let unit = 10_f64.powi(-integer_places);
+            return three_digits((self.value / unit).round() * unit);
+        }
+
+        let places = supported_places(half_width, wanted);
         if places >= wanted {
             three_digits(self.value)
         } else {
@@ -135,6 +157,15 @@ impl Estimate {
             format_places(margin, places, notation)
         )
     }
+}
+
+/// Returns the smallest of 1, 0.1, 0.01 and so on that is at least `distance`, with its number of
+/// decimal places, which is at most `max_places`.
+fn enclosing_unit(distance: f64, max_places: i32) -> Option<(f64, i32)> {
+    (0..=max_places)
+        .rev()
+        .map(|places| (10_f64.powi(-places), places))
+        .find(|&(unit, _)| distance <= unit)
 }
 
 /// Returns the number of decimal places, from 0 to `wanted`, that an interval supports: those up

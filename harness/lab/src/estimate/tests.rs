@@ -222,6 +222,18 @@ proptest! {
     }
 }
 
+#[test]
+fn only_an_interval_that_allows_for_unseen_outcomes_rules_a_value_out() {
+    let observed = around(0.5, 0.001);
+    let check = |text: &str| {
+        let expected: ExpectedValue = text.parse().unwrap();
+        expected.check_allowing_for_unseen(&observed, &around(0.5, 0.2))
+    };
+    assert_eq!(check(".500"), Agreement::Agrees("to ±0.20".to_owned()));
+    assert!(matches!(check(".600"), Agreement::Inconclusive(_)));
+    assert!(matches!(check(".800"), Agreement::Disagrees(_)));
+}
+
 fn around(value: f64, half_width: f64) -> Estimate {
     Estimate {
         value,
@@ -239,7 +251,10 @@ fn brief_forms_have_only_the_digits_that_the_interval_supports() {
         (0.1423, 0.0097, "14%"),
         (0.1423, 0.0002, "14.2%"),
         (0.9921, 0.0025, "99.2%"),
-        (0.9996, 0.0007, ">99.9%"),
+        (0.9996, 0.0007, ">99%"),
+        (0.9996, 0.00055, ">99.9%"),
+        (0.996, 0.02, "≈100%"),
+        (0.004, 0.02, "≈0%"),
         (0.9996, 0.0001, "99.96%"),
         (0.0002, 0.0006, "<0.1%"),
         (0.999_999_8, 1e-7, ">99.9999%"),
@@ -254,7 +269,9 @@ fn brief_forms_have_only_the_digits_that_the_interval_supports() {
         (2.863, 0.077, "2.9"),
         (3.9466, 0.006, "3.95"),
         (39.31, 3.5, "39"),
-        (3152.04, 9.8, "3,152"),
+        (3152.04, 2.8, "3,152"),
+        (3152.04, 9.8, "3,150"),
+        (3152.04, 980.0, "3,200"),
         (7.25, f64::INFINITY, "7"),
     ] {
         assert_eq!(around(value, half_width).format_value(), expected);

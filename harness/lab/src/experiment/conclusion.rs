@@ -7,6 +7,7 @@ use swelkie_protocol::text::{counted, grouped, list};
 use swelkie_protocol::units::exact_fraction;
 use swelkie_workloads::topology::Shape;
 
+use super::Experiment;
 use super::table::format_brief;
 use crate::Milestone;
 use crate::cell::{Cell, CellTopology};
@@ -27,14 +28,40 @@ const RELIABLE: f64 = 0.985;
 /// The maximum number of strategies that a sentence names.
 const MAX_NAMED: usize = 3;
 
-/// Returns a sentence that summarizes `cells`, or `None` if there are none.
+/// Returns the conclusion that the author of an experiment file wrote, marked as such.
+#[must_use]
+pub fn authors_note(experiment: &Experiment) -> Option<String> {
+    let note = experiment.note.as_ref()?;
+    Some(format!("Author's note: {}", note.trim()))
+}
+
+/// Returns a sentence or two that summarize `cells`, or `None` if there are none.
 #[must_use]
 pub fn of_cells(cells: &[CellResult]) -> Option<String> {
-    if let Some(recommendation) = recommend(cells) {
-        return Some(recommendation);
+    let summary = recommend(cells).or_else(|| summarize(cells))?;
+
+    let timed_out: u64 = cells.iter().map(|cell| cell.measurements.timed_out).sum();
+    if timed_out == 0 {
+        return Some(summary);
     }
+    let trials = cells.iter().map(CellResult::trials).sum();
     Some(format!(
-        "All nodes were reached in {} of the trials, with {} messages per node.",
+        "{summary} The time limit, `horizon`, cut off {} of {} before all nodes were reached.",
+        grouped(timed_out),
+        counted(trials, "trial", "trials")
+    ))
+}
+
+/// States the ranges of reliability and cost.
+fn summarize(cells: &[CellResult]) -> Option<String> {
+    let is_cut_off = cells.iter().any(|cell| cell.is_lower_bound(COST));
+    let caveat = if is_cut_off {
+        " before the trials ended"
+    } else {
+        ""
+    };
+    Some(format!(
+        "All nodes were reached in {} of the trials, with {} messages per node{caveat}.",
         range(cells, RELIABILITY)?,
         range(cells, COST)?
     ))
@@ -68,7 +95,11 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
     for rows in &strategies {
         let mut estimates = rows.iter().filter_map(|row| estimate(row, RELIABILITY));
         if estimates.all(|reliability| reliability.value >= RELIABLE) {
-            reliable.push((name_of(rows), total_cost(rows)?));
+            reliable.push(Rival {
+                name: name_of(rows),
+                cost: total_cost(rows)?,
+                is_cut_off: rows.iter().any(|row| row.is_lower_bound(COST)),
+            });
         }
     }
 
@@ -76,24 +107,46 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
     if strategies[0].len() > 1 {
         standard += " under each condition";
     }
-    let Some(bound) = reliable.iter().map(|(_, cost)| cost.high).reduce(f64::min) else {
+    let Some(bound) = reliable
+        .iter()
+        .map(|rival| rival.cost.high)
+        .reduce(f64::min)
+    else {
         return Some(format!("No strategy reached all nodes {standard}."));
     };
 
-    // Strategies whose intervals overlap are tied.
-    let cheapest: Vec<String> = reliable
-        .iter()
-        .filter(|(_, cost)| cost.low <= bound)
-        .map(|(name, _)| name.clone())
-        .collect();
-    let names = list(&cheapest, MAX_NAMED);
-    Some(if cheapest.len() == 1 && reliable.len() == 1 {
-        format!("Only {names} reached all nodes {standard}.")
-    } else {
-        format!(
-            "{names} sent the fewest messages of the strategies that reached all nodes {standard}."
-        )
-    })
+    if let [only] = reliable.as_slice() {
+        return Some(format!("Only {} reached all nodes {standard}.", only.name));
+    }
+
+    // Strategies whose intervals overlap are tied. A count that was cut off can show that a strategy
+    // is dearer than another, but not that it is cheaper.
+    let cheapest = reliable.iter().filter(|rival| rival.cost.low <= bound);
+    if cheapest.clone().any(|rival| rival.is_cut_off) {
+        return Some(format!(
+            "{} reached all nodes {standard}. Their messages are not ranked, because trials were \
+             cut off before the nodes had finished.",
+            list_names(reliable.iter())
+        ));
+    }
+    Some(format!(
+        "{} sent the fewest messages of the strategies that reached all nodes {standard}.",
+        list_names(cheapest)
+    ))
+}
+
+/// A reliable strategy.
+struct Rival {
+    name: String,
+    /// The sum of the messages per node under each condition.
+    cost: Interval,
+    /// `true` if `cost` is only a lower bound.
+    is_cut_off: bool,
+}
+
+fn list_names<'a>(rivals: impl Iterator<Item = &'a Rival>) -> String {
+    let names: Vec<&str> = rivals.map(|rival| rival.name.as_str()).collect();
+    list(&names, MAX_NAMED)
 }
 
 /// Returns the strategy of `rows` for a sentence, which says so if it did not follow the topology.
@@ -112,8 +165,10 @@ fn name_of(rows: &[&CellResult]) -> String {
     }
 }
 
+/// Estimates a metric for a recommendation, which speaks only of the trials that took place.
 fn estimate(cell: &CellResult, metric: Metric) -> Option<Estimate> {
-    cell.estimate(metric, Confidence::P95)
+    cell.measurements
+        .observed(metric, cell.scale, Confidence::P95)
 }
 
 /// Returns the conditions that each of the `cells` had to cope with, in a canonical order.

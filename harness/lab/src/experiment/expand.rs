@@ -77,7 +77,8 @@ pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Ce
     }
     // A single cell still needs a label for its row in the tables.
     if let [cell] = cells.as_mut_slice() {
-        cell.labels = vec![(STRATEGY.to_owned(), cell.strategy.clone())];
+        cell.labels
+            .push((STRATEGY.to_owned(), cell.strategy.clone()));
     }
     Ok(cells)
 }

@@ -57,7 +57,7 @@ pub struct Block {
     pub payload: Option<Values>,
     /// The path of a fault schedule, or `none`.
     pub faults: Option<Values>,
-    /// The node at which rumors start, or `random`.
+    /// The node at which rumors start, or `random`, which is the default.
     pub origin: Option<Values>,
     /// The number of rumors.
     pub broadcasts: Option<Values>,

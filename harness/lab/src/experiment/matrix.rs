@@ -6,6 +6,7 @@ use itertools::Itertools as _;
 use swelkie_protocol::diagnostic::Spanned;
 
 use super::file::{Block, Values};
+use crate::Origin;
 use crate::cell::STRATEGY;
 
 /// One value for each condition and variable.
@@ -41,9 +42,14 @@ pub(super) struct Description {
     pub parameters: Pairs,
     /// The conditions.
     pub conditions: Pairs,
+    /// The node at which rumors start.
+    pub origin: Origin,
 }
 
 /// Returns the labels of each cell: its values that are not the same in all cells.
+///
+/// A fixed origin is always a label. It may be the root of a tree or the center of a star, so the
+/// result may not hold for other nodes.
 pub(super) fn labels(cells: &[Description]) -> Vec<Pairs> {
     // The parameters of a single strategy each get a column, which is narrower than whole specs.
     let has_one_strategy = cells.iter().map(|cell| &cell.strategy).all_equal();
@@ -53,9 +59,12 @@ pub(super) fn labels(cells: &[Description]) -> Vec<Pairs> {
         .collect();
 
     let mut all_labels = Vec::new();
-    for own in &values {
+    for (cell, own) in cells.iter().zip(&values) {
         let mut labels = own.clone();
-        labels.retain(|label| !values.iter().all(|other| other.contains(label)));
+        labels.retain(|label @ (name, _)| {
+            let is_fixed_origin = name == "origin" && cell.origin != Origin::Random;
+            is_fixed_origin || !values.iter().all(|other| other.contains(label))
+        });
         all_labels.push(labels);
     }
     all_labels

@@ -49,8 +49,11 @@ pub struct Experiment {
     pub name: String,
     /// The title of the report.
     pub title: String,
-    /// The author's answer in a sentence or two, which holds if the expected values do.
+    /// The answer of a shipped experiment, which holds if the expected values do.
     pub conclusion: Option<String>,
+    /// The `conclusion` of any other file. It is not a finding, because the conditions may have
+    /// been edited since it was written.
+    pub note: Option<String>,
     /// An introduction, with paragraphs separated by blank lines.
     pub description: String,
     /// The source of the expected values.
@@ -111,7 +114,8 @@ impl Experiment {
         Ok(Experiment {
             title: file.title.unwrap_or_else(|| name.to_string()),
             name: name.into_owned(),
-            conclusion: file.conclusion,
+            conclusion: None,
+            note: file.conclusion,
             description: file.description,
             source: file.source,
             metrics: file.metrics,
@@ -150,6 +154,7 @@ impl Experiment {
             name: format!("{name}-{digest:08x}"),
             title,
             conclusion: None,
+            note: None,
             description: String::new(),
             source: String::new(),
             metrics: Vec::new(),

@@ -54,7 +54,11 @@ pub fn find(name: &str) -> Result<Experiment, UnknownExperiment> {
 }
 
 fn parse((name, text): &(&str, &str)) -> Experiment {
-    Experiment::parse(name, text, &Registry::new()).unwrap_or_else(|error| panic!("{error}"))
+    let mut experiment =
+        Experiment::parse(name, text, &Registry::new()).unwrap_or_else(|error| panic!("{error}"));
+    // Nobody can have edited these conditions.
+    experiment.conclusion = experiment.note.take();
+    experiment
 }
 
 #[cfg(test)]

@@ -13,25 +13,30 @@ use crate::cell::STRATEGY;
 use crate::effect::Ineffective;
 use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
-use crate::measure::Metric;
+use crate::measure::{CutOff, Metric};
 use crate::result::CellResult;
 use crate::threshold::{Candidates, Threshold};
 
 /// Returns the metrics to show: those that were `chosen`, or else reliability, latency and cost.
+/// Trials that timed out are always shown.
 #[must_use]
 pub fn shown_metrics(chosen: &[Metric], results: &[CellResult]) -> Vec<Metric> {
-    if !chosen.is_empty() {
-        return chosen.to_vec();
+    let mut metrics = chosen.to_vec();
+    if chosen.is_empty() {
+        metrics.extend([
+            Metric::Reached(Milestone::P100),
+            Metric::Time(Milestone::P100),
+            Metric::MessagesPerNode,
+        ]);
+        // A rejected broadcast counts against the reliability, but is not the strategy's fault.
+        if measured_values(results, Metric::Rejected).any(|fraction| fraction > 0.0) {
+            metrics.push(Metric::Rejected);
+        }
     }
 
-    let mut metrics = vec![
-        Metric::Reached(Milestone::P100),
-        Metric::Time(Milestone::P100),
-        Metric::MessagesPerNode,
-    ];
-    // A rejected broadcast counts against the reliability, but is not the strategy's fault.
-    if measured_values(results, Metric::Rejected).any(|fraction| fraction > 0.0) {
-        metrics.push(Metric::Rejected);
+    let any_timed_out = measured_values(results, Metric::TimedOut).any(|fraction| fraction > 0.0);
+    if any_timed_out && !metrics.contains(&Metric::TimedOut) {
+        metrics.push(Metric::TimedOut);
     }
     metrics
 }
@@ -158,12 +163,23 @@ fn metric_columns(
     for (row, result) in table.rows.iter_mut().zip(results) {
         for &metric in metrics {
             row.push(match result.estimate(metric, Confidence::P95) {
-                Some(estimate) => format(metric, &estimate),
+                Some(estimate) => {
+                    bound_mark(result, metric).to_owned() + &format(metric, &estimate)
+                }
                 None => NO_DATA.to_owned(),
             });
         }
     }
     table
+}
+
+/// Returns the sign that precedes a count which is not a total, or else nothing.
+pub(super) fn bound_mark(result: &CellResult, metric: Metric) -> &'static str {
+    if result.is_lower_bound(metric) {
+        "≥"
+    } else {
+        ""
+    }
 }
 
 /// Formats an estimate without its interval, and a fraction as a percentage.
@@ -185,7 +201,7 @@ pub(super) fn format_estimate(metric: Metric, estimate: &Estimate) -> String {
 }
 
 /// Returns the lines that belong below the tables: the size of the cells, the reasons why
-/// conditions had no effect, and the message storms.
+/// conditions had no effect, and the trials that were cut off.
 #[must_use]
 pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
     let mut notes = Vec::from_iter(describe_cells(cells));
@@ -201,6 +217,7 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
             .unique(),
     );
 
+    notes.extend(describe_cut_off(cells));
     for cell in cells.iter().filter(|cell| cell.measurements.storms > 0) {
         notes.push(format!(
             "{}: {} of {} trials ended early as message storms",
@@ -210,6 +227,34 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
         ));
     }
     notes
+}
+
+/// Names the conditions that ended trials before the nodes had finished, if any did.
+fn describe_cut_off(cells: &[CellResult]) -> Option<String> {
+    let mut causes = Vec::new();
+    for cell in cells {
+        let CutOff {
+            reached_all,
+            idle,
+            horizon,
+        } = cell.measurements.cut_off;
+        for (key, trials) in [
+            ("`until`", reached_all),
+            ("`idle`", idle),
+            ("`horizon`", horizon),
+        ] {
+            if trials > 0 && !causes.contains(&key) {
+                causes.push(key);
+            }
+        }
+    }
+    if causes.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "{} cut off trials with messages or timers pending. Counts that are not totals have a ≥.",
+        text::list(&causes, causes.len())
+    ))
 }
 
 /// Describes what all cells share, as in `Each row: 5,000 trials, 25 nodes, topology grid.`
@@ -373,7 +418,15 @@ fn ineffective_keys(ineffective: &[Ineffective]) -> String {
 pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
     let names = label_names(results.iter().map(|result| &result.conditions));
     let mut csv = csv::Writer::from_writer(out);
-    let headers = owned(["no-effect", "metric", "value", "low", "high", "trials"]);
+    let headers = owned([
+        "no-effect",
+        "metric",
+        "value",
+        "low",
+        "high",
+        "trials",
+        "cut-off",
+    ]);
     csv.write_record(names.iter().chain(&headers))?;
 
     for result in results {
@@ -389,6 +442,7 @@ pub fn metrics_csv(results: &[CellResult], out: impl Write) -> io::Result<()> {
                 format_bound(estimate.interval.low),
                 format_bound(estimate.interval.high),
                 estimate.trials.to_string(),
+                result.is_lower_bound(metric).to_string(),
             ]);
             csv.write_record(row)?;
         }

@@ -110,13 +110,17 @@ impl<'a> CellParser<'a> {
 
     /// Returns the values from which the labels of `cell`, which is valid, are chosen.
     pub(super) fn description(&self, cell: &Cell) -> Result<Description, Diagnostic> {
-        // A blank in the column of most conditions means "none", but these two always have a value.
+        // A blank in the column of most conditions means "none", but these three always have a value.
         let mut conditions = vec![
             ("nodes".to_owned(), cell.nodes.to_string()),
             ("topology".to_owned(), cell.topology.to_string()),
+            ("origin".to_owned(), cell.origin.to_string()),
         ];
-        let written = cell.written.iter().cloned();
-        conditions.extend(written.filter(|(key, _)| key != "nodes" && key != "topology"));
+        for (key, value) in &cell.written {
+            if conditions.iter().all(|(name, _)| name != key) {
+                conditions.push((key.clone(), value.clone()));
+            }
+        }
 
         let spec = self.strategy()?;
         let entry = cell
@@ -131,6 +135,7 @@ impl<'a> CellParser<'a> {
             spec,
             parameters,
             conditions,
+            origin: cell.origin,
         })
     }
 
@@ -273,7 +278,7 @@ impl<'a> CellParser<'a> {
     }
 
     fn origin(&self, nodes: u32) -> Result<Origin, Diagnostic> {
-        match self.get("origin").unwrap_or("n0") {
+        match self.get("origin").unwrap_or("random") {
             "random" => Ok(Origin::Random),
             text => match text.strip_prefix('n').unwrap_or(text).parse() {
                 Ok(node) if node < nodes => Ok(Origin::Node(Peer(node))),

@@ -16,6 +16,8 @@ pub enum Metric {
     Reached(Milestone),
     /// The fraction of broadcasts that no node accepted.
     Rejected,
+    /// The fraction of trials that the horizon cut off before they reached all nodes.
+    TimedOut,
     /// The fraction of nodes that had a rumor at the end.
     Coverage,
     /// The fraction of nodes that lacked a rumor at the end.
@@ -47,7 +49,7 @@ pub enum Metric {
 }
 
 /// All metrics with their names and descriptions, in display order.
-const METRICS: [(Metric, &str, &str); 25] = [
+const METRICS: [(Metric, &str, &str); 26] = [
     (
         Metric::Reached(Milestone::P100),
         "reached-all",
@@ -72,6 +74,11 @@ const METRICS: [(Metric, &str, &str); 25] = [
         Metric::Rejected,
         "rejected",
         "fraction of broadcasts not accepted because the origin was down",
+    ),
+    (
+        Metric::TimedOut,
+        "timed-out",
+        "fraction of trials that the horizon cut off before they reached all nodes",
     ),
     (Metric::Coverage, "coverage", "fraction of nodes reached"),
     (
@@ -202,7 +209,11 @@ impl Metric {
     pub fn is_fraction(self) -> bool {
         matches!(
             self,
-            Metric::Reached(_) | Metric::Rejected | Metric::Coverage | Metric::Residue
+            Metric::Reached(_)
+                | Metric::Rejected
+                | Metric::TimedOut
+                | Metric::Coverage
+                | Metric::Residue
         )
     }
 

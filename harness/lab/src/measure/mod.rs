@@ -83,9 +83,24 @@ pub struct Measurements {
     pub reached: BTreeMap<u8, u64>,
     /// The number of trials that ended in a message storm.
     pub storms: u64,
+    /// The trials that ended for another reason before the nodes had finished.
+    pub cut_off: CutOff,
+    /// The number of trials that the horizon cut off before they reached all nodes.
+    pub timed_out: u64,
     /// The kinds of event that occurred in any trial.
     pub activity: Activity,
     sums: [Moments; Sum::COUNT],
+}
+
+/// The numbers of trials that ended with messages, timers or broadcasts pending, by [`EndReason`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CutOff {
+    /// The trials that ended because all nodes had all rumors.
+    pub reached_all: u64,
+    /// The trials that ended because no rumor was sent during the idle timeout.
+    pub idle: u64,
+    /// The trials that ended at the horizon.
+    pub horizon: u64,
 }
 
 /// The quantities by which metrics are normalized.
@@ -105,6 +120,17 @@ impl Measurements {
         self.add_to_coverage_histogram(trial.min_coverage_percent(), 1);
         self.storms += u64::from(trial.end_reason == EndReason::MessageStorm);
         self.activity |= Activity::of(trial);
+        if trial.is_cut_off {
+            match trial.end_reason {
+                EndReason::ReachedAll => self.cut_off.reached_all += 1,
+                EndReason::Idle => self.cut_off.idle += 1,
+                EndReason::Horizon => {
+                    self.cut_off.horizon += 1;
+                    self.timed_out += u64::from(!trial.reached_all());
+                }
+                EndReason::Quiescent | EndReason::MessageStorm => {}
+            }
+        }
 
         // Fixed-point values keep the sums exact, and so independent of the order of the trials.
         // `estimate` divides by the same scales.
@@ -156,6 +182,10 @@ impl Measurements {
             self.add_to_coverage_histogram(percent, trials);
         }
         self.storms += other.storms;
+        self.cut_off.reached_all += other.cut_off.reached_all;
+        self.cut_off.idle += other.cut_off.idle;
+        self.cut_off.horizon += other.cut_off.horizon;
+        self.timed_out += other.timed_out;
         self.activity |= other.activity;
         for (sum, other) in self.sums.iter_mut().zip(&other.sums) {
             *sum += *other;
@@ -184,8 +214,44 @@ impl Measurements {
     }
 
     /// Estimates a metric. Returns `None` if no trial measured it.
+    ///
+    /// Gossip can fail rarely but totally, which the variance of trials without such a failure does
+    /// not show. The interval of a mean therefore allows for an outcome that no trial had.
     #[must_use]
     pub fn estimate(
+        &self,
+        metric: Metric,
+        scale: Scale,
+        confidence: Confidence,
+    ) -> Option<Estimate> {
+        let mut estimate = self.observed(metric, scale, confidence)?;
+        // The exact interval of a proportion already allows for such outcomes.
+        if matches!(metric, Metric::Reached(_) | Metric::TimedOut) {
+            return Some(estimate);
+        }
+
+        let never = Proportion {
+            successes: 0,
+            trials: estimate.trials,
+        };
+        let unseen = never.interval(confidence).high;
+        let Estimate {
+            value, interval, ..
+        } = estimate;
+        estimate.interval = if metric.is_fraction() {
+            let low = interval.low - unseen * value;
+            let high = interval.high + unseen * (1.0 - value);
+            Interval { low, high }.of_fraction()
+        } else {
+            // Times and counts have no upper limit, so assume an outcome from 0 to twice the mean.
+            interval.widened(unseen * value.abs())
+        };
+        Some(estimate)
+    }
+
+    /// Estimates a metric on the assumption that the trials had every kind of outcome. Returns
+    /// `None` if no trial measured it.
+    pub(crate) fn observed(
         &self,
         metric: Metric,
         scale: Scale,
@@ -200,9 +266,16 @@ impl Measurements {
             Metric::Reached(milestone) => {
                 return Some(Estimate::proportion(self.reaching(milestone), confidence));
             }
+            Metric::TimedOut => {
+                let timed_out = Proportion {
+                    successes: self.timed_out,
+                    trials: self.trials(),
+                };
+                return Some(Estimate::proportion(timed_out, confidence));
+            }
             Metric::Residue => {
                 return self
-                    .estimate(Metric::Coverage, scale, confidence)
+                    .observed(Metric::Coverage, scale, confidence)
                     .map(complement);
             }
             Metric::Rejected => (Sum::Rejected, 1.0 / BILLION),

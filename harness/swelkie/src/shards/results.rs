@@ -50,8 +50,10 @@ pub struct HuntShard {
 pub struct ExperimentShard {
     /// The title of the report.
     pub title: String,
-    /// The author's conclusion.
+    /// The conclusion of a shipped experiment.
     pub conclusion: Option<String>,
+    /// The author's note.
+    pub note: Option<String>,
     /// The introduction of the report.
     pub description: String,
     /// The source of the expected values.

@@ -66,6 +66,7 @@ fn results(directory: &Path) -> [Vec<u8>; 3] {
 /// runs a trial: topology, latency, loss and per-trial faults.
 const SMALL: &str = r#"
 title = "Small"
+conclusion = "A note."
 trials = 60
 [defaults]
 nodes = [3, 9, 20]
@@ -375,7 +376,7 @@ fn loads_topology_from_file() {
     .expect("a file");
     let cell = |nodes: u32| {
         format!(
-            "trials = 2\ndefaults = {{ strategy = \"flood\", topology = \"graphs/chain.json\", nodes = {nodes} }}"
+            "trials = 2\ndefaults = {{ strategy = \"flood\", topology = \"graphs/chain.json\", nodes = {nodes}, origin = \"n0\" }}"
         )
     };
     let rows = measure(path, &cell(4));
@@ -442,7 +443,7 @@ fn uplink_serializes_messages() {
         // of latency.
         let experiment = format!(
             "trials = 300\n[defaults]\nstrategy = \"flood\"\ntopology = \"star\"\nnodes = 10\n\
-             latency = \"10ms\"\npayload = \"10KB\"\nhorizon = \"2h\"\nfaults = \"{faults}\"\n{uplink}"
+             origin = \"n0\"\nlatency = \"10ms\"\npayload = \"10KB\"\nhorizon = \"2h\"\nfaults = \"{faults}\"\n{uplink}"
         );
         let found = metric(&measure(directory.path(), &experiment), "time-100");
         assert!(
@@ -469,7 +470,7 @@ fn immune_hubs_block_propagation() {
     let star = |immune: &str| {
         let experiment = format!(
             "trials = 400\n[defaults]\nstrategy = \"flood\"\ntopology = \"star\"\nnodes = 11\n\
-             origin = \"random\"\n{immune}"
+             {immune}"
         );
         measure(directory.path(), &experiment)
     };
@@ -542,7 +543,7 @@ fn interval_of_a_fraction_stays_within_zero_and_one() {
 }
 
 #[test]
-fn written_conclusion_is_printed_only_if_the_results_bear_it_out() {
+fn written_conclusion_is_a_note_below_the_measured_sentence() {
     let directory = tempfile::tempdir().expect("a directory");
     let outputs = ["0.98", "0.50"].map(|expected| {
         let experiment = format!(
@@ -553,6 +554,10 @@ fn written_conclusion_is_printed_only_if_the_results_bear_it_out() {
         text(&lab(directory.path(), &["five.toml"]).stdout)
     });
     insta::assert_snapshot!(outputs.join("\n"));
+
+    let page = fs::read_to_string(directory.path().join("store/lab/five/report.html")).unwrap();
+    assert_eq!(page.matches("Three are enough.").count(), 1);
+    assert!(page.contains("note: Three are enough."));
 }
 
 #[test]

@@ -41,8 +41,7 @@ fn assert_agrees(directory: &Path, experiment: &str, recomputed: &Metrics<f64>) 
     )
     .expect("a file");
     let output = lab(directory, &["cell.toml", "--from-scratch"]);
-    // Status 2 (inconclusive) occurs if every trial has the same result, because a metric without
-    // variance has no confidence interval.
+    // Status 2 (inconclusive) occurs if a rare outcome could explain a difference.
     assert!(
         [0, 2].contains(&status(&output)),
         "{}",
@@ -80,7 +79,7 @@ fn random_faults_match_exact_expectation() {
         fs::write(directory.path().join("faults.toml"), &fault).expect("a file");
         let experiment = format!(
             "trials = 600\n[defaults]\nstrategy = \"flood\"\nnodes = 5\nlatency = \"10ms\"\n\
-             start = \"{start}ms\"\ntopology = \"{topology}\"\nfaults = \"faults.toml\""
+             origin = \"n0\"\nstart = \"{start}ms\"\ntopology = \"{topology}\"\nfaults = \"faults.toml\""
         );
         let affected: u32 = affected.parse().expect("a number");
         let parameters = json!({
@@ -130,7 +129,7 @@ fn random_strategies_match_exact_expectation() {
              latency = \"100ms\"",
         ),
     ] {
-        let experiment = format!("trials = 4000\n[defaults]\n{cell}");
+        let experiment = format!("trials = 4000\n[defaults]\norigin = \"n0\"\n{cell}");
         let exact = recompute(function, &parameters);
         assert_agrees(directory.path(), &experiment, &exact);
     }

@@ -16,8 +16,8 @@ pub mod tradeoff;
 
 use maud::{Markup, PreEscaped, html};
 
-use super::Experiment;
 use super::table::{self, Table};
+use super::{Experiment, conclusion};
 use crate::Milestone;
 use crate::estimate::Estimate;
 use crate::interval::Confidence;
@@ -58,6 +58,7 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
     let comparisons = table::comparisons(table::checks(cells, thresholds));
     let markup = html! {
         section {
+            @if let Some(note) = conclusion::authors_note(experiment) { p.prose { (note) } }
             (figures(main_charts))
             (render_table(&table::brief(cells, &shown)))
             (render_table(&table::thresholds(thresholds)))
@@ -137,7 +138,8 @@ fn definitions(metrics: &[Metric]) -> Markup {
     html! {
         p.prose {
             "Confidence intervals are 95%, for a number of trials fixed in advance: \
-            Clopper-Pearson (1934) for proportions of trials, and Student's t for means. \
+            Clopper-Pearson (1934) for proportions of trials, and Student's t for means, \
+            widened for an outcome so rare that no trial had it. \
             Nodes that a fault stops permanently are excluded from coverage."
         }
         dl.glossary { @for metric in metrics { dt { (metric) } dd { (metric.description()) } } }
@@ -192,7 +194,8 @@ fn metric_chart(metric: Metric, grouping: &Grouping) -> Chart {
     for (label, cell) in &grouping.baselines {
         if let Some(estimate) = cell.estimate(metric, Confidence::P95) {
             // Baselines often coincide, so the legend has their values.
-            let name = format!("{label}: {}", table::format_brief(metric, &estimate));
+            let value = table::format_brief(metric, &estimate);
+            let name = format!("{label}: {}{value}", table::bound_mark(cell, metric));
             series.push(Series::baseline(&name, estimate.value * scale));
         }
     }

@@ -89,8 +89,17 @@ fn chart(cells: &[&CellResult], names: &[&str]) -> Chart {
         for condition in &cell.ineffective {
             strategy += &format!(", {} {}", condition.name, condition.mark());
         }
+        // The cost of trials that were cut off is not a total, so it does not compete.
+        let has_total = !cell.is_lower_bound(COST);
+        if !has_total {
+            strategy += ", cost until cut off";
+        }
         by_strategy.entry(strategy).or_default().push(*point);
-        if !measured.iter().any(|(_, other)| dominates(other, point)) {
+
+        let is_beaten = measured
+            .iter()
+            .any(|(rival, other)| !rival.is_lower_bound(COST) && dominates(other, point));
+        if has_total && !is_beaten {
             front.push(*point);
             front_names.push(cell.strategy.as_str());
         }

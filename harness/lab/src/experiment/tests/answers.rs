@@ -165,6 +165,85 @@ fn conclusion_recommends_only_among_equals() {
     );
 }
 
+#[test]
+fn origin_is_random_unless_the_row_names_it() {
+    let two_hops = "nodes = 7\ntopology = 'tree2'\nstrategy = 'hop-limit:hops=2'";
+    let reached_all = |results: &[CellResult]| {
+        let reaching = results[0].measurements.reaching(crate::Milestone::P100);
+        reaching.successes
+    };
+
+    let from_anywhere = run(two_hops);
+    assert!(reached_all(&from_anywhere) < 25);
+    assert_eq!(table::brief(&from_anywhere, &[]).headers, ["strategy"]);
+
+    let from_root = run(&format!("{two_hops}\norigin = 'n0'"));
+    assert_eq!(reached_all(&from_root), 50);
+    assert!(rows(&from_root)[0].starts_with("n0 | "));
+
+    let (_, found) = search(
+        "fanout",
+        "strategy = 'sample:fanout={fanout}', origin = 'n1'",
+    );
+    assert!(table::thresholds(&found).rows[0].contains(&"n1".to_owned()));
+}
+
+#[test]
+fn counts_that_were_cut_off_are_marked_and_not_ranked() {
+    for (end, key) in [
+        ("until = 'reached-all'", "`until`"),
+        ("idle = '300ms'", "`idle`"),
+        ("horizon = '1s'", "`horizon`"),
+    ] {
+        // Scuttlebutt never stops, but has sent less than flooding when these trials end.
+        let results = run(&format!(
+            "nodes = 40\nstrategy = ['flood', 'scuttlebutt']\n{end}"
+        ));
+        let sentence = conclusion::of_cells(&results).unwrap();
+        assert!(!sentence.contains("`scuttlebutt` sent"), "{sentence}");
+
+        let table = table::brief(&results, &[Metric::MessagesPerNode]);
+        assert!(table.rows[1][1].starts_with('≥'), "{table:?}");
+        assert!(table::notes(&results, &[])[1].starts_with(key), "{end}");
+    }
+
+    // A count that was cut off can still be too high.
+    let results = run("nodes = 3\nstrategy = ['flood', 'scuttlebutt']\nhorizon = '5s'");
+    let sentence = conclusion::of_cells(&results).unwrap();
+    assert!(
+        sentence.starts_with("`flood` sent the fewest"),
+        "{sentence}"
+    );
+}
+
+#[test]
+fn horizon_is_blamed_only_for_the_trials_that_it_cut_off() {
+    let results = run("strategy = 'flood'\ntopology = 'line'\nnodes = [3, 30]\nhorizon = '5ms'");
+    let sentence = conclusion::of_cells(&results).unwrap();
+    assert!(sentence.contains("cut off 50 of 100 trials"), "{sentence}");
+
+    let metrics = table::shown_metrics(&[Metric::Hops], &results);
+    let table = table::brief(&results, &metrics);
+    assert_eq!([&table.rows[0][2], &table.rows[1][2]], ["0%", "100%"]);
+}
+
+#[test]
+fn mean_allows_for_a_failure_that_no_trial_had() {
+    // The origin's only message is lost in one of 1,000 trials, but in none of these 50.
+    let results = run("strategy = 'flood'\ntopology = 'line'\nnodes = 2\nloss = '0.1%'");
+    for (metric, truth) in [
+        (Metric::Coverage, 0.9995),
+        (Metric::Residue, 0.0005),
+        (Metric::LastTime, 0.999),
+    ] {
+        let estimate = results[0]
+            .estimate(metric, crate::interval::Confidence::P95)
+            .unwrap();
+        assert_ne!(estimate.value, truth);
+        assert!(estimate.interval.contains(truth), "{metric}: {estimate}");
+    }
+}
+
 fn search(parameter: &str, conditions: &str) -> (Experiment, Vec<Threshold>) {
     let text = format!(
         "[[threshold]]\nparameter = '{parameter}'\ntarget = 0.9\ntrials = 1000\n\
