@@ -63,6 +63,10 @@ pub use rules::{Duplicates, Rules};
 /// node has a final read.
 pub const ACKNOWLEDGED_LOST: &str = "acknowledged-lost-count";
 
+/// The distribution of the stable latencies of the values that reached all nodes. It is not set
+/// unless some value did not.
+pub const ARRIVED_LATENCY: &str = "arrived-latency";
+
 /// Checks a set history in which every node must receive every value.
 ///
 /// The verdict includes the metrics of [`set_full`] and [`visibility`], and

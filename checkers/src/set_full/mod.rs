@@ -33,6 +33,10 @@
 //! `lost-latency.*` and `maelstrom.valid` (1 if valid, 0 if invalid, unset if unknown). If values
 //! have classes, there is also `stable-latency.<class>.*`. For a value with a restricted audience,
 //! only the reads of that audience count.
+//!
+//! A value that one node never receives can be stable, with a latency that lasts until that node's
+//! last read. So if the last read of a checked node omits a known value, there are also
+//! `arrived-latency.*` and `arrived-latency.<class>.*`: the stable latencies of the other values.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +44,7 @@ use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Outcome, Phase, Value};
 use crate::index::Index;
 use crate::metrics::{Metric, ORDER_STATISTICS};
-use crate::set::{Audiences, Read, Reads, Rules};
+use crate::set::{ARRIVED_LATENCY, Audiences, Read, Reads, Rules};
 use crate::value_table::ValueId;
 use crate::verdict::{StaleRead, Validity, Verdict};
 
@@ -79,6 +83,10 @@ pub(crate) struct SetFull {
     pub stable_latencies_by_class: BTreeMap<&'static str, Vec<Latency>>,
     /// For each lost value, the time from becoming known to the last read that returned it.
     pub lost_latencies: Vec<Latency>,
+    /// The known values that the last read of some checked node omits.
+    missed_count: usize,
+    /// The latency and class of each stable value that is not missed.
+    arrived_latencies: Vec<(Latency, Option<&'static str>)>,
 }
 
 /// The latency of one value.
@@ -109,6 +117,8 @@ struct ValueState {
     last_present: Option<Index>,
     last_absent: Option<Index>,
     duplicated: bool,
+    /// `true` if the last read of some checked node omits the value.
+    missed: bool,
 }
 
 impl ValueState {
@@ -130,6 +140,7 @@ pub(crate) fn analyze(
         NodeScan::new(states.len()).run(
             reads.for_node(history, node),
             |value| audiences.includes(value, node),
+            history.nodes[node].checked,
             &mut states,
         );
     }
@@ -189,6 +200,7 @@ impl NodeScan {
         mut self,
         reads: impl Iterator<Item = Read<'a>>,
         in_audience: impl Fn(ValueId) -> bool,
+        is_checked: bool,
         states: &mut [ValueState],
     ) {
         for read in reads {
@@ -208,6 +220,7 @@ impl NodeScan {
         // End the last range of every value.
         for (value, state) in (0..).zip(states) {
             if in_audience(value) {
+                state.missed |= is_checked && !self.present[value as usize];
                 self.toggle(value, state);
             }
         }
@@ -303,6 +316,8 @@ impl SetFull {
             self.never_read_count += 1;
             return;
         };
+        self.missed_count += usize::from(state.missed);
+
         let present_at = state
             .last_present
             .map(|read| history.operations[read.get()].invoked);
@@ -317,7 +332,10 @@ impl SetFull {
                 read: read.get(),
                 was_acknowledged: state.acknowledged == Some(known),
             });
-            self.add_stable(known, absent_at, last_absent, class);
+            let latency = self.add_stable(known, absent_at, last_absent, class);
+            if !state.missed {
+                self.arrived_latencies.push((latency, class));
+            }
         } else if absent_at.is_some_and(|time| known <= time) {
             self.lost_count += 1;
             self.lost_latencies.push(Latency {
@@ -330,13 +348,14 @@ impl SetFull {
         }
     }
 
+    /// Counts a stable value, and returns its latency.
     fn add_stable(
         &mut self,
         known: Nanos,
         absent_at: Option<Nanos>,
         last_absent: Option<StaleRead>,
         class: Option<&'static str>,
-    ) {
+    ) -> Latency {
         self.stable_count += 1;
         // Maelstrom adds one nanosecond before truncating to milliseconds.
         if absent_at.is_some_and(|time| (time + 1).saturating_sub(known) >= MILLISECOND) {
@@ -355,6 +374,7 @@ impl SetFull {
                 .or_default()
                 .push(latency);
         }
+        latency
     }
 
     /// Returns the verdict that Maelstrom would give.
@@ -404,6 +424,23 @@ impl SetFull {
         for (class, sample) in self.stable_latencies_by_class {
             write_quantiles(verdict, &format!("{prefix}.stable-latency.{class}"), sample);
         }
+
+        if self.missed_count > 0 {
+            let mut samples: BTreeMap<String, Vec<Latency>> = BTreeMap::new();
+            let name = format!("{prefix}.{ARRIVED_LATENCY}");
+            for (latency, class) in self.arrived_latencies {
+                samples.entry(name.clone()).or_default().push(latency);
+                if let Some(class) = class {
+                    samples
+                        .entry(format!("{name}.{class}"))
+                        .or_default()
+                        .push(latency);
+                }
+            }
+            for (name, sample) in samples {
+                write_quantiles(verdict, &name, sample);
+            }
+        }
     }
 }
 
@@ -429,7 +466,7 @@ fn write_quantiles(verdict: &mut Verdict, name: &str, mut sample: Vec<Latency>) 
 pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     catalog.add_all(MetricKind::Count, prefix, &COUNTS);
     catalog.add(MetricKind::Count, format!("{prefix}.maelstrom.valid"));
-    for name in ["stable-latency", "lost-latency"] {
+    for name in ["stable-latency", "lost-latency", ARRIVED_LATENCY] {
         add_quantiles(catalog, &format!("{prefix}.{name}"));
     }
 }
@@ -442,6 +479,7 @@ pub(crate) fn register_class_metrics(
 ) {
     for class in classes {
         add_quantiles(catalog, &format!("{prefix}.stable-latency.{class}"));
+        add_quantiles(catalog, &format!("{prefix}.{ARRIVED_LATENCY}.{class}"));
     }
 }
 

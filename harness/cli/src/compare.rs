@@ -41,7 +41,7 @@ pub(crate) fn examples() -> String {
         "\
 Examples:
   swelkie compare --all --sort median
-  swelkie compare --builtin flood --builtin sample:fanout=7 --bin ./my-node
+  swelkie compare --builtin flood --builtin sample:fanout=2 --bin ./my-node
   swelkie compare --sim --contender 'p63=./node.py 0.63' --contender 'p90=./node.py 0.9' --stress-count 5
   swelkie compare --builtin flood-retry --builtin sample --nemesis partition,kill --stress-count 20
 
@@ -264,8 +264,13 @@ impl CompareArguments {
     }
 
     fn builtin(&self, name: String, shared: &RunSpec, registry: &Registry) -> Contender {
+        // The default topology is a condition of the comparison, as much as one that the user names.
+        let node = match shared.topology() {
+            Some(_) => registry.for_named_topology(&name),
+            None => name.clone(),
+        };
         let mut spec = RunSpec {
-            builtin: Some(name.clone()),
+            builtin: Some(node),
             bin: None,
             ..shared.clone()
         };

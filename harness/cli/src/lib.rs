@@ -180,7 +180,9 @@ impl Cli {
     fn parse_with(arguments: &[OsString], registry: &Registry) -> Result<Cli, clap::Error> {
         let mut definition = Cli::definition(registry);
         flags::reject_dashes(&definition, arguments)?;
-        let matches = definition.try_get_matches_from_mut(arguments)?;
+        let matches = definition
+            .try_get_matches_from_mut(arguments)
+            .map_err(|error| flags::suggest_counterpart(error, &definition, arguments))?;
         Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))
     }
 }

@@ -39,7 +39,7 @@ pub struct SuiteSummary<'a> {
     /// The number of columns at the left of the table that contain text instead of numbers.
     pub text_columns: usize,
     /// The explanations below the table.
-    pub notes: Vec<&'static str>,
+    pub notes: Vec<String>,
     /// The tests with a failed run.
     pub failed: Vec<FailedTest<'a>>,
     /// The tests with a run that passed.

@@ -10,6 +10,8 @@ use swelkie_checkers::{Anomaly, Metrics, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
 use swelkie_spec::RunSpec;
+use swelkie_workloads::labels::Labels;
+use swelkie_workloads::registry::{self, Options};
 
 use crate::ExitStatus;
 pub use crate::cause::{Cause, Reason, format_count};
@@ -409,9 +411,18 @@ impl Report {
 
     /// Marks the metrics that are durations, which JSON does not distinguish from other numbers.
     fn restore_metric_kinds(&mut self) {
-        if let Ok(workload) =
-            swelkie_workloads::registry::build(self.spec.workload(), &Default::default())
-        {
+        // Of all options, only the priorities add durations.
+        let labels = self.spec.priorities.clone().map(|priorities| Labels {
+            priorities,
+            sensitivities: Vec::new(),
+            shape: Default::default(),
+            members: Vec::new(),
+        });
+        let options = Options {
+            labels: labels.filter(|labels| !labels.priorities.is_empty()),
+            ..Default::default()
+        };
+        if let Ok(workload) = registry::build(self.spec.workload(), &options) {
             metric_catalog(&*workload).restore_kinds(&mut self.metrics);
         }
     }

@@ -163,7 +163,7 @@ fn parse_fixed(name: &str) -> Option<Shape> {
     match name {
         "line" => Some(Shape::Line),
         "grid" => Some(Shape::Grid),
-        "total" => Some(Shape::Total),
+        "total" | "complete" => Some(Shape::Total),
         "ring" => Some(Shape::Ring),
         "star" => Some(Shape::Star),
         _ => None,

@@ -128,6 +128,7 @@ fn shapes_round_trip() {
         ("tree", "tree2"),
         ("tree3", "tree3"),
         (" total ", "total"),
+        ("complete", "total"),
         ("random-regular(4)", "random-regular(4)"),
         ("random-regular:4", "random-regular(4)"),
         ("small-world( 4, 0.25 )", "small-world(4,0.25)"),

@@ -6,13 +6,32 @@
 
 use std::ffi::OsString;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 use swelkie::Key;
 use swelkie_protocol::text::short;
 
 /// The options whose names programs commonly take as a subcommand, as in `server 8080`.
 const COMMON_SUBCOMMANDS: [Key; 2] = [Key::Server, Key::Store];
+
+/// The options that the lab and the commands that run tests spell differently: the name that was
+/// typed, the option that a command may have instead, and an example of its value.
+const COUNTERPARTS: [(&str, &str, &str); 11] = [
+    ("n", "node-count", "25"),
+    ("loss", "nemesis", "loss"),
+    ("trials", "stress-count", "10"),
+    ("out", "store", "DIR"),
+    ("node-count", "n", "25"),
+    ("nodes", "n", "25"),
+    ("nemesis", "loss", "5%"),
+    ("stress-count", "trials", "1000"),
+    ("test-count", "trials", "1000"),
+    ("store", "out", "DIR"),
+    ("contender", "bin", "PROGRAM"),
+];
+
+/// The commands that measure gossip, whose options are easily confused.
+const MEASURING_COMMANDS: [&[&str]; 2] = [&["compare"], &["lab", "threshold"]];
 
 /// Returns `true` for the characters that editors and web pages put in the place of a hyphen.
 fn is_typographic_dash(character: char) -> bool {
@@ -125,6 +144,64 @@ pub(crate) fn reject_dashes(
         }
     }
     Ok(())
+}
+
+/// Improves an `error` about an option that belongs to another command. clap would suggest an
+/// unrelated option with a similar spelling, such as `--no-ssh` for `--loss`.
+pub(crate) fn suggest_counterpart(
+    error: clap::Error,
+    definition: &Command,
+    arguments: &[OsString],
+) -> clap::Error {
+    let name = match error.get(ContextKind::InvalidArg) {
+        Some(flag) if error.kind() == ErrorKind::UnknownArgument => {
+            Word::parse(&flag.to_string().into()).name
+        }
+        _ => return error,
+    };
+    let Some(help) = counterpart(&name, definition, arguments) else {
+        return error;
+    };
+    let message = format!("this command has no option `--{name}`\nhelp: {help}\n");
+    clap::Error::raw(ErrorKind::UnknownArgument, message)
+}
+
+/// Returns advice on what to type instead of the option called `name`, if there is any.
+fn counterpart(name: &str, definition: &Command, arguments: &[OsString]) -> Option<String> {
+    let options = options(definition, arguments);
+    let is_accepted = |name: &str| options.iter().any(|option| has_long_name(option, name));
+    // The option is only misplaced, or was typed with one hyphen.
+    if spelling(&options, name).is_some_and(|flag| flag.starts_with("--")) {
+        return None;
+    }
+    for (typed, option, value) in COUNTERPARTS {
+        if typed == name && is_accepted(option) {
+            return Some(format!(
+                "the closest is `--{option}`, as in `--{option} {value}`"
+            ));
+        }
+    }
+
+    let is_selected = |path: &[&str]| {
+        let words = own_arguments(arguments);
+        path.iter()
+            .all(|name| words.iter().any(|word| word == name))
+    };
+    if !MEASURING_COMMANDS.into_iter().any(is_selected) {
+        return None;
+    }
+    MEASURING_COMMANDS.into_iter().find_map(|path| {
+        let command = path
+            .iter()
+            .try_fold(definition, |command, name| command.find_subcommand(name))?;
+        command
+            .get_arguments()
+            .find(|option| has_long_name(option, name))?;
+        Some(format!(
+            "`--{name}` is an option of `swelkie {}`",
+            path.join(" ")
+        ))
+    })
 }
 
 /// Returns a warning for each argument of the nodes that was probably meant for Swelkie.
@@ -269,6 +346,23 @@ mod tests {
         ] {
             let warnings = check(&format!("test --bin a {words}")).unwrap();
             assert_eq!(warnings.len(), 1, "{words}: {warnings:?}");
+        }
+    }
+
+    #[test]
+    fn option_of_another_command_gets_its_counterpart() {
+        for (line, help) in [
+            ("compare --loss 5%", "`--nemesis loss`"),
+            ("test --loss=5%", "`--nemesis loss`"),
+            ("compare --n 25", "`--node-count 25`"),
+            ("compare --vary fanout", "of `swelkie lab threshold`"),
+            ("lab threshold --node-count 25", "`--n 25`"),
+            ("lab threshold --nemesis loss", "`--loss 5%`"),
+            ("lab threshold --sort median", "of `swelkie compare`"),
+            ("compare --topolgy grid", "'--topology'"),
+        ] {
+            let error = check(line).expect_err(line);
+            assert!(error.contains(help), "{line}: {error}");
         }
     }
 

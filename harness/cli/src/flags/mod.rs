@@ -18,7 +18,7 @@ use swelkie_spec::parse::{self, ValueError};
 use swelkie_spec::{Form, Shorthand};
 
 pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help, list_only};
-pub(crate) use misread::{misdirected, reject_dashes};
+pub(crate) use misread::{misdirected, reject_dashes, suggest_counterpart};
 pub(crate) use repetition::overridden;
 
 pub(crate) const STRESS_COUNT: &str = "stress-count";

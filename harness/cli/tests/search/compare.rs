@@ -86,8 +86,11 @@ fn conclusion_names_the_best_of_the_nodes_that_passed() {
         "--builtin flood --builtin hub",
         "--builtin flood --builtin hub --builtin broken-never-gossip --sort bytes",
         "--builtin flood --builtin flood-retry --node-count 1",
-        "--builtin sample:fanout=1 --builtin broken-never-gossip",
-        "--builtin sample:fanout=4 --builtin broken-never-gossip",
+        "--builtin flood --builtin hub --stress-count 3",
+        "--builtin hop-limit:hops=1 --builtin broken-never-gossip",
+        "--builtin hop-limit:hops=6 --builtin broken-never-gossip --stress-count 5",
+        "--builtin hop-limit:hops=6 --builtin hop-limit:hops=7",
+        "--builtin hop-limit:hops=7 --builtin flood",
         "--builtin unique-ids -w unique-ids",
     ] {
         let line = format!("{nodes} --time-limit 1 --rate 20 --seed 7 --no-store");
@@ -101,7 +104,7 @@ fn conclusion_names_the_best_of_the_nodes_that_passed() {
 #[test]
 fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
     let directory = tempfile::tempdir().unwrap();
-    let line = format!("--builtin sample:fanout=1 --builtin flood {SHORT}");
+    let line = format!("--builtin sample:fanout=1,among=others --builtin flood {SHORT}");
     let out = text(&compare(directory.path(), &line).stdout);
     let path = out.lines().find_map(|line| line.strip_prefix("report"));
     let page = std::fs::read_to_string(directory.path().join(path.expect(&out).trim())).unwrap();
@@ -110,11 +113,13 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
     for part in [
         out.lines().next().unwrap(),
         "% of values that reached all nodes",
+        "\nflood\n</text>",
         ">flood</li>",
-        ">sample:fanout=1 (ignores topology)</li>",
+        ">sample:fanout=1,among=others (ignores topology)</li>",
         "median latency in ms",
         "<table>",
-        "report.html\">sample:fanout=1</a>",
+        "5 nodes, grid topology, 100ms latency",
+        "report.html\">sample:fanout=1,among=others</a>",
     ] {
         (_, rest) = rest.split_once(part).expect(part);
     }
@@ -123,7 +128,7 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
 #[test]
 fn columns_give_way_to_long_names_but_not_the_one_that_is_sorted_by() {
     let directory = tempfile::tempdir().unwrap();
-    let long = "sample:share=0.25,among=others,back=no";
+    let long = "sample:fanout=1,among=others";
     for (sort, has_bytes) in [("msgs", false), ("bytes", true)] {
         let line = format!("--builtin {long} --builtin flood --sort {sort} {SHORT}");
         let out = text(&compare(directory.path(), &line).stdout);
@@ -134,6 +139,51 @@ fn columns_give_way_to_long_names_but_not_the_one_that_is_sorted_by() {
         );
         assert_eq!(table.contains("bytes"), has_bytes, "{out}");
     }
+}
+
+#[test]
+fn latency_of_a_lossy_node_is_that_of_the_values_that_arrived() {
+    let directory = tempfile::tempdir().unwrap();
+    // Only the values of the middle three nodes reach both ends.
+    let line = "--builtin hop-limit:hops=3 --topology line --node-count 5 --time-limit 2 \
+                --recovery 2 --seed 1 --no-store --json";
+    let output = compare(directory.path(), line);
+    let json: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let number = |name: &str| json["nodes"][0][name].as_f64().expect(name);
+    assert_eq!(output.status.code(), Some(1));
+    assert!(number("median") > 0.0 && number("max") <= 300.0, "{json}");
+}
+
+#[test]
+fn sample_follows_the_default_topology() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = format!("--builtin sample:fanout=4 --no-store {SHORT}");
+    let [default, named] = ["", "--topology grid"]
+        .map(|flag| text(&compare(directory.path(), &format!("{line} {flag}")).stdout));
+    assert!(default.contains("grid topology"), "{default}");
+    assert_eq!(default, named);
+}
+
+#[test]
+fn each_priority_has_a_latency_with_a_unit() {
+    let directory = tempfile::tempdir().unwrap();
+    let run = |line: &str| {
+        let mut command = program();
+        command.args(line.split(' ')).current_dir(directory.path());
+        text(&command.output().unwrap().stdout)
+    };
+
+    let options = format!("--builtin leader --priorities urgent,bulk {SHORT}");
+    let test = run(&format!("test -w broadcast --sim --latency 100 {options}"));
+    for out in [test, run("show")] {
+        let bulk = out.lines().find(|line| line.starts_with("bulk"));
+        assert!(bulk.expect(&out).contains("s max"), "{out}");
+    }
+
+    let out = run(&format!("compare {options}"));
+    let row = out.lines().rfind(|line| line.starts_with("leader"));
+    assert!(out.contains("urgent") && !out.contains("normal"), "{out}");
+    assert_eq!(row.expect(&out).matches(" ms").count(), 4, "{out}");
 }
 
 #[test]
@@ -188,6 +238,14 @@ fn all_strategies_are_sorted_by_fault_tolerance() {
         .take_while(|line| !line.starts_with('('))
         .collect();
     assert!(rows[0].contains("good for"), "{out}");
+
+    // The recommendations come first, and each names a strategy that tolerates loss.
+    for line in out.lines().take(3) {
+        let (_, advice) = line.split_once(": try ").expect(&out);
+        let name = advice.split(' ').next();
+        let row = rows.iter().find(|row| row.split(' ').next() == name);
+        assert!(row.expect(&out).contains("  loss "), "{out}");
+    }
     assert!(rows.iter().all(|row| row.chars().count() <= 100), "{out}");
     let tolerance_rank = |row: &&str| {
         let labels = [

@@ -86,10 +86,10 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
         let mut convergence = Vec::new();
         add_stable_latency(&mut convergence, metrics, report.spec.workload());
         // A fixed recovery period measures nothing.
-        if report.spec.recovery_fixed != Some(true) {
+        if convergence.is_empty() && report.spec.recovery_fixed != Some(true) {
             add_recovery(&mut convergence, report);
         }
-        facts.extend(convergence.into_iter().next());
+        facts.extend(convergence);
     }
     add_fault_counts(&mut facts, &report.faults);
     add_exits(&mut facts, metrics);

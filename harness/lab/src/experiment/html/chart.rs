@@ -8,6 +8,7 @@ use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
 use plotters::prelude::*;
 
 use super::axis::{Axis, tick_label};
+use super::labels;
 
 /// The colors of measured series, which are legible on both light and dark backgrounds.
 ///
@@ -71,6 +72,8 @@ pub(crate) struct Chart {
     x: Axis,
     y: Axis,
     series: Vec<Series>,
+    /// The texts beside points, the most important first.
+    labels: Vec<(String, Point)>,
 }
 
 /// A named sequence of points.
@@ -172,7 +175,14 @@ impl Chart {
             x: Axis::fit(points.clone().map(|point| point.x)),
             y: Axis::fit(points.map(|point| point.y)),
             series,
+            labels: Vec::new(),
         }
+    }
+
+    /// Writes a text beside each point. Where there is no room for all, the first ones are kept.
+    pub(super) fn with_labels(mut self, labels: Vec<(String, Point)>) -> Chart {
+        self.labels = labels;
+        self
     }
 
     /// Makes the y axis range from 0 to 100.
@@ -250,6 +260,15 @@ impl Chart {
 
         for (series, color) in self.colored_series() {
             self.draw_series(&mut chart, series, color)?;
+        }
+
+        let mut anchors = Vec::new();
+        for (text, point) in &self.labels {
+            let Point { x, y, .. } = self.clamp(point);
+            anchors.push((text.as_str(), chart.backend_coord(&(x, y))));
+        }
+        for (text, corner) in labels::place(&anchors, &chart.plotting_area().get_pixel_range()) {
+            canvas.draw(&Text::new(text, corner, FONT))?;
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ mod axis;
 mod chart;
 mod dimensions;
 mod histogram;
+mod labels;
 #[cfg(test)]
 mod tests;
 mod threshold;

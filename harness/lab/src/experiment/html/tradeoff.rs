@@ -155,7 +155,7 @@ pub enum Better {
 /// A named point of a [`figure`].
 #[derive(Clone, Debug)]
 pub struct Contender {
-    /// The name in the legend. It must have no control characters.
+    /// The name beside the point and in the legend. It must have no control characters.
     pub name: String,
     /// The position on the x axis. Lower is better.
     pub cost: f64,
@@ -192,6 +192,7 @@ pub fn figure(
     let mut series = Vec::new();
     let mut front = Vec::new();
     let mut others = Vec::new();
+    let mut labels = Vec::new();
     for contender in contenders {
         let point = Point {
             x: contender.cost,
@@ -202,6 +203,9 @@ pub fn figure(
         let is_beaten = contenders
             .iter()
             .any(|other| dominates(&merit(other), &merit(contender)));
+        // The labels of the front are placed first, in case there is no room for all.
+        let label_index = if is_beaten { labels.len() } else { front.len() };
+        labels.insert(label_index, (contender.name.clone(), point));
         if !is_beaten {
             front.push(point);
         }
@@ -216,5 +220,6 @@ pub fn figure(
     series.push(Series::reference("not beaten on both axes", front));
 
     let [x_label, y_label] = axes;
-    Some(Chart::new(title.to_owned(), x_label, y_label, series).render())
+    let chart = Chart::new(title.to_owned(), x_label, y_label, series);
+    Some(chart.with_labels(labels).render())
 }

@@ -8,6 +8,7 @@ use swelkie_checkers::Validity;
 use swelkie_lab::estimate::Estimate;
 use swelkie_lab::experiment::html::tradeoff::{self, Better, Contender};
 use swelkie_lab::interval::Interval;
+use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, grouped, list, table, three_digits};
 use swelkie_protocol::units::percent;
 use swelkie_report::shell;
@@ -15,8 +16,8 @@ use swelkie_report::summary::{self, BAD, SummaryWriter, safe};
 use swelkie_spec::Key;
 
 use super::{
-    Ranking, RankingKind, RankingMetric, Spread, Tolerance, measure, reached_all, registry_entry,
-    validity,
+    Ranking, RankingKind, RankingMetric, Spread, Tolerance, measure, measure_priority, reached_all,
+    registry_entry, reports, validity,
 };
 use crate::plan::{ignored_options, ignores_topology};
 use crate::suite::failures::write_skipped;
@@ -26,15 +27,15 @@ use crate::suite::{Counts, RunResult, TestResults, group_anomalies, page};
 /// The width into which the table for the terminal is fitted, by leaving out columns.
 const MAX_WIDTH: usize = 100;
 
-/// The maximum number of nodes, or of kinds of anomaly, that a sentence names.
+/// The maximum number of kinds of anomaly that a line names.
 const MAX_NAMED: usize = 2;
 
 /// The place where a table is shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Medium {
-    /// Shows only the central values.
+    /// Shows only the median of the runs.
     Terminal,
-    /// Also shows ranges and confidence intervals.
+    /// Also shows the range of the runs.
     Page,
 }
 
@@ -42,16 +43,21 @@ enum Medium {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Figure {
     Metric(RankingMetric),
+    /// The median latency of the values with one priority.
+    Priority(Priority),
     /// The fraction of acknowledged values that reached all nodes.
     Reach,
 }
 
 impl Figure {
     /// The columns in their order. The number of lost values appears as the reach.
-    const ALL: [Figure; 5] = [
+    const ALL: [Figure; 8] = [
         Figure::Metric(RankingMetric::Messages),
         Figure::Metric(RankingMetric::MedianLatency),
         Figure::Metric(RankingMetric::MaxLatency),
+        Figure::Priority(Priority::Urgent),
+        Figure::Priority(Priority::Normal),
+        Figure::Priority(Priority::Bulk),
         Figure::Metric(RankingMetric::Bytes),
         Figure::Reach,
     ];
@@ -69,6 +75,9 @@ impl Figure {
             Figure::Metric(RankingMetric::Messages) => "messages\nper op",
             Figure::Metric(RankingMetric::MedianLatency) => "median\nlatency",
             Figure::Metric(RankingMetric::MaxLatency) => "max\nlatency",
+            Figure::Priority(Priority::Urgent) => "median,\nurgent",
+            Figure::Priority(Priority::Normal) => "median,\nnormal",
+            Figure::Priority(Priority::Bulk) => "median,\nbulk",
             Figure::Metric(RankingMetric::Bytes) => "bytes\nper op",
             Figure::Metric(RankingMetric::Lost) | Figure::Reach => "values that\nreached all",
         }
@@ -76,10 +85,14 @@ impl Figure {
 
     /// Returns the cell of `node`, or `None` if nothing was measured.
     fn cell(self, node: &TestResults, medium: Medium) -> Option<String> {
-        let Figure::Metric(metric) = self else {
-            return Some(format_reach(&reached_all(node)?, medium));
+        let (metric, Spread { median, min, max }) = match self {
+            Figure::Metric(metric) => (metric, measure(node, metric)?),
+            Figure::Priority(priority) => (
+                RankingMetric::MedianLatency,
+                measure_priority(node, priority)?,
+            ),
+            Figure::Reach => return Some(format_reach(&reached_all(node)?)),
         };
-        let Spread { median, min, max } = measure(node, metric)?;
         let mut text = metric.format(median);
         if medium == Medium::Page && min < max {
             text += &format!(" ({} to {})", three_digits(min), three_digits(max));
@@ -89,21 +102,9 @@ impl Figure {
 }
 
 impl RankingMetric {
-    fn format(self, value: f64) -> String {
+    pub(super) fn format(self, value: f64) -> String {
         let unit = if self.is_latency() { " ms" } else { "" };
         format!("{}{unit}", three_digits(value))
-    }
-
-    /// Describes the best `value` of the metric, as the predicate of a sentence.
-    fn describe_best(self, value: f64) -> String {
-        let value = self.format(value);
-        match self {
-            RankingMetric::Messages => format!("sent the fewest messages, {value} per operation"),
-            RankingMetric::MedianLatency => format!("had the lowest median latency, {value}"),
-            RankingMetric::MaxLatency => format!("had the lowest max latency, {value}"),
-            RankingMetric::Bytes => format!("sent the fewest bytes, {value} per operation"),
-            RankingMetric::Lost => format!("lost the fewest values, {value}"),
-        }
     }
 }
 
@@ -130,6 +131,7 @@ impl Ranking<'_> {
         if let Some(run) = self.guaranteed().find_map(TestResults::first_failure) {
             write_next_command(out, run);
         }
+        out.fact("conditions", &self.conditions());
         write_seeds(out, &self.results);
 
         for node in self.guaranteed() {
@@ -144,10 +146,9 @@ impl Ranking<'_> {
     /// Returns an error if the directory or the page cannot be written.
     pub fn save_page(&self, store: &Path) -> io::Result<PathBuf> {
         let mut table = self.table(&Figure::ALL, Medium::Page);
-        table.notes.push(
-            "A figure is the median of a contender's runs, followed by their range. The values that \
-             reached all nodes have a 95% confidence interval.",
-        );
+        table
+            .notes
+            .push("A figure is the median of a contender's runs, followed by their range.");
         let mut summary = page::summarize(&self.results, Some(table));
         let conclusion = self.conclusion().join(" ");
         summary.headline = if self.is_complete() {
@@ -155,6 +156,9 @@ impl Ranking<'_> {
         } else {
             format!("{}. {conclusion}", summary.headline)
         };
+        summary
+            .notes
+            .insert(0, format!("Conditions: {}.", self.conditions()));
 
         let mut charts = Vec::new();
         if self.has_losses() {
@@ -169,7 +173,7 @@ impl Ranking<'_> {
             ));
         }
         charts.extend(tradeoff::figure(
-            "Latency against cost, in runs that lost no value",
+            "Latency against cost, for the values that reached all nodes",
             ["messages per operation", "median latency in ms"],
             Better::Lower,
             &self.contenders(|node| measure(node, RankingMetric::MedianLatency)),
@@ -190,64 +194,48 @@ impl Ranking<'_> {
         estimates.any(|estimate| estimate.value < 1.0)
     }
 
-    /// Returns a few sentences on which nodes were correct, and which of those was the best.
-    fn conclusion(&self) -> Vec<String> {
+    /// Returns a line such as `25 nodes, grid topology, 100ms latency, 1,003 values in 1 run each`.
+    fn conditions(&self) -> String {
         let nodes = &self.results.tests;
-        let (correct, others): (Vec<&TestResults>, Vec<&TestResults>) = nodes
-            .iter()
-            .filter(|node| node.counts().completed() > 0)
-            .partition(|node| node.counts().failed == 0);
+        let Some(spec) = nodes.first().map(|node| &node.test.spec) else {
+            return String::new();
+        };
 
-        match (correct.as_slice(), others.len()) {
-            ([], 0) => Vec::new(),
-            ([], _) => {
-                let failure = match others.as_slice() {
-                    [only] => format!("{} failed.", short_name(only.test)),
-                    _ => "No contender passed.".to_owned(),
-                };
-                [failure].into_iter().chain(closest(&others)).collect()
+        let mut parts = vec![counted(spec.nodes().len() as u64, "node", "nodes")];
+        if let Some(topology) = spec.topology() {
+            let mut part = format!("{} topology", safe(&topology.to_string()));
+            // The rows of a survey have no room for this remark.
+            let ignoring = nodes
+                .iter()
+                .filter(|node| ignores_topology(&node.test.spec, &node.test.harness.registry))
+                .count();
+            if self.kind == RankingKind::Survey && ignoring > 0 {
+                part += &format!(" (ignored by {ignoring})");
             }
-            ([only], 0) => vec![format!("{} passed{}.", self.name(only), cost(only))],
-            ([only], _) => vec![format!("Only {} passed{}.", self.name(only), cost(only))],
-            (_, failed) => {
-                let count = correct.len();
-                let tally = match failed {
-                    0 if count == 2 => "Both contenders passed.".to_owned(),
-                    0 => format!("All {count} contenders passed."),
-                    _ => format!("{count} of {} contenders passed.", count + failed),
-                };
-                let among = if failed == 0 { "" } else { "Of those, " };
-
-                // The trade-off is between the metric that the user sorts by and the messages.
-                let metrics = match self.metric {
-                    RankingMetric::Messages | RankingMetric::Lost => {
-                        [RankingMetric::Messages, RankingMetric::MedianLatency]
-                    }
-                    other => [other, RankingMetric::Messages],
-                };
-                let winners = metrics
-                    .into_iter()
-                    .filter_map(|metric| self.best(&correct, metric))
-                    .map(|sentence| format!("{among}{sentence}"));
-                [tally].into_iter().chain(winners).collect()
-            }
+            parts.push(part);
         }
-    }
+        parts.push(format!("{} latency", spec.latency()));
+        parts.extend(spec.nemesis().iter().map(|kind| kind.name().to_owned()));
+        if spec.is_set(Key::Faults) {
+            parts.push("scheduled faults".to_owned());
+        }
 
-    /// Returns a sentence about the `nodes` with the lowest `metric`, or `None` if none has a value.
-    fn best(&self, nodes: &[&TestResults], metric: RankingMetric) -> Option<String> {
-        let measured = nodes
+        let acknowledged = format!("{}.acknowledged-count", spec.workload());
+        let values: Vec<u64> = nodes
             .iter()
-            .filter_map(|node| Some((self.name(node), measure(node, metric)?.median)));
-        let best = measured.min_set_by(|(_, a), (_, b)| a.total_cmp(b));
-
-        let &(_, value) = best.first()?;
-        let names: Vec<String> = best.into_iter().map(|(name, _)| name).collect();
-        Some(format!(
-            "{} {}.",
-            list(&names, MAX_NAMED),
-            metric.describe_best(value)
-        ))
+            .map(|node| {
+                reports(node)
+                    .map(|report| report.metrics.count_of(&acknowledged))
+                    .sum()
+            })
+            .collect();
+        let runs: Vec<u64> = nodes.iter().map(|node| node.counts().completed()).collect();
+        let mut amount = format!("{} each", format_counts(&runs, "run", "runs"));
+        if values.iter().any(|&count| count > 0) {
+            amount = format!("{} in {amount}", format_counts(&values, "value", "values"));
+        }
+        parts.push(amount);
+        parts.join(", ")
     }
 
     /// Returns the table with as many figures as fit [`MAX_WIDTH`].
@@ -310,15 +298,23 @@ impl Ranking<'_> {
         let titles: Vec<&str> = figures.iter().map(|figure| figure.title()).collect();
         let mut table = Table::new(labels, &titles, &rows);
         if figures.contains(&Figure::Metric(RankingMetric::MedianLatency)) {
-            let note = "latency: the time until all reads return a value, in runs that lost none";
+            let note =
+                "latency: the time until all reads return a value, for the values that reached all";
             table.notes.push(note);
+        }
+        if figures.contains(&Figure::Reach) {
+            table.notes.push(if self.run_count() > 1 {
+                "reached all: with a 95% confidence interval"
+            } else {
+                "reached all: with a 95% confidence interval, if the values of a run are independent"
+            });
         }
         table
     }
 
     /// Returns the name of `node`, followed by the ways in which its conditions differ from those
     /// that the user named for all nodes.
-    fn name(&self, node: &TestResults) -> String {
+    pub(super) fn name(&self, node: &TestResults) -> String {
         let test = node.test;
         let mut remarks = Vec::new();
         let has_simulations = self.results.tests.iter().any(|node| node.test.spec.sim());
@@ -362,40 +358,14 @@ impl Ranking<'_> {
     }
 }
 
-/// Returns a sentence about the most reliable of `nodes`, unless it lost no value.
-fn closest(nodes: &[&TestResults]) -> Option<String> {
-    let (node, reach) = nodes
-        .iter()
-        .filter_map(|node| Some((node, reached_all(node)?)))
-        .max_by(|(_, a), (_, b)| a.value.total_cmp(&b.value))?;
-    if reach.value == 1.0 {
-        return None;
+/// Formats the range of `counts`, such as `1 run` or `98 to 103 values`.
+fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
+    let (&min, &max) = counts.iter().minmax().into_option().unwrap_or((&0, &0));
+    if min == max {
+        counted(max, singular, plural)
+    } else {
+        format!("{} to {} {plural}", grouped(min), grouped(max))
     }
-    if reach.value == 0.0 {
-        return Some("No value reached all nodes.".to_owned());
-    }
-
-    let reach = format_reach(&reach, Medium::Terminal);
-    Some(match nodes {
-        [_] => format!("{reach} of its values reached all nodes."),
-        _ => format!(
-            "{} came closest: {reach} of its values reached all nodes.",
-            short_name(node.test)
-        ),
-    })
-}
-
-/// Returns a clause such as `, with 1.66 messages per operation and a median latency of 281 ms`.
-fn cost(node: &TestResults) -> String {
-    let median = |metric: RankingMetric| Some(metric.format(measure(node, metric)?.median));
-    let Some(messages) = median(RankingMetric::Messages) else {
-        return String::new();
-    };
-    let mut text = format!(", with {messages} messages per operation");
-    if let Some(latency) = median(RankingMetric::MedianLatency) {
-        text += &format!(" and a median latency of {latency}");
-    }
-    text
 }
 
 fn reach_in_percent(node: &TestResults) -> Option<Spread> {
@@ -407,16 +377,15 @@ fn reach_in_percent(node: &TestResults) -> Option<Spread> {
     })
 }
 
-/// Formats a fraction as a percentage, which on a page is followed by its interval.
-fn format_reach(reach: &Estimate, medium: Medium) -> String {
-    let value = reach.format_percent();
-    match medium {
-        Medium::Terminal => value,
-        Medium::Page => {
-            let Interval { low, high } = reach.interval;
-            format!("{value} ({} to {})", percent(low), percent(high))
-        }
-    }
+/// Formats a fraction as a percentage, followed by its interval.
+pub(super) fn format_reach(reach: &Estimate) -> String {
+    let Interval { low, high } = reach.interval;
+    format!(
+        "{} ({} to {})",
+        reach.format_percent(),
+        percent(low),
+        percent(high)
+    )
 }
 
 fn result(node: &TestResults) -> &'static str {

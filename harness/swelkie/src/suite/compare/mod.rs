@@ -3,7 +3,9 @@
 //! Each metric is reported as the median, minimum and maximum over a node's runs. A survey of all
 //! strategies also shows what each strategy is good for and which faults it tolerates.
 
+mod conclusion;
 mod display;
+mod evidence;
 
 use std::cmp::Ordering;
 use std::io;
@@ -11,13 +13,15 @@ use std::io;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use swelkie_checkers::Validity;
-use swelkie_checkers::set::ACKNOWLEDGED_LOST;
+use swelkie_checkers::set::{ACKNOWLEDGED_LOST, ARRIVED_LATENCY};
 use swelkie_lab::estimate::Estimate;
 use swelkie_lab::interval::{Confidence, Interval, Moments, Proportion};
 use swelkie_nodes::registry::NodeEntry;
+use swelkie_protocol::Priority;
+use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
-use super::{Counts, Results, TestCase, TestResults};
+use super::{Counts, Results, RunResult, TestCase, TestResults};
 
 /// A metric by which nodes are compared. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,9 +29,9 @@ use super::{Counts, Results, TestCase, TestResults};
 pub enum RankingMetric {
     /// The messages between nodes, per operation.
     Messages,
-    /// The median stable latency.
+    /// The median stable latency of the values that reached all nodes.
     MedianLatency,
-    /// The maximum stable latency.
+    /// The maximum stable latency of the values that reached all nodes.
     MaxLatency,
     /// The bytes between nodes, per operation.
     Bytes,
@@ -65,15 +69,16 @@ impl RankingMetric {
             .find(|metric| metric.key() == key)
     }
 
-    /// Returns the name of the metric in the report of a run of `workload`.
-    fn name_in_report(self, workload: &str) -> String {
-        match self {
+    /// Returns the value of the metric in a run, if it was measured.
+    fn value(self, report: &Report) -> Option<f64> {
+        let name = match self {
             RankingMetric::Messages => MESSAGES_PER_OPERATION.to_owned(),
-            RankingMetric::MedianLatency => format!("{workload}.stable-latency.p50"),
-            RankingMetric::MaxLatency => format!("{workload}.stable-latency.max"),
+            RankingMetric::MedianLatency => return latency(report, "p50"),
+            RankingMetric::MaxLatency => return latency(report, "max"),
             RankingMetric::Bytes => BYTES_PER_OPERATION.to_owned(),
-            RankingMetric::Lost => format!("{workload}.anomalies.lost"),
-        }
+            RankingMetric::Lost => format!("{}.anomalies.lost", report.spec.workload()),
+        };
+        Some(report.metrics.get(&name)?.as_f64())
     }
 
     fn is_latency(self) -> bool {
@@ -82,6 +87,21 @@ impl RankingMetric {
             RankingMetric::MedianLatency | RankingMetric::MaxLatency
         )
     }
+}
+
+/// Returns a `statistic`, such as `p50`, of the latency of the values that reached all nodes.
+fn latency(report: &Report, statistic: &str) -> Option<f64> {
+    // The stable latency includes lost values, if the node that was read last has them.
+    let has_losses = RankingMetric::Lost
+        .value(report)
+        .is_some_and(|lost| lost > 0.0);
+    let distribution = if has_losses {
+        ARRIVED_LATENCY
+    } else {
+        "stable-latency"
+    };
+    let name = format!("{}.{distribution}.{statistic}", report.spec.workload());
+    Some(report.metrics.get(&name)?.as_f64())
 }
 
 /// The purpose of a ranking.
@@ -263,30 +283,28 @@ impl Spread {
     }
 }
 
-/// Returns the spread of `metric`, or `None` if no run of the node has a usable value.
-fn measure(node: &TestResults, metric: RankingMetric) -> Option<Spread> {
-    let workload = node.test.spec.workload();
-    let name = metric.name_in_report(workload);
-    let lost_name = RankingMetric::Lost.name_in_report(workload);
+/// Returns the reports of the completed runs of `node`.
+fn reports<'a>(node: &'a TestResults) -> impl Iterator<Item = &'a Report> {
+    node.runs.iter().filter_map(RunResult::report)
+}
 
-    let mut values = Vec::new();
-    for report in node
-        .summaries()
-        .filter_map(|summary| summary.report.as_ref())
-    {
-        // Lost values have no latency, so a run that loses values would look faster than it is.
-        let has_losses = report
-            .metrics
-            .get(&lost_name)
-            .is_some_and(|lost| lost.as_f64() > 0.0);
-        if has_losses && metric.is_latency() {
-            continue;
-        }
-        if let Some(value) = report.metrics.get(&name) {
-            values.push(value.as_f64());
-        }
-    }
-    Spread::of(values)
+/// Returns the spread of `metric`, or `None` if no run of the node has a value.
+fn measure(node: &TestResults, metric: RankingMetric) -> Option<Spread> {
+    Spread::of(
+        reports(node)
+            .filter_map(|report| metric.value(report))
+            .collect(),
+    )
+}
+
+/// Returns the spread of the median latency of the values with `priority`, if there were any.
+fn measure_priority(node: &TestResults, priority: Priority) -> Option<Spread> {
+    let statistic = format!("{}.p50", priority.as_str());
+    Spread::of(
+        reports(node)
+            .filter_map(|report| latency(report, &statistic))
+            .collect(),
+    )
 }
 
 /// Estimates the probability that an acknowledged value is in the final reads of all nodes. Returns
@@ -294,10 +312,7 @@ fn measure(node: &TestResults, metric: RankingMetric) -> Option<Spread> {
 fn reached_all(node: &TestResults) -> Option<Estimate> {
     let workload = node.test.spec.workload();
     let mut runs = Vec::new();
-    for report in node
-        .summaries()
-        .filter_map(|summary| summary.report.as_ref())
-    {
+    for report in reports(node) {
         let count = |name| report.metrics.count_of(&format!("{workload}.{name}"));
         let acknowledged = count("acknowledged-count");
 
