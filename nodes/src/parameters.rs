@@ -56,6 +56,8 @@ pub enum Kind {
     Period,
     /// A positive integer.
     Count,
+    /// A positive number of peers. A threshold search tries none beyond the size of the cluster.
+    Peers,
     /// A non-negative integer.
     Number,
     /// A fraction from 0 to 1, such as `0.3` or `30%`.
@@ -164,7 +166,7 @@ impl Settings {
         }
     }
 
-    /// Returns the value of a [`Kind::Count`] or [`Kind::Number`] parameter.
+    /// Returns the value of a [`Kind::Count`], [`Kind::Peers`] or [`Kind::Number`] parameter.
     #[must_use]
     #[track_caller]
     pub fn number(&self, name: &str) -> usize {
@@ -226,7 +228,7 @@ impl Kind {
             Kind::Duration => Setting::Duration(parse_positive_duration(text)?),
             Kind::Period if text == "never" => Setting::Period(None),
             Kind::Period => Setting::Period(Some(parse_positive_duration(text)?)),
-            Kind::Count => Setting::Number(text.parse::<NonZeroUsize>().ok()?.get()),
+            Kind::Count | Kind::Peers => Setting::Number(text.parse::<NonZeroUsize>().ok()?.get()),
             Kind::Number => Setting::Number(text.parse().ok()?),
             Kind::Fraction => Setting::Fraction(parse_fraction(text, true).ok()?),
             Kind::Choice(choices) => {
@@ -247,7 +249,7 @@ impl fmt::Display for Kind {
         f.write_str(match self {
             Kind::Duration => "a positive duration, such as `200ms` or `1.5s`",
             Kind::Period => "a positive duration, such as `200ms` or `1.5s`, or `never`",
-            Kind::Count => "a positive integer",
+            Kind::Count | Kind::Peers => "a positive integer",
             Kind::Number => "a non-negative integer",
             Kind::Fraction => "a fraction from 0 to 1, such as `0.3` or `30%`",
             Kind::Choice(choices) => return write!(f, "one of {}", choices.join(", ")),

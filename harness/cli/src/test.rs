@@ -120,7 +120,7 @@ fn run_once(arguments: &TestArguments, spec: &RunSpec, harness: &Harness) -> Res
     }
 }
 
-fn execute(spec: &RunSpec, harness: &Harness, quiet: bool) -> Result<Report> {
+pub(crate) fn execute(spec: &RunSpec, harness: &Harness, quiet: bool) -> Result<Report> {
     let plan = Plan::with_harness(spec, harness)?;
     environment::warn_about_dropped([spec], harness);
     let mut progress = RunProgress::new(plan.spec(), quiet, Signals::install()?);

@@ -53,5 +53,5 @@ pub use trial::{EndReason, Milestone, Reach, Trial, TrialTraffic};
 pub const IS_OPTIMIZED: bool = !cfg!(unoptimized);
 
 /// Advice for a user who names a program where the lab expects a strategy.
-pub const PROGRAM_HELP: &str = "the lab runs only strategies in Rust; to measure a program, use \
-    `swelkie compare --sim --contender './node.py ARGUMENT' --stress-count 5`";
+pub const PROGRAM_HELP: &str = "to measure a program, use \
+    `swelkie lab threshold --bin ./node.py --vary p=0..1 -- {p}` or `swelkie compare`";

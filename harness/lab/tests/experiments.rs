@@ -88,8 +88,9 @@ fn fanout_thresholds_match_table() {
             })
             .expect("the experiment has this search");
         let threshold = search
-            .run(experiment.seed, control())
+            .run(experiment.seed, control(), &|_| {})
             .expect("the search is valid")
+            .finished()
             .expect("the run was not canceled");
         let agrees = matches!(threshold.check(), Some(Agreement::Agrees(_)));
         assert!(agrees, "{threshold:?}");

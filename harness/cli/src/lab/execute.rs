@@ -8,14 +8,13 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use swelkie::shards::Shard;
 use swelkie::{ExitStatus, Harness};
-use swelkie_lab::cell::CellError;
 use swelkie_lab::experiment::Experiment;
 use swelkie_lab::experiment::shard;
 use swelkie_lab::experiment::store::{Record, ResultStore};
 use swelkie_lab::experiment::table::Table;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
-use swelkie_lab::threshold::Threshold;
+use swelkie_lab::threshold::{Outcome, SearchError, Threshold};
 use swelkie_protocol::Seed;
 use swelkie_protocol::units::short_duration;
 use swelkie_report::summary::safe;
@@ -23,7 +22,7 @@ use swelkie_report::summary::safe;
 use super::progress::ExperimentProgress;
 use super::results::{ExperimentResults, report_results};
 use super::shards::RunningShard;
-use super::{ExperimentFlags, RunFlags};
+use super::{ExperimentFlags, RunFlags, program};
 use crate::error::{bail_usage, usage_error};
 use crate::{Signals, cores, print, terminal};
 
@@ -127,12 +126,17 @@ fn run_experiment(
     let status = report_results(experiment, &results, &flags.common, &directory)?;
 
     // Only an interrupt leaves a task without a result, because errors have returned above.
-    let done = results.cells.len() + results.thresholds.len();
+    let done = results.finished_tasks();
     let total = task_count(experiment);
     if done < total {
-        eprintln!(
-            "interrupted: {done} of {total} results are stored; rerun the same command to resume"
-        );
+        let mut searches = experiment.searches.iter();
+        if searches.any(|search| search.program.is_some()) {
+            eprintln!("interrupted: {done} of {total} searches have finished");
+        } else {
+            eprintln!(
+                "interrupted: {done} of {total} results are stored; rerun the same command to resume"
+            );
+        }
         return Ok((INTERRUPTED, results));
     }
     if let Some(shard) = flags.shard
@@ -188,20 +192,32 @@ fn run_tasks(
         |cell| result::key(cell, experiment.seed, experiment.trials),
         |index, cell| {
             progress.start_task(index);
-            runner::run_cell(cell, experiment.seed, experiment.trials, control)
+            let result = runner::run_cell(cell, experiment.seed, experiment.trials, control);
+            Ok(result?)
         },
     )?;
+    let mut unfinished = None;
     let stored_thresholds = run_or_load(
         &experiment.searches,
         directory,
         flags,
         |search| search.key(experiment.seed),
         |index, search| {
-            progress.start_task(experiment.cells.len() + index);
-            search.run(experiment.seed, control)
+            let task = experiment.cells.len() + index;
+            progress.start_task(task);
+            let on_step = |so_far: &Threshold| progress.show_range(task, so_far);
+            match search.run(experiment.seed, control, &on_step) {
+                Ok(Outcome::Finished(threshold)) => Ok(Some(threshold)),
+                Ok(Outcome::Canceled(so_far)) => {
+                    unfinished = Some(so_far).filter(|so_far| so_far.trials() > 0);
+                    Ok(None)
+                }
+                // The type of the inner error decides how it is reported.
+                Err(SearchError::Cell(error)) => Err(error.into()),
+                Err(SearchError::Program(error)) => Err(program::unbox(error)),
+            }
         },
     )?;
-    progress.clear();
 
     // The results are in the order of the tasks, and an interrupt only omits the last ones. Only
     // their measurements are used, because labels and expected values may have been edited since.
@@ -210,16 +226,17 @@ fn run_tasks(
         .zip(&experiment.cells)
         .map(|(stored, cell)| CellResult::new(cell, experiment.seed, stored.measurements))
         .collect();
+    let has_unfinished_search = unfinished.is_some();
     let thresholds = stored_thresholds
         .into_iter()
+        .chain(unfinished)
         .zip(&experiment.searches)
-        .map(|(stored, search)| {
-            Threshold::new(search, experiment.seed, stored.range, stored.observed)
-        })
+        .map(|(stored, search)| Threshold::new(search, experiment.seed, stored.observed))
         .collect();
     Ok(ExperimentResults {
         cells,
         thresholds,
+        has_unfinished_search,
         shard_problems: Vec::new(),
     })
 }
@@ -231,7 +248,7 @@ fn run_or_load<T, R: Record + Clone>(
     directory: &Path,
     flags: &RunFlags,
     key: impl Fn(&T) -> String,
-    execute: impl Fn(usize, &T) -> Result<Option<R>, CellError>,
+    mut execute: impl FnMut(usize, &T) -> Result<Option<R>>,
 ) -> Result<Vec<R>> {
     // Without tasks of this kind, their file is neither created nor removed.
     if tasks.is_empty() {

@@ -1,9 +1,10 @@
 //! `swelkie lab`: experiments over thousands of simulated clusters.
 //!
-//! Exit statuses: 0 done, 1 a result disagrees with its expected value or a strategy panicked, 2
+//! Exit statuses: 0 done, 1 a result disagrees with its expected value or a node misbehaved, 2
 //! too few trials, 130 interrupted (finished cells are kept), 254 usage error, 255 internal error.
 
 mod execute;
+mod program;
 mod progress;
 mod results;
 mod shards;
@@ -34,7 +35,7 @@ Examples:
   swelkie lab my-experiment.toml --shard 3/8 --out /shared/results
   swelkie merge /shared/results
 
-Exit status: 0 done, 1 a result disagrees with its expected value or a strategy panicked,
+Exit status: 0 done, 1 a result disagrees with its expected value or a node misbehaved,
 2 too few trials, 254 usage error, 130 interrupted.";
 
 #[derive(Args, Debug)]

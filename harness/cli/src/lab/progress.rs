@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use swelkie_lab::threshold::Threshold;
 
 use crate::terminal;
 
@@ -39,8 +40,19 @@ impl ExperimentProgress {
     /// Starts the task at `index`, counted from 0.
     pub(crate) fn start_task(&self, index: usize) {
         self.bar.set_position(0);
-        let message = format!("measuring {} of {}", index + 1, self.tasks);
-        self.bar.set_message(message);
+        self.bar.set_message(self.describe_task(index));
+    }
+
+    /// Shows the range so far of the search that is the task at `index`.
+    pub(crate) fn show_range(&self, index: usize, so_far: &Threshold) {
+        let task = self.describe_task(index);
+        let parameter = &so_far.parameter;
+        self.bar
+            .set_message(format!("{task}, smallest {parameter} so far: {so_far}"));
+    }
+
+    fn describe_task(&self, index: usize) -> String {
+        format!("measuring {} of {}", index + 1, self.tasks)
     }
 
     /// Adds completed trials to the current task.
@@ -51,9 +63,11 @@ impl ExperimentProgress {
             eprintln!("{}, {minutes} min elapsed", self.bar.message());
         }
     }
+}
 
-    /// Removes the status line.
-    pub(crate) fn clear(&self) {
+/// Removes the status line, also before an error is printed.
+impl Drop for ExperimentProgress {
+    fn drop(&mut self) {
         self.bar.finish_and_clear();
     }
 }

@@ -24,6 +24,8 @@ use crate::terminal::{self, DEFAULT_WIDTH};
 pub(crate) struct ExperimentResults {
     pub cells: Vec<CellResult>,
     pub thresholds: Vec<Threshold>,
+    /// `true` if the last threshold is the range so far of a search that was interrupted.
+    pub has_unfinished_search: bool,
     /// The reasons why results that were merged from shards are incomplete.
     pub shard_problems: Vec<ShardProblem>,
 }
@@ -54,10 +56,14 @@ impl ExperimentResults {
         !self.cells.is_empty() || !self.thresholds.is_empty() || self.has_verdict()
     }
 
+    /// Returns the number of cells and searches that ran to their end.
+    pub(crate) fn finished_tasks(&self) -> usize {
+        self.cells.len() + self.thresholds.len() - usize::from(self.has_unfinished_search)
+    }
+
     /// Returns `true` if an interrupt or a missing shard has left out some results.
     fn is_partial(&self, experiment: &Experiment) -> bool {
-        self.cells.len() < experiment.cells.len()
-            || self.thresholds.len() < experiment.searches.len()
+        self.finished_tasks() < experiment.cells.len() + experiment.searches.len()
             || !self.shard_problems.is_empty()
     }
 

@@ -179,6 +179,7 @@ impl MergedExperiment {
             results: ExperimentResults {
                 cells: shard.results.into_values().collect(),
                 thresholds: Vec::new(),
+                has_unfinished_search: false,
                 shard_problems: merge.problems,
             },
             wall: merge.wall,

@@ -1,57 +1,65 @@
 //! `swelkie lab threshold`: finds the smallest parameter value that reaches all nodes.
 
-use std::path::PathBuf;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::Result;
 use clap::Args;
 use swelkie::nodes::registry::{SpecError, assignments, with_parameter};
-use swelkie::{ExitStatus, Harness, InputFile, Registry, Seed};
+use swelkie::{ExitStatus, Harness, InputFile, Key, NodePath, Registry, RunSpec, Seed};
 use swelkie_lab::PROGRAM_HELP;
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
+use swelkie_lab::threshold::{Candidates, CandidatesError, FLOODING, placeholder};
 
+use super::program::{FailedRun, NodeProgram};
 use super::{ExperimentFlags, RunFlags, execute};
 use crate::error::{bail_usage, usage_error};
 
 /// The text at the end of `swelkie lab threshold --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  swelkie lab threshold --builtin sample --vary share --n 25 --topology grid
+  swelkie lab threshold --bin ./my-node --vary p=0..1 --n 25 --topology grid -- {p}
+  swelkie lab threshold --bin ./my-node --vary k=1..24 --env FANOUT={k}
+  swelkie lab threshold --builtin sample --vary probability --n 25 --topology grid
   swelkie lab threshold --builtin sample --vary fanout --n 10,100 --loss 5% --target 99%
-  swelkie lab threshold --builtin rumor --vary k --n 100 --target 0.9
 
-A range such as 16–17 means that the trials cannot resolve the threshold further. Increase --trials
-to narrow it.";
+A search does a fixed amount of work. A range such as 16–17 means that this was too little to tell
+those values apart. To narrow it, pass --trials.";
 
 /// The arguments of `swelkie lab threshold`.
 #[derive(Args, Debug)]
+#[command(group = clap::ArgGroup::new("node").args(["bin", "builtin"]).required(true))]
 pub(crate) struct ThresholdArguments {
+    /// Simulate this program, with each value in place of {NAME} in its arguments and in --env
+    #[arg(long, value_name = "PATH")]
+    bin: Option<PathBuf>,
     /// Test this strategy, such as sample or rumor:interest=blind
     #[arg(long, value_name = "SPEC")]
-    builtin: String,
-    /// Search for the smallest sufficient value of this parameter, which is a count or a fraction
-    #[arg(long, value_name = "PARAMETER")]
-    vary: String,
-    /// Require these comma-separated probabilities of reaching all nodes
-    #[arg(
-        long,
-        value_name = "P",
-        value_delimiter = ',',
-        default_value = "0.99,0.999"
-    )]
+    builtin: Option<String>,
+    /// Search for the smallest sufficient value of this parameter; a program needs bounds, such as
+    /// p=0..1 for fractions or k=1..24 for whole numbers
+    #[arg(long, value_name = "NAME[=MIN..MAX]", value_parser = parse_parameter)]
+    vary: Parameter,
+    /// Set a variable in the program's environment (repeatable)
+    #[arg(long, value_name = "NAME[=VALUE]", conflicts_with = "builtin")]
+    env: Vec<OsString>,
+    /// Arguments for the program
+    #[arg(last = true, conflicts_with = "builtin")]
+    args: Vec<OsString>,
+    /// Require these comma-separated probabilities of reaching all nodes [default: 99%,99.9%;
+    /// --bin: 99%]
+    #[arg(long, value_name = "P", value_delimiter = ',')]
     target: Vec<String>,
-    /// Use these comma-separated cluster sizes
-    #[arg(
-        long = "n",
-        value_name = "NODES",
-        value_delimiter = ',',
-        default_value = "5,10,25,100,1000"
-    )]
+    /// Use these comma-separated cluster sizes [default: 5,10,25,100,1000; --bin: 25]
+    #[arg(long = "n", value_name = "NODES", value_delimiter = ',')]
     nodes: Vec<String>,
-    /// Run at most this many trials per candidate; fewer are faster, but less precise [default:
-    /// 100,000, or fewer for over 700 nodes]
+    /// Run up to this many trials per candidate, however long that takes [default: a fixed amount
+    /// of work per search]
     #[arg(long)]
     trials: Option<u64>,
-    /// Set the step between candidate fractions [default: 0.001 up to 100 nodes, finer for more]
+    /// Set the step between candidate fractions [default: 0.01 for 0..1; without bounds, 0.001 or
+    /// finer]
     #[arg(long, value_name = "STEP")]
     resolution: Option<f64>,
     /// Use this neighbor graph: grid, line, tree4, … [default: total, the complete graph]
@@ -63,8 +71,8 @@ pub(crate) struct ThresholdArguments {
     /// Drop this fraction of messages [default: 0%]
     #[arg(long)]
     loss: Option<String>,
-    /// Inject the faults of this schedule
-    #[arg(long, value_name = "FILE")]
+    /// Inject the faults of this schedule into the trials of a strategy
+    #[arg(long, value_name = "FILE", conflicts_with = "bin")]
     faults: Option<PathBuf>,
     /// Store results in this directory; rerunning an interrupted command resumes it
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
@@ -83,9 +91,31 @@ pub(crate) struct ThresholdArguments {
     quiet: bool,
 }
 
+/// The value of `--vary`.
+#[derive(Clone, Debug)]
+struct Parameter {
+    name: String,
+    candidates: Option<Candidates>,
+}
+
+fn parse_parameter(text: &str) -> Result<Parameter, CandidatesError> {
+    let (name, candidates) = match text.split_once('=') {
+        Some((name, bounds)) => (name, Some(bounds.parse()?)),
+        None => (text, None),
+    };
+    Ok(Parameter {
+        name: name.to_owned(),
+        candidates,
+    })
+}
+
 /// Runs the threshold search. Returns the exit status.
 pub(crate) fn run(arguments: &ThresholdArguments, harness: &Harness) -> Result<ExitStatus> {
-    let experiment = arguments.experiment(&harness.registry)?;
+    let experiment = match (&arguments.bin, &arguments.builtin) {
+        (Some(path), _) => arguments.for_program(path, harness)?,
+        (None, Some(spec)) => arguments.for_strategy(spec.trim(), &harness.registry)?,
+        (None, None) => unreachable!("clap requires a program or a strategy"),
+    };
     let flags = RunFlags {
         common: ExperimentFlags {
             out: arguments.out.clone(),
@@ -94,17 +124,50 @@ pub(crate) fn run(arguments: &ThresholdArguments, harness: &Harness) -> Result<E
             metrics: Vec::new(),
             quiet: arguments.quiet,
         },
-        from_scratch: arguments.from_scratch,
+        // Any file that a program reads may have been edited since its results were stored.
+        from_scratch: arguments.from_scratch || arguments.bin.is_some(),
         jobs: arguments.jobs,
         shard: None,
     };
-    execute::run_all(vec![experiment], &flags, harness)
+
+    match execute::run_all(vec![experiment], &flags, harness) {
+        Ok(status) => Ok(status),
+        Err(error) => error.downcast::<FailedRun>()?.report(harness),
+    }
 }
 
 impl ThresholdArguments {
-    /// Returns an experiment that consists of the requested search.
-    fn experiment(&self, registry: &Registry) -> Result<Experiment> {
-        let spec = self.builtin.trim();
+    /// Returns an experiment that consists of the search for a program.
+    fn for_program(&self, path: &Path, harness: &Harness) -> Result<Experiment> {
+        let vary = &self.vary.name;
+        if self.vary.candidates.is_none() {
+            bail_usage!(
+                "--vary {vary}: a program's parameter needs bounds\n\
+                 help: use --vary {vary}=0..1 for fractions, or --vary {vary}=1..24 for whole numbers"
+            );
+        }
+        let mut spec = RunSpec {
+            bin: Some(vec![NodePath::new(path)]),
+            args: Some(self.args.clone()).filter(|args| !args.is_empty()),
+            ..RunSpec::default()
+        };
+        if !self.env.is_empty() {
+            spec.parse_option(Key::Env, &self.env)
+                .map_err(usage_error)?;
+        }
+        let program = NodeProgram::new(spec, vary, harness)?;
+
+        let title = format!("The smallest {vary} of {program} that reaches all nodes");
+        let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+        let block = SearchBlock {
+            program: Some(Arc::new(program)),
+            ..self.search_block(FLOODING.to_owned())
+        };
+        self.experiment(&stem, title, block, &harness.registry)
+    }
+
+    /// Returns an experiment that consists of the search for a strategy.
+    fn for_strategy(&self, spec: &str, registry: &Registry) -> Result<Experiment> {
         let name = match registry.resolve(spec) {
             Ok(entry) => entry.name,
             Err(error @ SpecError::UnknownNode { similar: None, .. }) => {
@@ -113,7 +176,7 @@ impl ThresholdArguments {
             Err(error) => return Err(usage_error(error)),
         };
 
-        let vary = &self.vary;
+        let vary = &self.vary.name;
         if assignments(spec).any(|(parameter, _)| parameter == vary) {
             bail_usage!(
                 "--builtin {spec} sets `{vary}`, which --vary searches for\n\
@@ -122,33 +185,53 @@ impl ThresholdArguments {
         }
 
         // The search replaces the placeholder in braces with each candidate value.
-        let strategy = with_parameter(spec, vary, &format!("{{{vary}}}"));
+        let strategy = with_parameter(spec, vary, &placeholder(vary));
 
         let title = format!("The smallest {vary} of {spec} that reaches all nodes");
-        let directory = format!("threshold-{name}-{vary}");
-        let block = self.search_block(strategy);
+        self.experiment(name, title, self.search_block(strategy), registry)
+    }
+
+    fn experiment(
+        &self,
+        node: &str,
+        title: String,
+        block: SearchBlock,
+        registry: &Registry,
+    ) -> Result<Experiment> {
+        let directory = format!("threshold-{node}-{}", self.vary.name);
         Experiment::from_search(&directory, title, block, Seed(self.seed), registry)
             .map_err(usage_error)
     }
 
     fn search_block(&self, strategy: String) -> SearchBlock {
+        // The trials of a program are too slow for large clusters and rare failures.
+        let (nodes, targets): (&[&str], &[&str]) = match self.bin {
+            Some(_) => (&["25"], &["0.99"]),
+            None => (&["5", "10", "25", "100", "1000"], &["0.99", "0.999"]),
+        };
+        let or_default = |given: &[String], default: &[&str]| {
+            Values::new(given).or_else(|| Values::new(default.iter().copied()))
+        };
+
         // `InputFile` resolves `-` to standard input.
         let faults = self.faults.as_ref().map(InputFile::new);
         SearchBlock {
-            parameter: self.vary.clone(),
+            parameter: self.vary.name.clone(),
             conditions: Block {
                 strategy: Some(Values::single(strategy)),
-                nodes: Values::new(&self.nodes),
+                nodes: or_default(&self.nodes, nodes),
                 topology: Values::new(&self.topology),
                 latency: Values::new(&self.latency),
                 loss: Values::new(&self.loss),
                 faults: faults.map(|file| Values::single(file.path().to_string_lossy())),
                 ..Block::default()
             },
-            target: Values::new(&self.target).expect("--target has a default"),
+            target: or_default(&self.target, targets).expect("there are default targets"),
             resolution: self.resolution,
             trials: self.trials,
             expect: None,
+            candidates: self.vary.candidates,
+            program: None,
         }
     }
 }

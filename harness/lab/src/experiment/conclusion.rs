@@ -3,7 +3,7 @@
 use itertools::Itertools as _;
 use swelkie_nodes::registry::assignments;
 use swelkie_nodes::strategy::Among;
-use swelkie_protocol::text::{counted, grouped, list};
+use swelkie_protocol::text::{counted, grouped, list, three_digits};
 use swelkie_protocol::units::exact_fraction;
 use swelkie_workloads::topology::Shape;
 
@@ -16,7 +16,7 @@ use crate::estimate::{Estimate, format_percent_up};
 use crate::interval::{Confidence, Interval};
 use crate::measure::Metric;
 use crate::result::CellResult;
-use crate::threshold::{Candidates, Search, Threshold};
+use crate::threshold::{Candidates, Search, Threshold, peak};
 
 const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
 const COST: Metric = Metric::MessagesPerNode;
@@ -196,7 +196,7 @@ fn total_cost(cells: &[&CellResult]) -> Option<Interval> {
     total.high.is_finite().then_some(total)
 }
 
-/// Returns a sentence for the first threshold, and one for the last that is comparable to it.
+/// Returns the sentences for the first threshold and its cost, and for the last comparable one.
 /// `thresholds` are the results of the first `searches`.
 #[must_use]
 pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<String> {
@@ -209,11 +209,10 @@ pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<Strin
         .rfind(|(search, _)| search.target == first.0.target)
         .or(others.last());
 
-    [first]
-        .into_iter()
-        .chain(last)
-        .map(|(search, threshold)| sentence(search, threshold))
-        .collect()
+    let mut sentences = vec![sentence(first.0, first.1)];
+    sentences.extend(cost(first.1));
+    sentences.extend(last.map(|(search, threshold)| sentence(search, threshold)));
+    sentences
 }
 
 /// States a threshold, as in `On a grid of 25 nodes, a node must forward to 3 of its neighbors
@@ -240,49 +239,104 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
         exact_fraction(search.target)
     );
 
-    let last = search.candidates.value(search.candidates.len() - 1);
-    let last = search.candidates.display(last);
-    let bounds = match threshold.values() {
+    let [low, high] = match threshold.values() {
         [Some(low), Some(high)] => [low, high],
         [None, _] => {
-            return format!("{setting}, not even a {parameter} of {last} is enough {goal}.");
+            let tried = describe_tried(threshold);
+            return format!("{setting}, no {parameter} that was tried is enough {goal}. {tried}");
         }
-        [Some(_), None] => {
-            return format!(
-                "{setting}, it takes more trials to tell whether a {parameter} of {last} is enough {goal}."
-            );
+        [Some(low), None] => {
+            let mut open = format!("which {parameter}");
+            if threshold.range[0] > 0 {
+                open += &format!(" from {} on", search.candidates.display(low));
+            }
+            return format!("{setting}, it takes more trials to tell {open} is enough {goal}.");
         }
     };
     // The bounds differ if some candidates were too close to the target to decide.
-    let bounds = bounds.map(|bound| match search.candidates {
-        Candidates::Counts(_) => bound.to_string(),
-        Candidates::Fractions(_) => format_percent_up(bound),
+    let [low, high] = [low, high].map(|bound| match search.candidates {
+        Candidates::Counts { .. } => bound.to_string(),
+        Candidates::Fractions { .. } => format_percent_up(bound),
     });
-    let value = bounds.iter().dedup().join("–");
+    let value = if threshold.may_be_below_bounds() {
+        format!("at most {high}")
+    } else {
+        [low, high].iter().dedup().join("–")
+    };
+    format!("{setting}, {} {goal}.", requirement(search, &value))
+}
 
+/// States what a node needs, as in `a node must forward to 3 of its neighbors`.
+fn requirement(search: &Search, value: &str) -> String {
+    let parameter = &search.parameter;
+    if let Some(program) = &search.program {
+        return format!("`{program}` needs a {parameter} of {value}");
+    }
+
+    let cell = search.candidate_cell(0);
     let parsed = cell.parsed_strategy();
-    let is_on_sparse_graph = parsed.follows_topology() == Some(true)
-        && !matches!(cell.topology, CellTopology::Shape(Shape::Total));
-    let peers = if is_on_sparse_graph {
+    let name = parsed.entry.name;
+    // The same parameter means something else to other strategies: the `probability` of `gossip` is
+    // that of forwarding at all.
+    if name != "sample" {
+        return format!("`{name}` needs a {parameter} of {value}");
+    }
+
+    let follows_topology = parsed.follows_topology() == Some(true);
+    let is_complete_graph = matches!(cell.topology, CellTopology::Shape(Shape::Total));
+    let peers = if follows_topology && !is_complete_graph {
         "its neighbors"
     } else {
         "the other nodes"
     };
-    // The same parameter means something else to other strategies: the `probability` of `gossip` is
-    // that of forwarding at all.
-    let name = parsed.entry.name;
-    match (name, parameter.as_str()) {
-        ("sample", "fanout") => {
-            format!("{setting}, a node must forward to {value} of {peers} {goal}.")
+    let node = match (parsed.settings.choice("back"), follows_topology) {
+        ("no", _) | ("auto", true) => "a node that skips the sender",
+        _ => "a node",
+    };
+    match parameter.as_str() {
+        "share" => format!("{node} must forward to {value} of {peers}, rounded up,"),
+        "probability" => {
+            format!("{node} must forward to each of {peers} with a probability of {value}")
         }
-        ("sample", "share") => {
-            format!("{setting}, a node must forward to {value} of {peers}, rounded up, {goal}.")
-        }
-        ("sample", "probability") => format!(
-            "{setting}, a node must forward to each of {peers} with a probability of {value} {goal}."
-        ),
-        _ => format!("{setting}, `{name}` needs a {parameter} of {value} {goal}."),
+        _ => format!("{node} must forward to {value} of {peers}"),
     }
+}
+
+/// Lists the candidates of a search that found none, and says so if their curve falls again.
+fn describe_tried(threshold: &Threshold) -> String {
+    let candidates = &threshold.candidates;
+    let display = |index: usize| candidates.display(candidates.value(index));
+    let evidence = threshold.observed.evidence();
+    let tried: Vec<String> = evidence.keys().map(|&index| display(index)).collect();
+    let mut text = format!("Tried: {}.", list(&tried, tried.len()));
+
+    if let Some(best) = peak(&evidence) {
+        let estimate = Estimate::proportion(evidence[&best].independent, Confidence::P95);
+        text += &format!(
+            " The best was {}, with {}, and a larger one did worse.",
+            display(best),
+            estimate.format_percent()
+        );
+    }
+    text
+}
+
+/// States the cost of a threshold, as in `At 95.7%, a value costs 53.6 messages, and with flooding 56.`
+fn cost(threshold: &Threshold) -> Option<String> {
+    let [_, value] = threshold.values();
+    let value = threshold.candidates.display(value?);
+    let messages = three_digits(threshold.messages_per_value()?);
+    let qualifier = if threshold.sufficient()?.is_cut_off {
+        "at least "
+    } else {
+        ""
+    };
+
+    let mut text = format!("At {value}, a value costs {qualifier}{messages} messages");
+    if let Some(flooding) = threshold.observed.flooding {
+        text += &format!(", and with flooding {}", three_digits(flooding));
+    }
+    Some(text + ".")
 }
 
 /// Describes the conditions that had an effect, as in `On a grid of 25 nodes with 5% loss`.

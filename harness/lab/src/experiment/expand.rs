@@ -14,7 +14,8 @@ use crate::cell::{Cell, Expectation, STRATEGY};
 use crate::estimate::ExpectedValue;
 use crate::measure::Metric;
 use crate::threshold::{
-    Candidates, CandidatesError, Search, TARGET, default_trials, min_trials, placeholder,
+    Candidates, CandidatesError, PROGRAM_BUDGET, STRATEGY_BUDGET, Search, TARGET, default_trials,
+    min_trials, placeholder,
 };
 
 /// Checks that some strategy uses each variable of `blocks` and of the defaults. Otherwise, the
@@ -201,7 +202,7 @@ fn expected_value(
 fn parse_search(block: &SearchBlock, parser: &CellParser) -> Result<Search, Diagnostic> {
     let cell = parser.cell()?;
     let placeholder = placeholder(&block.parameter);
-    if !cell.strategy.contains(&placeholder) {
+    if block.program.is_none() && !cell.strategy.contains(&placeholder) {
         let message = format!("the strategy has no `{placeholder}` placeholder");
         return Err(parser
             .error("strategy", message)
@@ -209,29 +210,69 @@ fn parse_search(block: &SearchBlock, parser: &CellParser) -> Result<Search, Diag
     }
 
     let target = parse_target(parser)?;
-    let trials = block.trials.unwrap_or(default_trials(cell.nodes, target));
+    let trials = block.trials.unwrap_or(default_trials(target));
     check_trials(trials, target, parser)?;
+    let budget = match block.program {
+        Some(_) => PROGRAM_BUDGET,
+        None => STRATEGY_BUDGET,
+    };
 
-    let strategy = cell
-        .registry
-        .get(&cell.strategy)
-        .map_err(|error| parser.error("strategy", error.to_string()))?;
-    let candidates = Candidates::new(strategy, &block.parameter, cell.nodes, block.resolution)
-        .map_err(|error| parser.error(offending_key(&error), error.to_string()))?;
-    let search = Search {
+    let mut search = Search {
+        candidates: candidates(block, &cell, parser)?,
         cell,
+        program: block.program.clone(),
         parameter: block.parameter.clone(),
-        candidates,
         target,
         trials,
+        budget: block.trials.is_none().then_some(budget),
         expect: None,
     };
 
     // The limits of a parameter form a range, so checking the extremes covers all candidates.
     // `Candidates` is never empty.
     parser.check(&search.candidate_cell(0))?;
-    parser.check(&search.candidate_cell(candidates.len() - 1))?;
+    if block.candidates.is_none() {
+        drop_rejected_counts(&mut search);
+    }
+    parser.check(&search.candidate_cell(search.candidates.len() - 1))?;
     Ok(search)
+}
+
+/// Returns the values to try for the parameter of `block`.
+fn candidates(
+    block: &SearchBlock,
+    cell: &Cell,
+    parser: &CellParser,
+) -> Result<Candidates, Diagnostic> {
+    let located = |error: CandidatesError| parser.error(offending_key(&error), error.to_string());
+    if cell.nodes < 2 {
+        return Err(located(CandidatesError::TooFewNodes));
+    }
+
+    let candidates = match block.candidates {
+        Some(candidates) => candidates,
+        None => {
+            let strategy = cell.registry.get(&cell.strategy);
+            let strategy = strategy.map_err(|error| parser.error("strategy", error.to_string()))?;
+            Candidates::of_parameter(strategy, &block.parameter, cell.nodes, block.resolution)
+                .map_err(located)?
+        }
+    };
+    match block.resolution {
+        Some(step) => candidates
+            .with_step(step, &block.parameter)
+            .map_err(located),
+        None => Ok(candidates),
+    }
+}
+
+/// Lowers the largest count of `search` to one that its strategy accepts. The first must be valid.
+fn drop_rejected_counts(search: &mut Search) {
+    while let Candidates::Counts { min, max } = search.candidates
+        && search.candidate_cell((max - min) as usize).check().is_err()
+    {
+        search.candidates = Candidates::Counts { min, max: max - 1 };
+    }
 }
 
 /// Parses the probability of reaching all nodes that the threshold must achieve.
@@ -262,9 +303,9 @@ fn check_trials(trials: u64, target: f64, parser: &CellParser) -> Result<(), Dia
 fn offending_key(error: &CandidatesError) -> &'static str {
     match error {
         CandidatesError::TooFewNodes => "nodes",
-        CandidatesError::NoNumericParameters(_) | CandidatesError::UnknownParameter { .. } => {
-            "strategy"
-        }
+        CandidatesError::NoNumericParameters(_)
+        | CandidatesError::UnknownParameter { .. }
+        | CandidatesError::Bounds => "strategy",
         CandidatesError::ResolutionForCount(_) | CandidatesError::Resolution(_) => "resolution",
     }
 }

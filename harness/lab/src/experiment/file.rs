@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU64;
+use std::sync::Arc;
 
 use serde::Deserialize;
 use serde::de::{self, Deserializer, SeqAccess, Visitor};
@@ -13,6 +14,7 @@ use swelkie_protocol::diagnostic::{Span, Spanned};
 use swelkie_protocol::units::{deserialize_quantity, parse_fraction};
 
 use crate::measure::Metric;
+use crate::threshold::{Candidates, Program};
 
 /// The top level of an experiment file.
 #[derive(Debug, Default, Deserialize)]
@@ -159,11 +161,17 @@ pub struct SearchBlock {
     /// The step between candidates, if the parameter is a fraction.
     #[serde(default, deserialize_with = "fraction")]
     pub resolution: Option<f64>,
-    /// The maximum number of trials per candidate.
+    /// The maximum number of trials per candidate, which replaces the default limit on work.
     pub trials: Option<u64>,
     /// The expected thresholds: one for all searches, or one per search with `target` changing
     /// fastest.
     pub expect: Option<Values>,
+    /// The values to try instead of those that the strategy's parameter allows.
+    #[serde(skip)]
+    pub candidates: Option<Candidates>,
+    /// The program to run instead of the strategy. It needs `candidates`.
+    #[serde(skip)]
+    pub program: Option<Arc<dyn Program>>,
 }
 
 /// Deserializes a fraction written as `0.01` or `"1%"`.

@@ -184,7 +184,11 @@ fn digest_searches(searches: &[Search], seed: Seed) -> u32 {
     let mut digest = seed;
     for search in searches {
         let cell = search.cell.key();
-        digest = digest.child(&format!("{cell} {} {}", search.target, search.candidates));
+        let subject = search.subject();
+        let Search {
+            target, candidates, ..
+        } = search;
+        digest = digest.child(&format!("{cell} {subject} {target} {candidates}"));
     }
     digest.0 as u32
 }

@@ -218,6 +218,12 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
     );
 
     notes.extend(describe_cut_off(cells));
+    let mut tallies = thresholds
+        .iter()
+        .flat_map(|threshold| threshold.observed.candidates.values());
+    if tallies.any(|tally| tally.timed_out > 0) {
+        notes.push("The `horizon` cut off trials of a search, which count as failures.".to_owned());
+    }
     for cell in cells.iter().filter(|cell| cell.measurements.storms > 0) {
         notes.push(format!(
             "{}: {} of {} trials ended early as message storms",
@@ -385,6 +391,9 @@ pub fn thresholds(thresholds: &[Threshold]) -> Table {
     if has_theory {
         table.headers.push("theory".to_owned());
     }
+    table
+        .headers
+        .extend(owned(["messages per value", "flooding"]));
 
     for (row, threshold) in table.rows.iter_mut().zip(thresholds) {
         row.push(text::grouped(threshold.nodes.into()));
@@ -393,12 +402,21 @@ pub fn thresholds(thresholds: &[Threshold]) -> Table {
         if has_theory {
             row.push(match (threshold.theory, threshold.candidates) {
                 (None, _) => NO_DATA.to_owned(),
-                (Some(count), Candidates::Counts(_)) => count.to_string(),
-                (Some(fraction), Candidates::Fractions(_)) => {
+                (Some(count), Candidates::Counts { .. }) => count.to_string(),
+                (Some(fraction), Candidates::Fractions { .. }) => {
                     format!("{}%", format_significant(fraction * 100.0, 3))
                 }
             });
         }
+
+        let is_cut_off = threshold.sufficient().is_some_and(|tally| tally.is_cut_off);
+        row.push(match threshold.messages_per_value() {
+            Some(messages) if is_cut_off => format!("≥{}", text::three_digits(messages)),
+            Some(messages) => text::three_digits(messages),
+            None => NO_DATA.to_owned(),
+        });
+        let flooding = threshold.observed.flooding;
+        row.push(flooding.map_or(NO_DATA.to_owned(), text::three_digits));
     }
     table
 }
@@ -480,6 +498,8 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
         "low",
         "high",
         "reached-all",
+        "messages-per-value",
+        "flooding",
         "theory",
         "trials",
         "no-effect",
@@ -489,8 +509,8 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
     for threshold in thresholds {
         let [low, high] = threshold.values();
         let reached_all = threshold
-            .upper_bound_estimate()
-            .map(|estimate| estimate.value);
+            .sufficient()
+            .and_then(|tally| tally.reached_all.estimate());
         let mut row = vec![
             threshold.strategy.clone(),
             threshold.parameter.clone(),
@@ -499,6 +519,8 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
             format_optional(low),
             format_optional(high),
             format_optional(reached_all),
+            format_optional(threshold.messages_per_value()),
+            format_optional(threshold.observed.flooding),
             format_optional(threshold.theory),
             threshold.trials().to_string(),
             ineffective_keys(&threshold.ineffective),

@@ -5,6 +5,7 @@
 //! value, with a Student's t interval. Both hold integer sums, so merging partial results in any
 //! order gives identical results.
 
+use std::cmp::Ordering;
 use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
@@ -114,6 +115,23 @@ impl Proportion {
             // The upper limit for successes is the complement of the lower limit for failures.
             high: 1.0 - lower_limit(trials - successes, trials, alpha / 2.0),
         }
+    }
+
+    /// Returns the side of `probability` on which the whole [`interval`](Self::interval) lies, or
+    /// `None` if the interval contains it. This is much faster than computing the interval.
+    pub(crate) fn compare(
+        self,
+        probability: f64,
+        Confidence(alpha): Confidence,
+    ) -> Option<Ordering> {
+        let Proportion { successes, trials } = self;
+        let side = self.estimate()?.total_cmp(&probability);
+        let ln_tail = match side {
+            Ordering::Greater => ln_at_least(successes, trials)(probability),
+            Ordering::Less => ln_at_least(trials - successes, trials)(1.0 - probability),
+            Ordering::Equal => return None,
+        };
+        (ln_tail < (alpha / 2.0).ln()).then_some(side)
     }
 }
 
@@ -228,6 +246,11 @@ impl Moments {
         self.count += 1;
         self.sum += i128::from(value);
         self.squares += u128::from(magnitude).pow(2);
+    }
+
+    /// Returns the sum of the values.
+    pub(crate) fn sum(self) -> i128 {
+        self.sum
     }
 
     /// Returns the mean, or NaN if there are no values.

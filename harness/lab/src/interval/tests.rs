@@ -141,3 +141,19 @@ proptest! {
         prop_assert!(wide.low >= 0.0 && wide.high <= 1.0);
     }
 }
+
+#[test]
+fn comparison_agrees_with_the_interval() {
+    for successes in 0..=200 {
+        let observed = Proportion {
+            successes,
+            trials: 200,
+        };
+        let interval = observed.interval(Confidence::P999);
+        for probability in [0.01, 0.5, 0.9] {
+            let expected =
+                (!interval.contains(probability)).then(|| interval.low.total_cmp(&probability));
+            assert_eq!(observed.compare(probability, Confidence::P999), expected);
+        }
+    }
+}

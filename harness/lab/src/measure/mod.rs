@@ -87,6 +87,8 @@ pub struct Measurements {
     pub cut_off: CutOff,
     /// The number of trials that the horizon cut off before they reached all nodes.
     pub timed_out: u64,
+    /// The number of timers that fired in all trials.
+    pub timers: u64,
     /// The kinds of event that occurred in any trial.
     pub activity: Activity,
     sums: [Moments; Sum::COUNT],
@@ -119,6 +121,7 @@ impl Measurements {
     pub(crate) fn add(&mut self, trial: &Trial, detail: Detail) {
         self.add_to_coverage_histogram(trial.min_coverage_percent(), 1);
         self.storms += u64::from(trial.end_reason == EndReason::MessageStorm);
+        self.timers += trial.traffic.timers;
         self.activity |= Activity::of(trial);
         if trial.is_cut_off {
             match trial.end_reason {
@@ -186,6 +189,7 @@ impl Measurements {
         self.cut_off.idle += other.cut_off.idle;
         self.cut_off.horizon += other.cut_off.horizon;
         self.timed_out += other.timed_out;
+        self.timers += other.timers;
         self.activity |= other.activity;
         for (sum, other) in self.sums.iter_mut().zip(&other.sums) {
             *sum += *other;
@@ -196,6 +200,11 @@ impl Measurements {
     #[must_use]
     pub fn trials(&self) -> u64 {
         self.reached.values().sum()
+    }
+
+    /// Returns the number of messages that were sent in all trials.
+    pub(crate) fn messages(&self) -> u64 {
+        self.sums[Sum::Sent.index()].sum() as u64
     }
 
     /// Returns the proportion of trials in which every rumor reached `milestone`.

@@ -1,10 +1,12 @@
 //! The candidate values of a threshold search.
 
 use std::fmt;
+use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 use swelkie_nodes::registry::{Kind, NodeEntry};
 use swelkie_protocol::text::unknown;
+use swelkie_protocol::units::parse_fraction;
 
 use crate::estimate::format_trimmed;
 
@@ -12,10 +14,22 @@ use crate::estimate::format_trimmed;
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Candidates {
-    /// The integers from 1 to the given maximum.
-    Counts(u32),
-    /// The multiples of the given step, up to 1.
-    Fractions(f64),
+    /// Consecutive integers.
+    Counts {
+        /// The first candidate.
+        min: u32,
+        /// The last candidate.
+        max: u32,
+    },
+    /// Evenly spaced fractions.
+    Fractions {
+        /// The first candidate.
+        min: f64,
+        /// The limit of the candidates, which is the last one if the steps lead to it.
+        max: f64,
+        /// The distance between candidates.
+        step: f64,
+    },
 }
 
 /// An error that prevents a parameter from being searched.
@@ -43,6 +57,9 @@ pub enum CandidatesError {
     /// The resolution is out of range.
     #[error("`resolution` is {0}: expected a step from {MIN_STEP} to {MAX_STEP}")]
     Resolution(f64),
+    /// The bounds are not a range of fractions or of integers.
+    #[error("expected ascending fractions such as 0..1, or whole numbers such as 1..24")]
+    Bounds,
 }
 
 /// The smallest allowed step between fractions.
@@ -51,35 +68,79 @@ const MIN_STEP: f64 = 1e-6;
 /// The largest allowed step between fractions, which leaves two candidates.
 const MAX_STEP: f64 = 0.5;
 
+/// The largest count that is tried if it does not count peers, unless the cluster is larger.
+const MAX_COUNT: u32 = 100;
+
+/// The least number of steps between explicit bounds, by default.
+const MIN_STEPS: f64 = 50.0;
+
+/// Parses bounds, such as `0..1` or `50%..100%` for fractions and `1..24` for integers.
+impl FromStr for Candidates {
+    type Err = CandidatesError;
+
+    fn from_str(text: &str) -> Result<Candidates, CandidatesError> {
+        let (min, max) = text.split_once("..").ok_or(CandidatesError::Bounds)?;
+        if let (Ok(min), Ok(max @ 2..)) = (min.parse::<u32>(), max.parse::<u32>())
+            && min < max
+        {
+            return Ok(Candidates::Counts { min, max });
+        }
+
+        let allow_bare = true;
+        match [min, max].map(|bound| parse_fraction(bound, allow_bare)) {
+            [Ok(min), Ok(max)] if min < max => {
+                let places = (MIN_STEPS / (max - min)).log10().ceil();
+                let step = power_of_a_tenth(places as i32).max(MIN_STEP);
+                Ok(Candidates::Fractions { min, max, step })
+            }
+            _ => Err(CandidatesError::Bounds),
+        }
+    }
+}
+
 impl Candidates {
-    /// Returns the candidates for `parameter` of `strategy` in a cluster of `nodes` nodes. `step`
-    /// overrides the default spacing of fractions.
+    /// Returns the default candidates for `parameter` of `strategy` in a cluster of `nodes` nodes,
+    /// which are at least two. `step` overrides the default spacing of fractions.
     ///
     /// # Errors
-    /// Returns an error if there are fewer than two nodes, if the strategy has no such numeric
-    /// parameter, or if `step` is out of range or given for an integer parameter.
-    pub fn new(
+    /// Returns an error if the strategy has no such numeric parameter.
+    pub(crate) fn of_parameter(
         strategy: &NodeEntry,
         parameter: &str,
         nodes: u32,
         step: Option<f64>,
     ) -> Result<Self, CandidatesError> {
-        if nodes < 2 {
-            return Err(CandidatesError::TooFewNodes);
-        }
+        // Zero is not a candidate, because it often means "no limit" or "not set".
+        let peers = nodes - 1;
+        Ok(match numeric_parameter_kind(strategy, parameter)? {
+            Kind::Fraction => {
+                let step = step.unwrap_or_else(|| default_step(nodes));
+                Candidates::Fractions {
+                    min: step,
+                    max: 1.0,
+                    step,
+                }
+            }
+            Kind::Peers => Candidates::Counts { min: 1, max: peers },
+            _ => Candidates::Counts {
+                min: 1,
+                max: peers.max(MAX_COUNT),
+            },
+        })
+    }
 
-        if numeric_parameter_kind(strategy, parameter)? != Kind::Fraction {
-            return match step {
-                Some(_) => Err(CandidatesError::ResolutionForCount(parameter.to_owned())),
-                None => Ok(Candidates::Counts(nodes - 1)),
-            };
+    /// Returns the candidates of `parameter` between the same bounds, `step` apart.
+    ///
+    /// # Errors
+    /// Returns an error if `step` is out of range, or if the candidates are integers.
+    pub(crate) fn with_step(self, step: f64, parameter: &str) -> Result<Self, CandidatesError> {
+        let Candidates::Fractions { min, max, .. } = self else {
+            return Err(CandidatesError::ResolutionForCount(parameter.to_owned()));
+        };
+        if !(MIN_STEP..=MAX_STEP).contains(&step) {
+            return Err(CandidatesError::Resolution(step));
         }
-
-        match step {
-            Some(step) if (MIN_STEP..=MAX_STEP).contains(&step) => Ok(Candidates::Fractions(step)),
-            Some(step) => Err(CandidatesError::Resolution(step)),
-            None => Ok(Candidates::Fractions(default_step(nodes))),
-        }
+        Ok(Candidates::Fractions { min, max, step })
     }
 
     /// Returns the number of candidates.
@@ -90,49 +151,62 @@ impl Candidates {
     )]
     pub fn len(&self) -> usize {
         match *self {
-            Candidates::Counts(max) => max as usize,
+            Candidates::Counts { min, max } => (max - min) as usize + 1,
             // Steps such as 0.001 are inexact in binary, so allow for rounding error.
-            Candidates::Fractions(step) => (1.0 / step + 1e-6) as usize,
+            Candidates::Fractions { min, max, step } => ((max - min) / step + 1e-6) as usize + 1,
+        }
+    }
+
+    /// Returns `true` if the lower bound leaves out positive values.
+    pub(crate) fn omits_smaller_values(&self) -> bool {
+        match *self {
+            Candidates::Counts { min, .. } => min > 1,
+            Candidates::Fractions { min, step, .. } => min > step,
         }
     }
 
     /// Returns the value of the candidate with the given index.
     #[must_use]
     pub fn value(&self, candidate: usize) -> f64 {
-        let step = match *self {
-            Candidates::Counts(_) => 1.0,
-            Candidates::Fractions(step) => step,
-        };
-        (candidate as f64 + 1.0) * step
+        // The text is free of the rounding error that multiplying the step leaves.
+        self.format(candidate).parse().expect("it is a number")
     }
 
     /// Formats a value of the parameter for a reader: a fraction as a percentage.
     #[must_use]
     pub fn display(&self, value: f64) -> String {
         match self {
-            Candidates::Counts(_) => value.to_string(),
-            Candidates::Fractions(_) => format!("{}%", format_trimmed(value * 100.0)),
+            Candidates::Counts { .. } => value.to_string(),
+            Candidates::Fractions { .. } => format!("{}%", format_trimmed(value * 100.0)),
         }
     }
 
-    /// Formats a candidate for strategies, with as many decimal places as the step.
+    /// Formats a candidate for nodes, with as many decimal places as the candidates need.
     #[must_use]
     pub fn format(&self, candidate: usize) -> String {
-        let places = match *self {
-            Candidates::Counts(_) => 0,
-            Candidates::Fractions(step) => step.to_string().len() - "0.".len(),
-        };
-        format!("{:.places$}", self.value(candidate))
+        match *self {
+            Candidates::Counts { min, .. } => (min as usize + candidate).to_string(),
+            Candidates::Fractions { min, step, .. } => {
+                let places = decimal_places(min).max(decimal_places(step));
+                format!("{:.places$}", min + candidate as f64 * step)
+            }
+        }
     }
 }
 
 impl fmt::Display for Candidates {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         match self {
-            Candidates::Counts(max) => write!(f, "1..{max}"),
-            Candidates::Fractions(step) => write!(f, "{step}..1"),
+            Candidates::Counts { min, max } => write!(f, "{min}..{max}"),
+            Candidates::Fractions { min, max, step } => write!(f, "{min}..{max} by {step}"),
         }
     }
+}
+
+/// Returns the number of decimal places of a fraction, without those of rounding error.
+fn decimal_places(fraction: f64) -> usize {
+    let text = format!("{fraction:.9}");
+    text.trim_end_matches('0').len() - "0.".len()
 }
 
 /// Returns the kind of `parameter`, which must be a numeric parameter of `strategy`.
@@ -141,7 +215,12 @@ fn numeric_parameter_kind(strategy: &NodeEntry, parameter: &str) -> Result<Kind,
     let numeric: Vec<_> = strategy
         .parameters
         .iter()
-        .filter(|spec| matches!(spec.kind, Kind::Count | Kind::Number | Kind::Fraction))
+        .filter(|spec| {
+            matches!(
+                spec.kind,
+                Kind::Count | Kind::Peers | Kind::Number | Kind::Fraction
+            )
+        })
         .collect();
     if numeric.is_empty() {
         return Err(CandidatesError::NoNumericParameters(name.to_owned()));
@@ -161,8 +240,12 @@ fn numeric_parameter_kind(strategy: &NodeEntry, parameter: &str) -> Result<Kind,
 /// each further factor of ten, because thresholds fall like ln n / n.
 fn default_step(nodes: u32) -> f64 {
     let factors = (f64::from(nodes) / 100.0).log10().ceil().max(0.0);
+    power_of_a_tenth(3 + factors as i32)
+}
+
+fn power_of_a_tenth(exponent: i32) -> f64 {
     // Parse the literal, because division could yield a neighboring float with many digits.
-    format!("1e-{}", 3 + factors as i32)
+    format!("1e-{exponent}")
         .parse()
         .expect("the literal is a valid float")
 }

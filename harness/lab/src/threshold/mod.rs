@@ -1,9 +1,8 @@
 //! Searches for the smallest parameter value that reaches all nodes with a target probability.
 //!
-//! The probability is assumed to be monotonic in the parameter. Each candidate starts with 1,000
-//! trials. While its confidence interval contains the target, the number of trials is quadrupled,
-//! up to [`Search::trials`]. A candidate ends up below the target, above it, or too close to
-//! decide:
+//! The probability is assumed to rise with the parameter, unless the trials show that it falls. A
+//! candidate gets more trials until it is known to be below the target or above it. Those that are
+//! too close to decide within [`Search::trials`] and [`Search::budget`] remain in the result:
 //!
 //! ```text
 //!   P   1 ┤                    ·  ·  ·  ·
@@ -12,27 +11,34 @@
 //!       0 ┤ ·  ·  ·
 //! ```
 //!
-//! A search examines a few dozen intervals and almost never more than 200. With a Bonferroni
-//! correction for 200 intervals, they hold simultaneously with 99.9% confidence.
+//! A search tests a candidate after each step, and almost never takes more than 400 steps. With a
+//! Bonferroni correction for 400 tests, they hold simultaneously with 99.9% confidence. For a
+//! [`Program`], this is approximate, because the dependence between its trials is estimated.
 
 mod candidates;
+mod observations;
+mod program;
 mod result;
+mod steps;
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use swelkie_nodes::registry::ParsedSpec;
-use swelkie_protocol::Seed;
+use swelkie_protocol::{Peer, Seed};
 use swelkie_workloads::topology::Shape;
 
-use super::cell::{Cell, CellError, CellTopology};
-use super::effect::Activity;
+use super::cell::{Cell, CellError, CellTopology, Until};
 use super::estimate::ExpectedValue;
-use super::interval::{Confidence, Interval, Proportion};
+use super::interval::Confidence;
+use super::measure::{CutOff, Detail};
 use super::runner::{self, Control};
 use super::{Milestone, theory};
+use steps::Step;
 
 pub use candidates::{Candidates, CandidatesError};
+pub(crate) use observations::peak;
+pub use observations::{Observations, Tally};
+pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
 pub use result::Threshold;
 
 /// A search for one threshold.
@@ -40,6 +46,8 @@ pub use result::Threshold;
 pub struct Search {
     /// The conditions. The strategy contains a placeholder for the parameter, such as `{fanout}`.
     pub cell: Cell,
+    /// The program to run instead of the strategy, which is then [`FLOODING`].
+    pub program: Option<Arc<dyn Program>>,
     /// The name of the parameter to minimize.
     pub parameter: String,
     /// The candidate values of the parameter.
@@ -48,68 +56,90 @@ pub struct Search {
     pub target: f64,
     /// The maximum number of trials per candidate.
     pub trials: u64,
+    /// The work after which the search settles for the range so far, in simulated events. Unlike a
+    /// time limit, it keeps the result reproducible.
+    pub budget: Option<u64>,
     /// The expected threshold.
     pub expect: Option<ExpectedValue>,
 }
 
-/// The trials of a search.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Observations {
-    /// The trials that reached all nodes, by the index of their candidate.
-    pub reached_all: BTreeMap<usize, Proportion>,
-    /// The kinds of event that occurred in any trial.
-    pub activity: Activity,
+/// The end of a search.
+#[derive(Debug)]
+pub enum Outcome {
+    /// The range is as narrow as the limits of the search allow.
+    Finished(Threshold),
+    /// The search was canceled, with this range so far.
+    Canceled(Threshold),
 }
+
+impl Outcome {
+    /// Returns the result, or `None` if the search was canceled.
+    #[must_use]
+    pub fn finished(self) -> Option<Threshold> {
+        match self {
+            Outcome::Finished(threshold) => Some(threshold),
+            Outcome::Canceled(_) => None,
+        }
+    }
+}
+
+/// An error that ends a search.
+#[derive(Debug, thiserror::Error)]
+pub enum SearchError {
+    /// A trial of a strategy could not be run.
+    #[error(transparent)]
+    Cell(#[from] CellError),
+    /// A run of a program measured nothing.
+    #[error(transparent)]
+    Program(ProgramError),
+}
+
+/// The strategy whose cost a threshold is compared with.
+pub const FLOODING: &str = "flood";
 
 /// The key of the target probability among the values of a search.
 pub(crate) const TARGET: &str = "target";
 
-/// The number of intervals assumed by the Bonferroni correction.
-const MAX_INTERVALS: f64 = 200.0;
-/// The confidence level of each individual interval.
-const INTERVAL_CONFIDENCE: Confidence = Confidence(0.001 / MAX_INTERVALS);
+/// The number of tests assumed by the Bonferroni correction.
+const MAX_TESTS: f64 = 400.0;
+/// The confidence level of each test. Only one of its two tails can be wrong about a candidate.
+const TEST_CONFIDENCE: Confidence = Confidence(2.0 * 0.001 / MAX_TESTS);
 
-/// The number of trials before a candidate's interval is first examined.
-const INITIAL_TRIALS: u64 = 1000;
+/// The number of trials with which a candidate of a strategy starts.
+const INITIAL_TRIALS: u64 = 256;
 
-/// The factor by which the trials of an undecided candidate grow.
-const TRIALS_GROWTH: u64 = 4;
+/// The same for a program. It takes two runs to see how much they differ.
+const INITIAL_PROGRAM_TRIALS: u64 = 2 * VALUES_PER_RUN;
 
-/// The number of evenly spaced candidates below the threshold that are measured for its chart.
-const CURVE_POINTS: usize = 12;
+/// The default budget for a strategy, which is about two seconds on one core.
+pub(crate) const STRATEGY_BUDGET: u64 = 100_000_000;
 
-/// The number of trials for each of those candidates.
-const CURVE_TRIALS: u64 = 400;
+/// The default budget for a program, whose events are system calls and far slower.
+pub(crate) const PROGRAM_BUDGET: u64 = 5_000_000;
 
-/// Returns the default limit on trials per candidate: about ten seconds on one core, at most
-/// 100,000 trials, but always at least twice [`min_trials`].
+/// The number of events that a node of a trial costs, apart from its messages and timers.
+const EVENTS_PER_NODE: u64 = 5;
+
+/// The most messages to simulate, and the most trials to run, to measure the cost of flooding.
+const FLOODING_MESSAGES: u64 = 4_000_000;
+const FLOODING_TRIALS: u64 = 1000;
+
+/// Returns the default limit on trials per candidate: 100,000, or twice [`min_trials`].
 #[must_use]
-pub(crate) fn default_trials(nodes: u32, target: f64) -> u64 {
-    const MESSAGE_BUDGET: f64 = 1e9;
-    const MAX_TRIALS: f64 = 100_000.0;
-
-    // Near the threshold, each node sends about ln n + 7 messages.
-    let nodes = f64::from(nodes);
-    let messages_per_trial = nodes * (nodes.ln() + 7.0);
-    let affordable = (MESSAGE_BUDGET / messages_per_trial).min(MAX_TRIALS) as u64;
-    affordable.max(2 * min_trials(target))
+pub(crate) fn default_trials(target: f64) -> u64 {
+    (2 * min_trials(target)).max(100_000)
 }
 
 /// Returns the number of consecutive successes needed to establish a probability of `target`.
 #[must_use]
 pub(crate) fn min_trials(target: f64) -> u64 {
-    ((INTERVAL_CONFIDENCE.0 / 2.0).ln() / target.ln()).ceil() as u64
+    ((TEST_CONFIDENCE.0 / 2.0).ln() / target.ln()).ceil() as u64
 }
 
 /// Returns the text that stands for `parameter` in a strategy, such as `{fanout}`.
-pub(crate) fn placeholder(parameter: &str) -> String {
+#[must_use]
+pub fn placeholder(parameter: &str) -> String {
     format!("{{{parameter}}}")
-}
-
-/// The reason why a search ended early.
-enum Aborted {
-    Canceled,
-    Failed(CellError),
 }
 
 impl Search {
@@ -124,108 +154,135 @@ impl Search {
         }
     }
 
-    /// Returns a string that identifies the inputs of the search.
+    /// Returns the strategy or the command of the program, with a placeholder for the parameter.
+    #[must_use]
+    pub fn subject(&self) -> String {
+        match &self.program {
+            Some(program) => program.to_string(),
+            None => self.cell.strategy.clone(),
+        }
+    }
+
+    /// Returns a string that identifies the inputs of the search. For a program, these do not include
+    /// its files, so its stored results cannot be reused.
     #[must_use]
     pub fn key(&self, seed: Seed) -> String {
         format!(
-            "{} parameter={} candidates={} target={} trials={} seed={}",
+            "{} subject={:?} parameter={} candidates={} target={} trials={} budget={:?} seed={}",
             self.cell.result_key(),
+            self.subject(),
             self.parameter,
             self.candidates,
             self.target,
             self.trials,
+            self.budget,
             seed.0
         )
     }
 
-    /// Runs the search. Returns `None` if it was canceled.
+    /// Runs the search, and calls `on_step` with the range so far after each step.
     ///
     /// # Errors
-    /// Returns an error if a trial's topology or faults do not fit the cluster.
-    pub fn run(&self, seed: Seed, control: Control) -> Result<Option<Threshold>, CellError> {
-        match self.find(seed, control) {
-            Ok(threshold) => Ok(Some(threshold)),
-            Err(Aborted::Canceled) => Ok(None),
-            Err(Aborted::Failed(error)) => Err(error),
-        }
-    }
-
-    /// Finds the range of the threshold: from the first candidate that may reach the target to the
-    /// first one that is known to exceed it.
-    fn find(&self, seed: Seed, control: Control) -> Result<Threshold, Aborted> {
-        // The second search reuses the trials of the first.
-        let mut observed = Observations::default();
-        let count = self.candidates.len();
-
-        let first_possible = exponential_search(0, count, |candidate| {
-            let interval = self.measure(candidate, &mut observed, seed, control)?;
-            Ok(interval.high >= self.target)
-        })?;
-        let first_certain = exponential_search(first_possible, count, |candidate| {
-            let interval = self.measure(candidate, &mut observed, seed, control)?;
-            Ok(interval.low > self.target)
-        })?;
-
-        // The searches leave wide gaps in the curve. Without a threshold, filling them would mean
-        // running the most expensive candidates.
-        if first_possible < count {
-            let step = first_possible.div_ceil(CURVE_POINTS).max(1);
-            for candidate in (0..first_possible).step_by(step) {
-                if !observed.reached_all.contains_key(&candidate) {
-                    let trials = CURVE_TRIALS.min(self.trials);
-                    self.extend(candidate, trials, &mut observed, seed, control)?;
-                }
-            }
-        }
-
-        let range = [first_possible, first_certain];
-        Ok(Threshold::new(self, seed, range, observed))
-    }
-
-    /// Adds trials of `candidate` to `observed` until its interval excludes the target or the trial
-    /// limit is reached. Returns that interval.
-    fn measure(
+    /// Returns an error if a trial's topology or faults do not fit the cluster, if the strategy
+    /// panics, or if the program misbehaves.
+    pub fn run(
         &self,
-        candidate: usize,
+        seed: Seed,
+        control: Control,
+        on_step: &dyn Fn(&Threshold),
+    ) -> Result<Outcome, SearchError> {
+        let mut observed = Observations {
+            flooding: self.measure_flooding(seed, control)?,
+            ..Observations::default()
+        };
+
+        while let Some(step) = steps::next(self, &observed) {
+            let Some(tally) = self.run_step(step, &mut observed, seed, control)? else {
+                return Ok(Outcome::Canceled(Threshold::new(self, seed, observed)));
+            };
+            *observed.candidates.entry(step.candidate).or_default() += tally;
+            on_step(&Threshold::new(self, seed, observed.clone()));
+        }
+        Ok(Outcome::Finished(Threshold::new(self, seed, observed)))
+    }
+
+    fn initial_trials(&self) -> u64 {
+        let trials = match self.program {
+            Some(_) => INITIAL_PROGRAM_TRIALS,
+            None => INITIAL_TRIALS,
+        };
+        trials.min(self.trials)
+    }
+
+    /// Runs the trials that follow those in `observed`. Returns `None` if they were canceled.
+    fn run_step(
+        &self,
+        step: Step,
         observed: &mut Observations,
         seed: Seed,
         control: Control,
-    ) -> Result<Interval, Aborted> {
-        loop {
-            // There are no trials yet, unless the first search has measured this candidate.
-            let so_far = *observed.reached_all.entry(candidate).or_default();
-            let interval = so_far.interval(INTERVAL_CONFIDENCE);
-            let is_final = !interval.contains(self.target) || so_far.trials >= self.trials;
-            if so_far.trials > 0 && is_final {
-                return Ok(interval);
-            }
-
-            let total = (TRIALS_GROWTH * so_far.trials)
-                .max(INITIAL_TRIALS)
-                .min(self.trials);
-            self.extend(candidate, total, observed, seed, control)?;
+    ) -> Result<Option<Tally>, SearchError> {
+        let so_far = observed.candidates.get(&step.candidate);
+        if let Some(program) = &self.program {
+            let value = self.candidates.format(step.candidate);
+            let first = so_far.map_or(0, |tally| tally.runs.len() as u64);
+            let runs = first..first + step.trials.div_ceil(VALUES_PER_RUN);
+            return program::run_all(&**program, &value, &self.cell, seed, runs, control)
+                .map_err(SearchError::Program);
         }
-    }
 
-    /// Runs trials of `candidate` until `observed` has `total` of them.
-    fn extend(
-        &self,
-        candidate: usize,
-        total: u64,
-        observed: &mut Observations,
-        seed: Seed,
-        control: Control,
-    ) -> Result<(), Aborted> {
-        let cell = self.candidate_cell(candidate);
-        let so_far = observed.reached_all.entry(candidate).or_default();
-
-        // Only coverage matters, so none of the trials is detailed.
-        let batch = runner::run_trials(&cell, seed, so_far.trials..total, 0, control)
-            .map_err(Aborted::Failed)?
-            .ok_or(Aborted::Canceled)?;
-        *so_far += batch.reaching(Milestone::P100);
+        // Hops and bytes do not matter, so none of the trials is detailed.
+        let cell = self.candidate_cell(step.candidate);
+        let first = so_far.map_or(0, |tally| tally.reached_all.trials);
+        let trials = first..first + step.trials;
+        let Some(batch) = runner::run_trials(&cell, seed, trials, 0, control)? else {
+            return Ok(None);
+        };
         observed.activity |= batch.activity;
-        Ok(())
+
+        let setup = step.trials * u64::from(cell.nodes) * EVENTS_PER_NODE;
+        Ok(Some(Tally {
+            reached_all: batch.reaching(Milestone::P100),
+            runs: Vec::new(),
+            messages: batch.messages(),
+            is_cut_off: batch.cut_off != CutOff::default() || batch.storms > 0,
+            timed_out: batch.timed_out,
+            work: batch.messages() + batch.timers + setup,
+        }))
+    }
+
+    /// Returns the messages per value of flooding, or `None` if that is too expensive to measure.
+    fn measure_flooding(&self, seed: Seed, control: Control) -> Result<Option<f64>, CellError> {
+        let mut cell = Cell {
+            strategy: FLOODING.to_owned(),
+            until: Until::Quiescent,
+            ..self.cell.clone()
+        };
+        // A strategy that ignores the topology is compared with flooding that does too.
+        if self.candidate_cell(0).parsed_strategy().follows_topology() == Some(false) {
+            cell.topology = CellTopology::Shape(Shape::Total);
+        }
+
+        let nodes = u64::from(cell.nodes);
+        let links = match cell.conditions(seed, Detail::Basic)?.neighbors {
+            Some(graph) => (0..cell.nodes)
+                .map(|node| graph.neighbors(Peer(node)).len() as u64)
+                .sum(),
+            None => nodes * nodes,
+        };
+        let broadcasts = u64::from(cell.broadcasts);
+        let trials = (FLOODING_MESSAGES / links.max(1) / broadcasts).min(FLOODING_TRIALS);
+        if trials == 0 {
+            return Ok(None);
+        }
+
+        let silent = Control {
+            progress: &|_| {},
+            ..control
+        };
+        let totals = runner::run_trials(&cell, seed, 0..trials, 0, silent)?
+            .filter(|batch| batch.cut_off == CutOff::default());
+        Ok(totals.map(|batch| batch.messages() as f64 / (trials * broadcasts) as f64))
     }
 
     /// Returns the theoretical threshold, if there is one. Theory covers a single broadcast with
@@ -259,43 +316,6 @@ impl Search {
             "fanout" => theory::min_fanout(cell.nodes, self.target, cell.loss).map(f64::from),
             "probability" => theory::min_probability(cell.nodes, self.target, cell.loss),
             _ => None,
-        }
-    }
-}
-
-/// Returns the first index in `from..to` that satisfies the monotonic `predicate`, or `to` if none
-/// does. Uses exponential search, because small candidates are the cheapest to run.
-fn exponential_search(
-    from: usize,
-    to: usize,
-    mut predicate: impl FnMut(usize) -> Result<bool, Aborted>,
-) -> Result<usize, Aborted> {
-    let mut low = from;
-    let mut high = to;
-    while low < high {
-        // Double the distance from `from` until an index satisfies the predicate, then bisect.
-        let middle = if high == to {
-            (2 * low - from).min(high - 1)
-        } else {
-            usize::midpoint(low, high)
-        };
-        if predicate(middle)? {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    Ok(low)
-}
-
-#[test]
-fn exponential_search_finds_first_match() {
-    for from in 0..4 {
-        for to in from..40 {
-            for expected in from..=to {
-                let found = exponential_search(from, to, |index| Ok(index >= expected));
-                assert_eq!(found.ok(), Some(expected), "{from}..{to}");
-            }
         }
     }
 }

@@ -5,10 +5,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
 
-use super::{Candidates, Observations, Search};
+use super::observations::bounds;
+use super::{Candidates, Observations, Search, Tally};
 use crate::effect::Ineffective;
-use crate::estimate::{Agreement, Estimate, ExpectedValue, FLOAT_TOLERANCE};
-use crate::interval::Confidence;
+use crate::estimate::{Agreement, ExpectedValue, FLOAT_TOLERANCE};
 use crate::result::VERSION;
 
 /// The widest range of counts that can confirm an expected count, in steps.
@@ -30,7 +30,7 @@ pub struct Threshold {
     pub labels: Vec<(String, String)>,
     /// The conditions that the experiment sets, but that had no effect.
     pub ineffective: Vec<Ineffective>,
-    /// The strategy, with a placeholder for the parameter.
+    /// The strategy or the command of the program, with a placeholder for the parameter.
     pub strategy: String,
     /// The name of the parameter.
     pub parameter: String,
@@ -38,6 +38,8 @@ pub struct Threshold {
     pub candidates: Candidates,
     /// The number of nodes.
     pub nodes: u32,
+    /// The number of values in each trial.
+    pub broadcasts: u32,
     /// The required probability of reaching all nodes.
     pub target: f64,
     /// The expected threshold, as written in the experiment.
@@ -45,20 +47,22 @@ pub struct Threshold {
     /// The theoretical threshold, if there is one.
     pub theory: Option<f64>,
     /// The indices of the smallest and largest candidates that could be the threshold. An index
-    /// equal to the number of candidates means that no candidate reaches the target.
+    /// equal to the number of candidates means that no candidate is known to reach the target.
     pub range: [usize; 2],
     /// The trials of the candidates.
     pub observed: Observations,
 }
 
-/// Formats as `7`, `95.2%–95.8%`, `23 or more, or none`, or `none`.
+/// Formats as `7`, `95.2%–95.8%`, `23 or more, or none`, `at most 5` or `none found`.
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let [low, high] = self
             .values()
             .map(|bound| bound.map(|value| self.candidates.display(value)));
         match (low, high) {
-            (None, _) => f.write_str("none"),
+            (None, _) => f.write_str("none found"),
+            (_, Some(high)) if self.may_be_below_bounds() => write!(f, "at most {high}"),
+            (_, None) if self.range[0] == 0 => f.write_str("unknown"),
             (Some(low), None) => write!(f, "{low} or more, or none"),
             (Some(low), Some(high)) if low == high => f.write_str(&low),
             (Some(low), Some(high)) => write!(f, "{low}–{high}"),
@@ -69,12 +73,9 @@ impl fmt::Display for Threshold {
 impl Threshold {
     /// Creates the result of `search`.
     #[must_use]
-    pub fn new(
-        search: &Search,
-        seed: Seed,
-        range: [usize; 2],
-        observed: Observations,
-    ) -> Threshold {
+    pub fn new(search: &Search, seed: Seed, observed: Observations) -> Threshold {
+        let bounds = bounds(&observed.evidence(), search.target, search.candidates.len());
+
         // The number of nodes has its own column.
         let mut labels = search.cell.labels.clone();
         labels.retain(|(name, _)| name != "nodes");
@@ -90,14 +91,15 @@ impl Threshold {
             ineffective: search
                 .candidate_cell(0)
                 .ineffective_conditions(observed.activity),
-            strategy: search.cell.strategy.clone(),
+            strategy: search.subject(),
             parameter: search.parameter.clone(),
             candidates: search.candidates,
             nodes: search.cell.nodes,
+            broadcasts: search.cell.broadcasts,
             target: search.target,
             expect: search.expect.clone(),
             theory: search.theory(),
-            range,
+            range: [bounds.low, bounds.high],
             observed,
         }
     }
@@ -111,18 +113,28 @@ impl Threshold {
             .map(|index| (index < candidates.len()).then(|| candidates.value(index)))
     }
 
-    /// Estimates the probability of reaching all nodes at the upper bound of the threshold.
-    #[must_use]
-    pub(crate) fn upper_bound_estimate(&self) -> Option<Estimate> {
-        let observed = *self.observed.reached_all.get(&self.range[1])?;
-        Some(Estimate::proportion(observed, Confidence::P999))
+    /// Returns `true` if the threshold may be a value below the first candidate.
+    pub(crate) fn may_be_below_bounds(&self) -> bool {
+        self.range[0] == 0 && self.candidates.omits_smaller_values()
+    }
+
+    /// Returns the trials of the smallest candidate that is known to be sufficient, if there is one.
+    pub(crate) fn sufficient(&self) -> Option<&Tally> {
+        self.observed.candidates.get(&self.range[1])
+    }
+
+    /// Returns the messages per value of that candidate.
+    pub(crate) fn messages_per_value(&self) -> Option<f64> {
+        let tally = self.sufficient()?;
+        let values = tally.reached_all.trials * u64::from(self.broadcasts);
+        Some(tally.messages as f64 / values as f64)
     }
 
     /// Returns the total number of trials over all candidates.
     #[must_use]
     pub fn trials(&self) -> u64 {
-        let candidates = self.observed.reached_all.values();
-        candidates.map(|observed| observed.trials).sum()
+        let tallies = self.observed.candidates.values();
+        tallies.map(|tally| tally.reached_all.trials).sum()
     }
 
     /// Compares the range with the expected threshold. Returns `None` if there is none.
@@ -137,8 +149,8 @@ impl Threshold {
         let [low, high] = self.values().map(|value| value.unwrap_or(f64::INFINITY));
 
         let plausible = match self.candidates {
-            Candidates::Counts(_) => low..=high,
-            Candidates::Fractions(step) => {
+            Candidates::Counts { .. } => low..=high,
+            Candidates::Fractions { step, .. } => {
                 // The smallest sufficient candidate is up to one step above the true threshold.
                 let rounding = expected.unit() / 2.0 * (1.0 + FLOAT_TOLERANCE);
                 low - step - rounding..=high + rounding
@@ -148,8 +160,10 @@ impl Threshold {
         // The width is measured in candidates for counts, and relative to the value for fractions.
         let [low_index, high_index] = self.range;
         let is_narrow = match self.candidates {
-            Candidates::Counts(_) => high_index - low_index <= MAX_COUNT_STEPS,
-            Candidates::Fractions(_) => high - low <= 2.0 * MAX_RELATIVE_MARGIN * expected.value(),
+            Candidates::Counts { .. } => high_index - low_index <= MAX_COUNT_STEPS,
+            Candidates::Fractions { .. } => {
+                high - low <= 2.0 * MAX_RELATIVE_MARGIN * expected.value()
+            }
         };
 
         let agreement = if !plausible.contains(&expected.value()) {

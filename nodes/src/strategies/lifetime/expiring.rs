@@ -108,7 +108,7 @@ impl Strategy for Expiring {
             },
             Parameter {
                 name: "fanout",
-                kind: Kind::Count,
+                kind: Kind::Peers,
                 default: "1",
                 summary: "number of neighbors per resend",
             },

@@ -111,7 +111,7 @@ impl Strategy for Sample {
         parameters: &[
             Parameter {
                 name: "fanout",
-                kind: Kind::Count,
+                kind: Kind::Peers,
                 default: "4",
                 summary: "number of peers to forward to",
             },

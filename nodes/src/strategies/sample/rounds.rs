@@ -80,7 +80,7 @@ impl Strategy for SampleRounds {
         parameters: &[
             Parameter {
                 name: "fanout",
-                kind: Kind::Count,
+                kind: Kind::Peers,
                 default: "4",
                 summary: "number of peers to send to per round",
             },

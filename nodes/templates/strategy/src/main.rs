@@ -48,7 +48,7 @@ impl Strategy for Mine {
         parameters: &[
             Parameter {
                 name: "fanout",
-                kind: Kind::Count,
+                kind: Kind::Peers,
                 default: "3",
                 summary: "the number of peers per push",
             },

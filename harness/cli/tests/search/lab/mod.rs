@@ -573,9 +573,6 @@ fn program_is_referred_to_compare() {
         &["threshold", "--builtin", "./my.py", "--vary", "p"],
     ] {
         let output = combined_output(&lab(directory.path(), arguments));
-        assert!(
-            output.contains("swelkie compare --sim --contender"),
-            "{output}"
-        );
+        assert!(output.contains("swelkie lab threshold --bin"), "{output}");
     }
 }

@@ -42,8 +42,8 @@ pub(super) fn charts(searches: &[Search], thresholds: &[Threshold]) -> Vec<Chart
 /// Returns the factor from a parameter's values to those on its axis, and the label of the axis.
 fn axis_of(threshold: &Threshold) -> (f64, String) {
     match threshold.candidates {
-        Candidates::Counts(_) => (1.0, threshold.parameter.clone()),
-        Candidates::Fractions(_) => (100.0, format!("{} (%)", threshold.parameter)),
+        Candidates::Counts { .. } => (1.0, threshold.parameter.clone()),
+        Candidates::Fractions { .. } => (100.0, format!("{} (%)", threshold.parameter)),
     }
 }
 
@@ -54,8 +54,9 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     // A candidate has the same trials in every search, so the longest series contains the others.
     let mut measured: Vec<(f64, Proportion)> = Vec::new();
     for threshold in targets {
-        for (&candidate, &trials) in &threshold.observed.reached_all {
-            measured.push((threshold.candidates.value(candidate) * scale, trials));
+        for (candidate, evidence) in threshold.observed.evidence() {
+            let x = threshold.candidates.value(candidate) * scale;
+            measured.push((x, evidence.independent));
         }
     }
     measured.sort_by(|(x, trials), (other_x, other)| {
@@ -89,7 +90,7 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     }
 
     let setting = describe_setting(&search.cell, &targets[0].ineffective);
-    let title = format!("{setting}: {}", search.cell.strategy);
+    let title = format!("{setting}: {}", search.subject());
     Chart::new(title, &x_label, "reached all (%)", series)
         .with_percent_axis()
         .with_x_up_to(x_max)

@@ -250,8 +250,9 @@ fn search(parameter: &str, conditions: &str) -> (Experiment, Vec<Threshold>) {
          conditions = {{ nodes = 4, {conditions} }}"
     );
     let experiment = parse(&text).unwrap();
-    let threshold = experiment.searches[0].run(Seed(1), CONTROL).unwrap();
-    (experiment, Vec::from_iter(threshold))
+    let threshold = experiment.searches[0].run(Seed(1), CONTROL, &|_| {});
+    let found = Vec::from_iter(threshold.unwrap().finished());
+    (experiment, found)
 }
 
 #[test]
@@ -274,6 +275,10 @@ fn threshold_is_a_sentence_about_the_conditions_that_had_an_effect() {
         search(
             "probability",
             "strategy = 'sample:probability={probability}', topology = 'star'",
+        ),
+        search(
+            "share",
+            "strategy = 'sample:share={share}', topology = 'star'",
         ),
         search(
             "probability",

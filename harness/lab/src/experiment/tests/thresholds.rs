@@ -1,8 +1,15 @@
-use std::sync::atomic::AtomicBool;
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use rand::RngExt as _;
 
 use crate::estimate::Agreement;
+use crate::interval::{Confidence, Proportion};
 use crate::runner::Control;
-use crate::threshold::{Candidates, Observations, Threshold};
+use crate::threshold::{
+    Candidates, Observations, Outcome, Program, ProgramError, ProgramRun, Threshold, VALUES_PER_RUN,
+};
 use swelkie_nodes::Registry;
 use swelkie_protocol::Seed;
 
@@ -30,8 +37,10 @@ fn threshold(search: &Search) -> Threshold {
         stop: &AtomicBool::new(false),
         progress: &|_| {},
     };
-    let threshold = search.run(SEED, control).expect("the search runs");
-    threshold.expect("the search was not interrupted")
+    let threshold = search.run(SEED, control, &|_| {}).expect("the search runs");
+    threshold
+        .finished()
+        .expect("the search was not interrupted")
 }
 
 #[test]
@@ -42,10 +51,8 @@ fn fanout_thresholds_match_theory() {
         let threshold = threshold(&search);
         assert_eq!(threshold.values(), [Some(fanout); 2], "{threshold:?}");
         assert_eq!(threshold.to_string(), fanout.to_string());
-        let estimate = threshold
-            .upper_bound_estimate()
-            .expect("the threshold was measured");
-        assert!(estimate.interval.low > search.target);
+        let sufficient = threshold.sufficient().expect("the threshold was measured");
+        assert!(sufficient.reached_all.interval(Confidence::P999).low > search.target);
     }
 }
 
@@ -70,7 +77,7 @@ fn unreachable_target_reports_none() {
     lossy.cell.loss = 0.5;
     assert_eq!(lossy.theory(), None);
     let threshold = threshold(&lossy);
-    assert_eq!(threshold.to_string(), "none");
+    assert_eq!(threshold.to_string(), "none found");
     assert_eq!(threshold.values(), [None, None]);
 }
 
@@ -99,7 +106,10 @@ fn theory_applies_only_to_plain_sampling() {
 fn narrow_range_containing_expected_value_agrees() {
     let check = |range: [usize; 2], expected: &str| {
         let search = search("fanout", 25, "0.99", &format!("expect = \"{expected}\""));
-        let threshold = Threshold::new(&search, SEED, range, Observations::default());
+        let threshold = Threshold {
+            range,
+            ..Threshold::new(&search, SEED, Observations::default())
+        };
         threshold.check().expect("the search has an expected value")
     };
     let agrees = |precision: &str| Agreement::Agrees(precision.to_owned());
@@ -135,14 +145,149 @@ fn invalid_searches() {
 }
 
 #[test]
-fn fractions_use_precision_of_step() {
-    let text = |step: f64, candidate| Candidates::Fractions(step).format(candidate);
-    assert_eq!(text(0.001, 277), "0.278");
-    assert_eq!(text(0.0025, 1), "0.0050");
-    assert_eq!(text(0.5, 1), "1.0");
-    assert_eq!(Candidates::Fractions(0.001).len(), 1000);
-    assert_eq!(Candidates::Counts(24).format(23), "24");
-    let candidates = |nodes| search("share", nodes, "0.9", "").candidates;
-    assert_eq!(candidates(100), Candidates::Fractions(1e-3));
-    assert_eq!(candidates(1000), Candidates::Fractions(1e-4));
+fn bounds_are_fractions_or_whole_numbers() {
+    let ends = |text: &str| {
+        let candidates: Candidates = text.parse().ok()?;
+        let indices = [0, 1, candidates.len() - 1];
+        Some(indices.map(|index| candidates.format(index)).join(" "))
+    };
+    assert_eq!(ends("0..1").unwrap(), "0.00 0.01 1.00");
+    assert_eq!(ends("90%..100%").unwrap(), "0.900 0.901 1.000");
+    assert_eq!(ends("0.125..0.7").unwrap(), "0.125 0.135 0.695");
+    assert_eq!(ends("0..24").unwrap(), "0 1 24");
+    for invalid in ["1", "1..0", "5..5", "0.5..2", "-1..3", "a..b"] {
+        assert_eq!(ends(invalid), None, "{invalid}");
+    }
+
+    let smallest = |nodes| search("share", nodes, "0.9", "").candidates.format(0);
+    assert_eq!(smallest(100), "0.001");
+    assert_eq!(smallest(1000), "0.0001");
+}
+
+#[test]
+fn only_a_count_of_peers_ends_at_the_size_of_the_cluster() {
+    assert_eq!(search("fanout", 3, "0.9", "").candidates.len(), 2);
+
+    let text = "[[threshold]]\nparameter = 'k'\ntarget = 0.9\n\
+                conditions = { strategy = 'rumor:k={k}', nodes = 2 }";
+    assert!(searches(text)[0].candidates.len() > 50);
+}
+
+/// A program whose values reach all nodes with a known probability.
+#[derive(Debug)]
+struct Model {
+    probability: fn(f64) -> f64,
+    /// The number of consecutive values that succeed or fail together.
+    together: u64,
+}
+
+impl fmt::Display for Model {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str("model {p}")
+    }
+}
+
+impl Program for Model {
+    fn run(
+        &self,
+        value: &str,
+        _: &Cell,
+        seed: Seed,
+        stop: &AtomicBool,
+    ) -> Result<Option<ProgramRun>, ProgramError> {
+        let probability = (self.probability)(value.parse()?);
+        let mut rng = seed.rng();
+        let groups = (0..VALUES_PER_RUN / self.together).filter(|_| rng.random_bool(probability));
+        let run = ProgramRun {
+            reached_all: Proportion {
+                successes: groups.count() as u64 * self.together,
+                trials: VALUES_PER_RUN,
+            },
+            messages: 7 * VALUES_PER_RUN,
+            is_cut_off: false,
+            work: 1,
+        };
+        Ok(Some(run).filter(|_| !stop.load(Ordering::Relaxed)))
+    }
+}
+
+/// Returns a search for a target of 90% whose budget is `runs` runs of a [`Model`].
+fn model_search(bounds: &str, probability: fn(f64) -> f64, together: u64, runs: u64) -> Search {
+    let mut search = search("fanout", 2, "0.9", "");
+    search.cell.strategy = crate::threshold::FLOODING.to_owned();
+    Search {
+        program: Some(Arc::new(Model {
+            probability,
+            together,
+        })),
+        parameter: "p".to_owned(),
+        candidates: bounds.parse().unwrap(),
+        budget: Some(runs),
+        ..search
+    }
+}
+
+fn sentences(search: &Search) -> String {
+    conclusion::of_thresholds(std::slice::from_ref(search), &[threshold(search)]).join(" ")
+}
+
+#[test]
+fn range_holds_even_if_the_values_of_a_run_fail_together() {
+    let control = Control {
+        jobs: 1,
+        stop: &AtomicBool::new(false),
+        progress: &|_| {},
+    };
+    for together in [1, 10, 100] {
+        let search = model_search("0..1", |p| p, together, 200);
+        for seed in 0..5 {
+            let outcome = search.run(Seed(seed), control, &|_| {}).unwrap();
+            let [low, high] = outcome.finished().unwrap().values().map(Option::unwrap);
+            assert!(low <= 0.9 && 0.9 < high, "{together}, {seed}: {low}–{high}");
+            assert!(together > 1 || high - low < 0.08, "{seed}: {low}–{high}");
+        }
+    }
+}
+
+#[test]
+fn smaller_budget_widens_the_range() {
+    let [small, large] = [100, 1000].map(|runs| {
+        let found = threshold(&model_search("0..1", |p| p, 1, runs));
+        assert!(found.trials() <= runs * VALUES_PER_RUN, "{found:?}");
+        found.range[1] - found.range[0]
+    });
+    assert!(large < small, "{large} {small}");
+}
+
+#[test]
+fn sentences_claim_only_what_was_tried() {
+    let window = |p: f64| (1.0 - (p - 10.0).abs() / 8.0).max(0.0);
+    let low_peak = |p: f64| (0.7 - (p - 10.0).abs() / 12.0).max(0.0);
+    let searches = [
+        model_search("1..24", window, 1, 200),
+        model_search("1..24", low_peak, 1, 200),
+        model_search("1..24", |p| p / 48.0, 1, 200),
+        model_search("1..24", |p| (p / 10.0).min(0.9), 1, 200),
+        model_search("5..24", |_| 0.99, 1, 200),
+    ];
+    assert_snapshot!(searches.map(|search| sentences(&search)).join("\n"));
+}
+
+#[test]
+fn canceled_search_has_the_range_so_far() {
+    let stop = AtomicBool::new(false);
+    let control = Control {
+        jobs: 1,
+        stop: &stop,
+        progress: &|_| {},
+    };
+    let stop_at_first_answer = |so_far: &Threshold| {
+        stop.store(so_far.values()[1].is_some(), Ordering::Relaxed);
+    };
+    let search = model_search("0..1", |p| p, 1, 1000);
+    let Ok(Outcome::Canceled(so_far)) = search.run(SEED, control, &stop_at_first_answer) else {
+        panic!("the search was not canceled");
+    };
+    let [low, high] = so_far.values().map(Option::unwrap);
+    assert!(low <= 0.9 && 0.9 < high, "{so_far}");
 }

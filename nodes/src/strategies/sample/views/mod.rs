@@ -121,7 +121,7 @@ impl Strategy for RandomViews {
         parameters: &[
             Parameter {
                 name: "picks",
-                kind: Kind::Count,
+                kind: Kind::Peers,
                 default: "2",
                 summary: "number of peers that each node picks",
             },

@@ -254,7 +254,7 @@ impl Strategy for SharedWith {
             },
             Parameter {
                 name: "fanout",
-                kind: Kind::Count,
+                kind: Kind::Peers,
                 default: "3",
                 summary: "number of peers to send to per round",
             },

@@ -310,13 +310,13 @@ impl Strategy for Plumtree {
         parameters: &[
             Parameter {
                 name: "active",
-                kind: Kind::Count,
+                kind: Kind::Peers,
                 default: "5",
                 summary: "maximum number of neighbors (the active view)",
             },
             Parameter {
                 name: "passive",
-                kind: Kind::Count,
+                kind: Kind::Peers,
                 default: "12",
                 summary: "maximum number of backup peers (the passive view)",
             },

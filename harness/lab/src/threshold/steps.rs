@@ -1,0 +1,206 @@
+//! Chooses the trials that a search runs next.
+//!
+//! The search first doubles the parameter until a candidate looks sufficient, because small
+//! candidates are the cheapest to run. It then narrows the range by successive elimination: of a few
+//! evenly spaced candidates in the range, it extends the one that is closest to being decided.
+//! Unlike bisection, this spends little on a candidate that happens to lie on the threshold, and
+//! it has a valid range after every step.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::observations::{Bounds, Evidence, Observations, bounds, peak};
+use super::{Search, TEST_CONFIDENCE};
+
+/// The range is divided into this many parts, or up to twice as many.
+const RANGE_PARTS: usize = 3;
+
+/// The same for the candidates below the range, which are measured for the chart.
+const CURVE_PARTS: usize = 8;
+
+/// The factor by which a search may exceed its budget to find any sufficient candidate at all.
+const BUDGET_WITHOUT_ANSWER: f64 = 8.0;
+
+/// A candidate is assumed to need at most this many times the trials that it has. A few trials that
+/// happen to be close to the target would otherwise postpone it forever.
+const MAX_FORESEEN_GROWTH: f64 = 16.0;
+
+/// A request for more trials of one candidate.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Step {
+    pub candidate: usize,
+    /// The number of trials to add.
+    pub trials: u64,
+}
+
+/// Returns the next step of `search`, or `None` if the search is over.
+pub(super) fn next(search: &Search, observed: &Observations) -> Option<Step> {
+    let evidence = observed.evidence();
+    let planner = Planner {
+        search,
+        observed,
+        bounds: bounds(&evidence, search.target, search.candidates.len()),
+        evidence,
+    };
+    planner.next()
+}
+
+struct Planner<'a> {
+    search: &'a Search,
+    observed: &'a Observations,
+    evidence: BTreeMap<usize, Evidence>,
+    bounds: Bounds,
+}
+
+impl Planner<'_> {
+    fn next(&self) -> Option<Step> {
+        let mut open = self.evidence.range(self.bounds.low..);
+        let is_promising = open.any(|(_, evidence)| evidence.estimate >= self.search.target);
+        let probes = self.probes();
+
+        let mut untried = Vec::new();
+        if is_promising {
+            // Trying the coarsest grid first amounts to bisection.
+            untried.extend(&probes);
+            untried.sort_by_key(|candidate: &usize| Reverse(candidate.trailing_zeros()));
+            untried.extend(grid(0, self.bounds.low, CURVE_PARTS));
+        } else {
+            untried.extend(self.explore());
+            untried.extend(&probes);
+        }
+        if let Some(&candidate) = untried.iter().find(|&&index| !self.was_tried(index)) {
+            let trials = self.search.initial_trials();
+            return (self.remaining_work(true) > 0.0).then_some(Step { candidate, trials });
+        }
+
+        let steps = probes.iter().filter_map(|&probe| self.extension(probe));
+        let (step, _) = steps.min_by(|(_, left), (_, right)| left.total_cmp(right))?;
+        Some(step)
+    }
+
+    fn was_tried(&self, candidate: usize) -> bool {
+        self.observed.candidates.contains_key(&candidate)
+    }
+
+    fn trials(&self, candidate: usize) -> u64 {
+        self.observed.candidates[&candidate].reached_all.trials
+    }
+
+    /// Returns the candidates to try while none looks sufficient: one twice as large as any so far,
+    /// and those around the peak of a curve that falls again.
+    fn explore(&self) -> Vec<usize> {
+        let last = self.search.candidates.len() - 1;
+        let Some((&largest, _)) = self.observed.candidates.last_key_value() else {
+            return vec![0];
+        };
+
+        let mut candidates = vec![last.min(2 * largest + 2)];
+        if let Some(peak) = peak(&self.evidence) {
+            let below = self.evidence.range(..peak).next_back();
+            let above = self.evidence.range(peak + 1..).next();
+            for (&neighbor, _) in above.into_iter().chain(below) {
+                candidates.push(peak.midpoint(neighbor));
+            }
+        }
+        candidates
+    }
+
+    /// Returns the candidates in the range that are worth more trials.
+    fn probes(&self) -> Vec<usize> {
+        let Bounds { low, high, fall } = self.bounds;
+        let largest = self.observed.candidates.keys().next_back();
+        let explored = largest.map_or(0, |largest| 2 * largest + 2);
+        let mut end = high.min(fall.unwrap_or(high)).min(explored).max(low);
+
+        // No candidate can be confirmed sooner than a smaller one that has never failed.
+        let mut probes = Vec::new();
+        let flawless = self
+            .evidence
+            .range(low..end)
+            .find(|&(&candidate, evidence)| {
+                evidence.estimate == 1.0 && self.trials(candidate) < self.search.trials
+            });
+        if let Some((&candidate, _)) = flawless {
+            probes.push(candidate);
+            end = candidate;
+        }
+
+        // Candidates that have used up their trials are too close to the target, as are those between
+        // them. Only the parts of the range on either side can still shrink.
+        let exhausted: Vec<usize> = self
+            .evidence
+            .range(low..end)
+            .map(|(&candidate, _)| candidate)
+            .filter(|&candidate| self.trials(candidate) >= self.search.trials)
+            .collect();
+        match exhausted.first().zip(exhausted.last()) {
+            Some((&first, &last)) => {
+                probes.extend(grid(low, first, 1));
+                probes.extend(grid(last + 1, end, 1));
+            }
+            None => probes.extend(grid(low, end, RANGE_PARTS)),
+        }
+        probes
+    }
+
+    /// Returns the next step for an undecided candidate, and the expected number of trials until it
+    /// is decided. Returns `None` if the budget does not allow for the step.
+    fn extension(&self, candidate: usize) -> Option<(Step, f64)> {
+        let evidence = self.evidence.get(&candidate)?;
+        let tally = &self.observed.candidates[&candidate];
+        let so_far = tally.reached_all.trials as f64;
+
+        // By the Chernoff bound, which is exact for a candidate that has never failed.
+        let divergence = divergence(evidence.estimate, self.search.target);
+        let needed = evidence.design_effect * -(TEST_CONFIDENCE.0 / 2.0).ln() / divergence;
+
+        // Growing by at least a quarter limits the number of tests, and by at most double the waste.
+        let total = needed.clamp(1.25 * so_far, 2.0 * so_far).ceil() as u64;
+        let trials = total.min(self.search.trials) - tally.reached_all.trials;
+
+        // Nothing can decide a flawless candidate sooner, so a part of its trials would be useless.
+        let least = match evidence.estimate {
+            1.0 => (needed - so_far).max(trials as f64),
+            _ => trials as f64,
+        };
+        let work = least * tally.work as f64 / so_far;
+        if work > self.remaining_work(evidence.estimate > self.search.target) {
+            return None;
+        }
+
+        let expected = (needed - so_far).clamp(trials as f64, MAX_FORESEEN_GROWTH * so_far);
+        Some((Step { candidate, trials }, expected))
+    }
+
+    /// Returns the work that is left for a candidate, given whether it may be sufficient.
+    fn remaining_work(&self, may_suffice: bool) -> f64 {
+        let Some(budget) = self.search.budget else {
+            return f64::INFINITY;
+        };
+        let has_answer = self.bounds.high < self.search.candidates.len();
+        let factor = if may_suffice && !has_answer {
+            BUDGET_WITHOUT_ANSWER
+        } else {
+            1.0
+        };
+        factor * budget as f64 - self.observed.work() as f64
+    }
+}
+
+/// Returns evenly spaced indices in `from..to`: from `parts` to twice as many, if there are enough.
+///
+/// They are the multiples of a power of two, so that a narrower range reuses the trials of a wider.
+fn grid(from: usize, to: usize, parts: usize) -> impl Iterator<Item = usize> {
+    let stride = 1 << (to.saturating_sub(from) / parts).max(1).ilog2();
+    (from.next_multiple_of(stride)..to).step_by(stride)
+}
+
+/// Returns the Kullback-Leibler divergence between two Bernoulli distributions, in nats.
+fn divergence(observed: f64, target: f64) -> f64 {
+    let term = |share: f64, reference: f64| match share {
+        0.0 => 0.0,
+        _ => share * (share / reference).ln(),
+    };
+    // Rounding must not make the divergence of almost equal probabilities negative.
+    (term(observed, target) + term(1.0 - observed, 1.0 - target)).max(f64::MIN_POSITIVE)
+}
