@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Output;
 
+use crate::common::project::Project;
 use crate::common::{swelkie, text};
 
 fn threshold(directory: &Path, arguments: &[&str]) -> Output {
@@ -73,9 +74,9 @@ fn sampling_follows_the_named_topology() {
 
     // All four links must be used, and 0.8⁴ < 0.5 < 0.9⁴. On a complete graph, 0.5 is enough.
     let out = text(&output.stdout);
-    let expected = "On a line of 5 nodes, a node must forward to each of its neighbors with a probability of 90%";
+    let expected = "On a line of 5 nodes, a node that skips the sender must forward to each of its neighbors with a probability of 90%";
     assert!(
-        out.starts_with(expected) && !out.contains("theory"),
+        out.replace('\n', " ").starts_with(expected) && !out.contains("theory"),
         "{out}"
     );
 }
@@ -123,6 +124,8 @@ fn rejects_invalid_arguments_before_running() {
             &["--builtin", "sample:share=50%", "--vary", "fanout"],
         ),
         threshold(directory.path(), &["--builtin", "echo", "--vary", "fanout"]),
+        threshold(directory.path(), &["--bin", "./node", "--vary", "p"]),
+        threshold(directory.path(), &["--bin", "./node", "--vary", "p=0..1"]),
     ];
     let errors = outputs.map(|output| {
         assert_eq!(output.status.code(), Some(254), "{output:?}");
@@ -130,4 +133,32 @@ fn rejects_invalid_arguments_before_running() {
     });
     insta::assert_snapshot!(errors.join("\n"));
     assert!(!directory.path().join("store").exists());
+}
+
+#[test]
+#[ignore = "slow"]
+fn program_has_a_threshold() {
+    let project = Project::new();
+    project.write("share.py", include_str!("../nodes/share.py"));
+    let search = project.run(
+        "lab threshold --bin python3 --vary p=0..1 --resolution 0.25 --n 3 --topology line \
+         --target 40% --trials 600 -- share.py {p}",
+    );
+
+    // Both links must be used, and 0.5² < 0.4 < 0.75².
+    let expected = "On a line of 3 nodes, `python3 share.py {p}` needs a p of 75% for 40%";
+    assert!(search.stdout.starts_with(expected), "{search}");
+    assert!(search.stdout.contains("with flooding 2."), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn program_that_crashes_ends_the_search() {
+    let project = Project::new();
+    project.write_script("node", "echo \"fanout $FANOUT\" >&2; exit 3");
+    let search = project.run("lab threshold --bin ./node --vary k=4..9 --n 2 --env FANOUT={k}");
+
+    assert_ne!(search.status, 0, "{search}");
+    assert!(search.stderr.contains("ended at k=4"), "{search}");
+    assert!(search.stdout.contains("fanout 4"), "{search}");
 }
