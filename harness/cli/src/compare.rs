@@ -265,9 +265,11 @@ impl CompareArguments {
 
     fn builtin(&self, name: String, shared: &RunSpec, registry: &Registry) -> Contender {
         // The default topology is a condition of the comparison, as much as one that the user names.
-        let node = match shared.topology() {
-            Some(_) => registry.for_named_topology(&name),
-            None => name.clone(),
+        // Planning handles the latter, which may be the complete graph.
+        let node = if shared.topology().is_some() && !shared.is_set(Key::Topology) {
+            registry.for_named_topology(&name)
+        } else {
+            name.clone()
         };
         let mut spec = RunSpec {
             builtin: Some(node),

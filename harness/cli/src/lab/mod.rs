@@ -99,7 +99,7 @@ enum LabCommand {
     },
     /// Find the smallest parameter value that reaches all nodes, and compare it with theory
     #[command(after_help = threshold::EXAMPLES)]
-    Threshold(threshold::ThresholdArguments),
+    Threshold(Box<threshold::ThresholdArguments>),
     /// List the built-in experiments
     List,
 }

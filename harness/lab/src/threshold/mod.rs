@@ -111,7 +111,7 @@ const INITIAL_TRIALS: u64 = 256;
 /// The same for a program. It takes two runs to see how much they differ.
 const INITIAL_PROGRAM_TRIALS: u64 = 2 * VALUES_PER_RUN;
 
-/// The default budget for a strategy, which is about two seconds on one core.
+/// The default budget for a strategy.
 pub(crate) const STRATEGY_BUDGET: u64 = 100_000_000;
 
 /// The default budget for a program, whose events are system calls and far slower.

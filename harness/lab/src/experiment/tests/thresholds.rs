@@ -262,7 +262,7 @@ fn smaller_budget_widens_the_range() {
 #[test]
 fn sentences_claim_only_what_was_tried() {
     let window = |p: f64| (1.0 - (p - 10.0).abs() / 8.0).max(0.0);
-    let low_peak = |p: f64| (0.7 - (p - 10.0).abs() / 12.0).max(0.0);
+    let low_peak = |p: f64| (0.7 - (p - 10.0).abs() / 14.0).max(0.05);
     let searches = [
         model_search("1..24", window, 1, 200),
         model_search("1..24", low_peak, 1, 200),
