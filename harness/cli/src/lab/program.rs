@@ -4,7 +4,6 @@ use std::ffi::{OsStr, OsString};
 use std::fmt;
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use anyhow::Result;
 use itertools::Itertools as _;
@@ -18,7 +17,9 @@ use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
 use swelkie_lab::cell::{Cell, CellTopology};
 use swelkie_lab::interval::Proportion;
-use swelkie_lab::threshold::{Program, ProgramError, ProgramRun, VALUES_PER_RUN, placeholder};
+use swelkie_lab::threshold::{
+    LOAD_TIME, Program, ProgramError, ProgramRun, VALUES_PER_RUN, WAIT_TIME, placeholder,
+};
 use swelkie_protocol::units::{HumanDuration, Percentage};
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
 use swelkie_report::warnings::Warnings;
@@ -27,9 +28,6 @@ use crate::error::bail_usage;
 use crate::{environment, print, terminal, test};
 
 const WORKLOAD: &str = "broadcast";
-
-/// The time between two broadcasts of a run.
-const INTERVAL: Duration = Duration::from_millis(10);
 
 /// A program whose arguments or variables contain the placeholder of a parameter.
 #[derive(Debug)]
@@ -89,7 +87,8 @@ impl NodeProgram {
             sim: Some(true),
             node_count: Some(cell.nodes as usize),
             topology: Some(topology),
-            time_limit: Some(INTERVAL * VALUES_PER_RUN as u32),
+            time_limit: Some(LOAD_TIME),
+            recovery: Some(WAIT_TIME),
             // Most runs lose values, and would be read again and again.
             recovery_fixed: Some(true),
             seed: Some(seed),
@@ -104,9 +103,10 @@ impl NodeProgram {
 /// Returns a schedule that broadcasts each value at a random node. The only reads are the final ones.
 fn schedule(nodes: &[String], loss: f64, seed: Seed) -> ScheduleSpec {
     let mut origins = seed.fork("origins");
+    let interval = LOAD_TIME / VALUES_PER_RUN as u32;
     let operation = (0..VALUES_PER_RUN as u32)
         .map(|value| OperationTable {
-            at: HumanDuration(INTERVAL * value).into(),
+            at: HumanDuration(interval * value).into(),
             node: nodes[origins.random_range(0..nodes.len())].clone().into(),
             f: "broadcast".to_owned(),
             value: Some(value.to_string()),

@@ -243,7 +243,7 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
         [Some(low), Some(high)] => [low, high],
         [None, _] => {
             let tried = describe_tried(threshold);
-            return format!("{setting}, no {parameter} that was tried is enough {goal}. {tried}");
+            return format!("{setting}, no {parameter} was found to be enough {goal}. {tried}");
         }
         [Some(low), None] => {
             let mut open = format!("which {parameter}");
@@ -269,8 +269,14 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
 /// States what a node needs, as in `a node must forward to 3 of its neighbors`.
 fn requirement(search: &Search, value: &str) -> String {
     let parameter = &search.parameter;
+    // `5 hops`, but `a fanout of 5`.
+    let amount = if parameter.ends_with('s') {
+        format!("{value} {parameter}")
+    } else {
+        format!("a {parameter} of {value}")
+    };
     if let Some(program) = &search.program {
-        return format!("`{program}` needs a {parameter} of {value}");
+        return format!("`{program}` needs {amount}");
     }
 
     let cell = search.candidate_cell(0);
@@ -279,7 +285,7 @@ fn requirement(search: &Search, value: &str) -> String {
     // The same parameter means something else to other strategies: the `probability` of `gossip` is
     // that of forwarding at all.
     if name != "sample" {
-        return format!("`{name}` needs a {parameter} of {value}");
+        return format!("`{name}` needs {amount}");
     }
 
     let follows_topology = parsed.follows_topology() == Some(true);

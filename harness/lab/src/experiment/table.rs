@@ -15,7 +15,7 @@ use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::{CutOff, Metric};
 use crate::result::CellResult;
-use crate::threshold::{Candidates, Threshold};
+use crate::threshold::{Candidates, LOAD_TIME, Threshold, VALUES_PER_RUN, WAIT_TIME};
 
 /// Returns the metrics to show: those that were `chosen`, or else reliability, latency and cost.
 /// Trials that timed out are always shown.
@@ -221,6 +221,15 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
     let mut tallies = thresholds
         .iter()
         .flat_map(|threshold| threshold.observed.candidates.values());
+    // These decide the result of a program that gossips on a timer, or in batches.
+    if tallies.clone().any(|tally| !tally.runs.is_empty()) {
+        notes.push(format!(
+            "Each run: {VALUES_PER_RUN} values in {} s, then at least {} s for them to arrive. \
+             All its messages count.",
+            LOAD_TIME.as_secs(),
+            WAIT_TIME.as_secs()
+        ));
+    }
     if tallies.any(|tally| tally.timed_out > 0) {
         notes.push("The `horizon` cut off trials of a search, which count as failures.".to_owned());
     }

@@ -12,8 +12,9 @@
 //! ```
 //!
 //! A search tests a candidate after each step, and almost never takes more than 400 steps. With a
-//! Bonferroni correction for 400 tests, they hold simultaneously with 99.9% confidence. For a
-//! [`Program`], this is approximate, because the dependence between its trials is estimated.
+//! Bonferroni correction for 400 tests, they hold simultaneously with 99.9% confidence. The
+//! trials of a [`Program`] are a thousand times dearer, so it gets 95% confidence over 50 tests. That
+//! is approximate, because the dependence between its trials is estimated.
 
 mod candidates;
 mod observations;
@@ -38,7 +39,7 @@ use steps::Step;
 pub use candidates::{Candidates, CandidatesError};
 pub(crate) use observations::peak;
 pub use observations::{Observations, Tally};
-pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
+pub use program::{LOAD_TIME, Program, ProgramError, ProgramRun, VALUES_PER_RUN, WAIT_TIME};
 pub use result::Threshold;
 
 /// A search for one threshold.
@@ -100,10 +101,11 @@ pub const FLOODING: &str = "flood";
 /// The key of the target probability among the values of a search.
 pub(crate) const TARGET: &str = "target";
 
-/// The number of tests assumed by the Bonferroni correction.
-const MAX_TESTS: f64 = 400.0;
 /// The confidence level of each test. Only one of its two tails can be wrong about a candidate.
-const TEST_CONFIDENCE: Confidence = Confidence(2.0 * 0.001 / MAX_TESTS);
+const TEST_CONFIDENCE: Confidence = Confidence(2.0 * 0.001 / 400.0);
+
+/// The same for a program.
+const PROGRAM_TEST_CONFIDENCE: Confidence = Confidence(2.0 * 0.05 / 50.0);
 
 /// The number of trials with which a candidate of a strategy starts.
 const INITIAL_TRIALS: u64 = 256;
@@ -111,11 +113,15 @@ const INITIAL_TRIALS: u64 = 256;
 /// The same for a program. It takes two runs to see how much they differ.
 const INITIAL_PROGRAM_TRIALS: u64 = 2 * VALUES_PER_RUN;
 
-/// The default budget for a strategy.
+/// The default budget for a strategy: a few CPU seconds.
 pub(crate) const STRATEGY_BUDGET: u64 = 100_000_000;
 
-/// The default budget for a program, whose events are system calls and far slower.
-pub(crate) const PROGRAM_BUDGET: u64 = 5_000_000;
+/// The default budget for a program, whose events are system calls: a few CPU minutes.
+pub(crate) const PROGRAM_BUDGET: u64 = 6_000_000;
+
+/// The width of a range, relative to its upper bound, at which a program's search ends within its
+/// budget. Halving the width takes four times the trials.
+const PROGRAM_TOLERANCE: f64 = 0.05;
 
 /// The number of events that a node of a trial costs, apart from its messages and timers.
 const EVENTS_PER_NODE: u64 = 5;
@@ -204,6 +210,14 @@ impl Search {
             on_step(&Threshold::new(self, seed, observed.clone()));
         }
         Ok(Outcome::Finished(Threshold::new(self, seed, observed)))
+    }
+
+    /// Returns the confidence level of each test of a candidate.
+    fn test_confidence(&self) -> Confidence {
+        match self.program {
+            Some(_) => PROGRAM_TEST_CONFIDENCE,
+            None => TEST_CONFIDENCE,
+        }
     }
 
     fn initial_trials(&self) -> u64 {

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
-use statrs::distribution::{ChiSquared, ContinuousCDF as _};
+use statrs::distribution::{ContinuousCDF as _, Normal, StudentsT};
 
-use super::TEST_CONFIDENCE;
+use super::{PROGRAM_TEST_CONFIDENCE, Search};
 use crate::effect::Activity;
 use crate::interval::{Confidence, Proportion};
 
@@ -136,10 +136,11 @@ impl Observations {
         all
     }
 
-    /// Returns an upper 95% confidence limit of the design effect over all candidates.
+    /// Returns the design effect over all candidates.
     ///
     /// A candidate that has never failed shows nothing about how its failures would be spread over
-    /// runs, so it relies on the candidates that have.
+    /// runs, so it relies on the candidates that have. An estimate from few runs is raised by the
+    /// ratio of Student's t to the normal quantile (Korn and Graubard, Survey Methodology 24, 1998).
     fn pooled_design_effect(&self) -> f64 {
         let mut sum = 0.0;
         let mut degrees_of_freedom = 0.0;
@@ -148,10 +149,12 @@ impl Observations {
             degrees_of_freedom += own_df;
         }
 
-        match ChiSquared::new(degrees_of_freedom) {
-            Ok(distribution) => sum / distribution.inverse_cdf(Confidence::P95.0),
-            Err(_) => f64::INFINITY,
-        }
+        let Ok(student) = StudentsT::new(0.0, 1.0, degrees_of_freedom) else {
+            return f64::INFINITY;
+        };
+        let tail = PROGRAM_TEST_CONFIDENCE.0 / 2.0;
+        let ratio = student.inverse_cdf(tail) / Normal::standard().inverse_cdf(tail);
+        sum / degrees_of_freedom * ratio * ratio
     }
 
     /// Returns the cost of all trials in simulated events.
@@ -160,15 +163,18 @@ impl Observations {
     }
 }
 
-/// Returns the bounds of the threshold for `target` among `count` candidates.
-pub(super) fn bounds(evidence: &BTreeMap<usize, Evidence>, target: f64, count: usize) -> Bounds {
+/// Returns the bounds of the threshold of `search`.
+pub(super) fn bounds(search: &Search, evidence: &BTreeMap<usize, Evidence>) -> Bounds {
     let mut bounds = Bounds {
         low: 0,
-        high: count,
+        high: search.candidates.len(),
         fall: None,
     };
     for (&candidate, own) in evidence {
-        match own.independent.compare(target, TEST_CONFIDENCE) {
+        match own
+            .independent
+            .compare(search.target, search.test_confidence())
+        {
             Some(Ordering::Greater) => {
                 bounds.high = candidate;
                 break;

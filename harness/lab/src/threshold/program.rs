@@ -4,6 +4,7 @@ use std::error::Error;
 use std::fmt;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 use std::{panic, thread};
 
 use swelkie_protocol::Seed;
@@ -19,6 +20,13 @@ use crate::runner::Control;
 /// too few runs to tell how much they differ.
 pub const VALUES_PER_RUN: u64 = 100;
 
+/// The time within which a run broadcasts its values, at equal intervals.
+pub const LOAD_TIME: Duration = Duration::from_secs(1);
+
+/// The time for which a run then waits, unless the network is too slow for that. Values that take
+/// longer count as lost.
+pub const WAIT_TIME: Duration = Duration::from_secs(10);
+
 /// The reason why a run of a program measured nothing, such as a crash.
 pub type ProgramError = Box<dyn Error + Send + Sync>;
 
@@ -26,7 +34,8 @@ pub type ProgramError = Box<dyn Error + Send + Sync>;
 pub trait Program: fmt::Debug + fmt::Display + Send + Sync {
     /// Broadcasts [`VALUES_PER_RUN`] values at random nodes, with the parameter set to `value`.
     ///
-    /// The nodes, topology, latency and loss are those of `cell`. Returns `None` if `stop` was set.
+    /// The run lasts for [`LOAD_TIME`] and [`WAIT_TIME`]. The nodes, topology, latency and loss are
+    /// those of `cell`. Returns `None` if `stop` was set.
     ///
     /// # Errors
     /// Returns an error if the program cannot be run, or misbehaves in any way but losing values.

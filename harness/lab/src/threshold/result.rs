@@ -74,7 +74,7 @@ impl Threshold {
     /// Creates the result of `search`.
     #[must_use]
     pub fn new(search: &Search, seed: Seed, observed: Observations) -> Threshold {
-        let bounds = bounds(&observed.evidence(), search.target, search.candidates.len());
+        let bounds = bounds(search, &observed.evidence());
 
         // The number of nodes has its own column.
         let mut labels = search.cell.labels.clone();

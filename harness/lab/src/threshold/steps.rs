@@ -10,13 +10,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::observations::{Bounds, Evidence, Observations, bounds, peak};
-use super::{Search, TEST_CONFIDENCE};
+use super::{PROGRAM_TOLERANCE, Search};
 
 /// The range is divided into this many parts, or up to twice as many.
 const RANGE_PARTS: usize = 3;
 
 /// The same for the candidates below the range, which are measured for the chart.
-const CURVE_PARTS: usize = 8;
+const CURVE_PARTS: usize = 4;
 
 /// The factor by which a search may exceed its budget to find any sufficient candidate at all.
 const BUDGET_WITHOUT_ANSWER: f64 = 8.0;
@@ -39,7 +39,7 @@ pub(super) fn next(search: &Search, observed: &Observations) -> Option<Step> {
     let planner = Planner {
         search,
         observed,
-        bounds: bounds(&evidence, search.target, search.candidates.len()),
+        bounds: bounds(search, &evidence),
         evidence,
     };
     planner.next()
@@ -54,6 +54,10 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     fn next(&self) -> Option<Step> {
+        if self.is_narrow_enough() {
+            return None;
+        }
+
         let mut open = self.evidence.range(self.bounds.low..);
         let is_promising = open.any(|(_, evidence)| evidence.estimate >= self.search.target);
         let probes = self.probes();
@@ -78,6 +82,17 @@ impl Planner<'_> {
         Some(step)
     }
 
+    /// Returns `true` if a narrower range is not worth the rest of a program's budget.
+    fn is_narrow_enough(&self) -> bool {
+        let search = self.search;
+        let Bounds { low, high, .. } = self.bounds;
+        if search.program.is_none() || search.budget.is_none() || high == search.candidates.len() {
+            return false;
+        }
+        let [low, high] = [low, high].map(|index| search.candidates.value(index));
+        high - low <= PROGRAM_TOLERANCE * high
+    }
+
     fn was_tried(&self, candidate: usize) -> bool {
         self.observed.candidates.contains_key(&candidate)
     }
@@ -94,7 +109,7 @@ impl Planner<'_> {
             return vec![0];
         };
 
-        let mut candidates = vec![last.min(2 * largest + 2)];
+        let mut candidates = vec![last.min(doubled(largest))];
         if let Some(peak) = peak(&self.evidence) {
             let below = self.evidence.range(..peak).next_back();
             let above = self.evidence.range(peak + 1..).next();
@@ -109,7 +124,7 @@ impl Planner<'_> {
     fn probes(&self) -> Vec<usize> {
         let Bounds { low, high, fall } = self.bounds;
         let largest = self.observed.candidates.keys().next_back();
-        let explored = largest.map_or(0, |largest| 2 * largest + 2);
+        let explored = largest.map_or(0, |&largest| doubled(largest));
         let mut end = high.min(fall.unwrap_or(high)).min(explored).max(low);
 
         // No candidate can be confirmed sooner than a smaller one that has never failed.
@@ -152,7 +167,8 @@ impl Planner<'_> {
 
         // By the Chernoff bound, which is exact for a candidate that has never failed.
         let divergence = divergence(evidence.estimate, self.search.target);
-        let needed = evidence.design_effect * -(TEST_CONFIDENCE.0 / 2.0).ln() / divergence;
+        let tail = self.search.test_confidence().0 / 2.0;
+        let needed = evidence.design_effect * -tail.ln() / divergence;
 
         // Growing by at least a quarter limits the number of tests, and by at most double the waste.
         let total = needed.clamp(1.25 * so_far, 2.0 * so_far).ceil() as u64;
@@ -185,6 +201,11 @@ impl Planner<'_> {
         };
         factor * budget as f64 - self.observed.work() as f64
     }
+}
+
+/// Returns the index to explore after `largest`. Powers of two are on the grids that follow.
+fn doubled(largest: usize) -> usize {
+    (2 * largest).max(2)
 }
 
 /// Returns evenly spaced indices in `from..to`: from `parts` to twice as many, if there are enough.

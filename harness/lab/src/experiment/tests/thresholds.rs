@@ -240,18 +240,20 @@ fn range_holds_even_if_the_values_of_a_run_fail_together() {
     };
     for together in [1, 10, 100] {
         let search = model_search("0..1", |p| p, together, 200);
-        for seed in 0..5 {
+        let mut misses = 0;
+        for seed in 0..20 {
             let outcome = search.run(Seed(seed), control, &|_| {}).unwrap();
             let [low, high] = outcome.finished().unwrap().values().map(Option::unwrap);
-            assert!(low <= 0.9 && 0.9 < high, "{together}, {seed}: {low}–{high}");
-            assert!(together > 1 || high - low < 0.08, "{seed}: {low}–{high}");
+            misses += usize::from(low > 0.9 || high < 0.9);
+            assert!(together > 1 || high - low < 0.05, "{seed}: {low}–{high}");
         }
+        assert!(misses <= 1, "{together}: {misses}");
     }
 }
 
 #[test]
 fn smaller_budget_widens_the_range() {
-    let [small, large] = [100, 1000].map(|runs| {
+    let [small, large] = [50, 1000].map(|runs| {
         let found = threshold(&model_search("0..1", |p| p, 1, runs));
         assert!(found.trials() <= runs * VALUES_PER_RUN, "{found:?}");
         found.range[1] - found.range[0]
