@@ -536,7 +536,7 @@ fn documented_defaults_match_the_library() {
             checked += 1;
         }
     }
-    assert_eq!(checked, 22);
+    assert_eq!(checked, 21);
 }
 
 /// A test that uses every form of value, and the equivalent command line.
@@ -700,6 +700,28 @@ fn variable_with_two_values_is_rejected() {
 }
 
 #[test]
+fn only_simulations_have_latency_by_default() {
+    let directory = tempfile::tempdir().unwrap();
+    let schedule = directory.path().join("faults.toml");
+    std::fs::write(&schedule, r#"network = { latency = "0s" }"#).unwrap();
+    let scheduled = format!("--sim --faults {}", schedule.display());
+
+    for (line, micros) in [
+        ("", 0),
+        ("--sim", 200),
+        ("--sim --latency 0", 0),
+        (scheduled.as_str(), 0),
+    ] {
+        let spec = options(&format!("-w echo --builtin echo {line}")).unwrap();
+        let plan = Plan::new(&spec).unwrap();
+        let expected = Latency::constant(Duration::from_micros(micros));
+        assert_eq!(plan.latency(), expected, "{line}");
+        assert_eq!(spec.client_latency(), Latency::ZERO, "{line}");
+        assert!(plan.warnings().is_empty(), "{line}");
+    }
+}
+
+#[test]
 fn option_without_effect_causes_a_warning() {
     let directory = tempfile::tempdir().unwrap();
     let schedule = directory.path().join("faults.toml");
@@ -737,8 +759,8 @@ fn option_without_effect_causes_a_warning() {
         (
             "latency-dist",
             "exponential",
+            "-w echo --latency 0",
             "-w echo",
-            "-w echo --latency 5",
         ),
         ("nemesis-interval", "1", "-w echo", "-w echo --nemesis kill"),
         (

@@ -16,7 +16,7 @@ impl RunSpec {
     /// Starts a specification of the workload with this name, such as `broadcast`.
     ///
     /// The defaults are those of the command line: five nodes in a grid, and five operations per
-    /// second for one minute, without faults or latency. Only the seed differs: it is 0.
+    /// second for one minute, without faults. Only the seed differs: it is 0.
     pub fn builder(workload: impl Into<String>) -> RunSpecBuilder {
         RunSpecBuilder(RunSpec {
             workload: Some(workload.into()),

@@ -18,6 +18,12 @@ use crate::values::{Concurrency, Keep, LatencyDistribution, ModelName, TopologyC
 
 const DEFAULT_NODE_COUNT: usize = 5;
 
+/// The default latency between simulated nodes, which is about the time of a hop in a live run.
+///
+/// Computation takes no virtual time. Without latency, operations would therefore hardly ever
+/// overlap, and a simulation would pass nodes whose races a live run exposes.
+const SIMULATED_LATENCY: Duration = Duration::from_micros(200);
+
 /// The workload that generates no operations.
 const NO_WORKLOAD: &str = "none";
 
@@ -242,7 +248,11 @@ impl RunSpec {
     /// Returns the latency between nodes, which combines `latency` and `latency-dist`.
     #[must_use]
     pub fn latency(&self) -> Latency {
-        let mean = self.latency.unwrap_or_default();
+        let mean = match self.latency {
+            Some(mean) => mean,
+            None if self.sim() => SIMULATED_LATENCY,
+            None => Duration::ZERO,
+        };
         let shape = match self.latency_dist {
             Some(distribution) => distribution.shape(mean),
             None => LatencyShape::Constant,

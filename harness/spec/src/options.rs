@@ -292,8 +292,8 @@ options! {
     #[default = "3, or the built-in node's"]
     Branching("branching") => branching: u32 = GROUP_SIZE;
 
-    /// Set the latency between nodes: 2 (ms), 1s, '2ms exponential'
-    #[default = "0s"]
+    /// Set the latency between nodes: 2 (ms), 1s
+    #[default = "0s, or 200us with --sim"]
     Latency("latency") => latency: Duration = MILLIS;
 
     /// Set the latency distribution: constant, uniform, exponential, normal(sd=20ms),

@@ -1,5 +1,7 @@
 //! Tests of per-fault `wipe`, of clocks that are behind or slow, and of the timing of kills.
 
+use std::time::Duration;
+
 use serde_json::Value;
 use swelkie_checkers::Validity::{Invalid, Valid};
 
@@ -37,7 +39,11 @@ fn wipe_applies_to_one_fault() {
 #[test]
 fn builtin_node_dies_between_two_messages() {
     let schedule = format!("{KILL_ON_SEND}on = {{ sent = {{}}, from = 'nodes', to = 'nodes' }}");
-    let run = Run::sim("broadcast", "flood").nodes(4).schedule(&schedule);
+    let run = Run::sim("broadcast", "flood")
+        .nodes(4)
+        .schedule(&schedule)
+        // The whole flood then has the time of the fault.
+        .with(|options| options.latency = Some(Duration::ZERO));
     let start = run.report().faults[0].start.unwrap();
     let journal = String::from_utf8(run.bytes("messages.jsonl")).unwrap();
     let is_node = |name: &Value| name.as_str().is_some_and(|name| name.starts_with('n'));
@@ -55,8 +61,6 @@ fn builtin_node_dies_between_two_messages() {
 }
 
 mod traced {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]

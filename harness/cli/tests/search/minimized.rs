@@ -56,6 +56,34 @@ fn missed_limit_keeps_its_operations() {
     }
 }
 
+/// Returns the specification that the minimized run of a failing `test --shrink` has stored.
+fn minimized_spec(flags: &str) -> Value {
+    let project = Project::new();
+    let shrunk = project.run(&format!("test --seed 1 --shrink {flags}"));
+    assert_eq!(shrunk.status, 1, "{shrunk}");
+
+    let results: Value = serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
+    results["spec"].clone()
+}
+
+#[test]
+fn removed_latency_does_not_return_as_the_default() {
+    let spec =
+        minimized_spec("-w echo --builtin echo --sim --time-limit 2 --latency 5 --assert ops.ok<1");
+    assert!(spec["faults"].is_null(), "{spec:#}");
+    assert_eq!(spec["latency"], "0s");
+}
+
+#[test]
+fn live_race_is_minimized_in_simulation() {
+    let spec = minimized_spec(
+        "-w txn-list-append --builtin broken-lost-update --node-count 2 --concurrency 4n \
+         --rate 2000 --time-limit 0.2 --recovery 0.5",
+    );
+    assert_eq!(spec["sim"], true);
+    assert_eq!(spec["latency"], "200us");
+}
+
 #[test]
 fn random_loss_becomes_one_lost_message() {
     for faults in [

@@ -19,7 +19,7 @@ const NODES = join(HERE, "../../../cli/tests/nodes");
 
 const flood = ["-w", "broadcast", "--builtin", "flood", "--sim", "--latency", "100"];
 const retry = ["-w", "broadcast", "--builtin", "flood-retry", "--sim"];
-const logging = ["-w", "broadcast", "--bin", join(NODES, "logging_flood.py"), "--sim"];
+const logging = ["-w", "broadcast", "--bin", join(NODES, "logging_flood.py"), "--sim", "--latency", "0"];
 
 /** The arguments and expected exit status of each fixture run. */
 export const RUNS = {

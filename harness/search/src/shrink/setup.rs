@@ -70,10 +70,15 @@ impl Setup {
     /// Returns the specification, with a schedule if it needs one.
     pub(super) fn complete_spec(&self) -> RunSpec {
         if self.needs_schedule() {
-            self.trial_spec()
-        } else {
-            self.spec.clone()
+            return self.trial_spec();
         }
+
+        // The setup has no latency, but a simulation has some by default.
+        let mut spec = self.spec.clone();
+        if spec.sim() {
+            spec.latency = Some(Duration::ZERO);
+        }
+        spec
     }
 
     pub(super) fn scheduled_faults(&self) -> &[Fault] {

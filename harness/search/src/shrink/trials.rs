@@ -276,6 +276,10 @@ impl<'a> Trials<'a> {
         if !setup.spec.sim() {
             let mut simulated = setup.clone();
             simulated.spec.sim = Some(true);
+            if setup.latency().mean.is_zero() {
+                // A live hop takes time even without latency, and a race may depend on that time.
+                simulated.faults.plan.network.latency = Some(simulated.spec.latency());
+            }
             let found = self.first_failing(&[simulated], Goal::Fail, ATTEMPTS);
             // The machine may only forbid tracing. Any other problem recurs in the next run.
             self.take_error();
