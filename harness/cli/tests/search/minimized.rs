@@ -67,9 +67,9 @@ fn minimized_spec(flags: &str) -> Value {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn removed_latency_does_not_return_as_the_default() {
-    let spec =
-        minimized_spec("-w echo --builtin echo --sim --time-limit 2 --latency 5 --assert ops.ok<1");
+    let spec = minimized_spec("-w echo --bin false --sim --time-limit 1 --latency 5");
     assert!(spec["faults"].is_null(), "{spec:#}");
     assert_eq!(spec["latency"], "0s");
 }

@@ -35,15 +35,18 @@ pub(super) fn resolve(spec: &RunSpec, cluster: Participants) -> Result<ResolvedF
         ));
     }
 
+    // A schedule that only removes the latency still has an effect.
+    let latency = plan.network.latency.unwrap_or(spec.latency());
     if let Some(faults) = &spec.faults
         && schedule.is_empty()
+        && latency == spec.latency()
     {
         plan.warnings.push(empty_schedule_warning(faults));
     }
 
     // The options supply any latency that the schedule does not set, so that the stored
     // schedule is complete.
-    plan.network.latency.get_or_insert(spec.latency());
+    plan.network.latency = Some(latency);
     plan.network
         .client_latency
         .get_or_insert(spec.client_latency());
