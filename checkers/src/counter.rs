@@ -208,6 +208,12 @@ pub fn has_converged(history: &History) -> bool {
     })
 }
 
+/// Returns `true` if a final read may return `sum`.
+#[must_use]
+pub fn is_possible_sum(history: &History, sum: i64) -> bool {
+    PossibleSums::new(history, &mut Findings::default()).contains(sum)
+}
+
 /// Returns `true` if all final reads of the checked nodes returned the same sum.
 #[must_use]
 pub fn final_reads_agree(history: &History) -> bool {

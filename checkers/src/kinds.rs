@@ -327,14 +327,13 @@ impl AnomalyKind {
         matches!(self, Self::LostWrite)
     }
 
-    /// Returns `true` if a lost update in a service can produce the kind. The anomalies of
+    /// Returns `true` if the kind can be traced to a lost update in a service. The anomalies of
     /// registers are excluded, because their clients overwrite values on purpose.
     #[must_use]
     pub fn may_follow_lost_update(&self) -> bool {
         matches!(
             self,
             Self::WrongSum
-                | Self::WrongBalances
                 | Self::LostAppend
                 | Self::PartialCommit
                 | Self::IncompatibleOrder

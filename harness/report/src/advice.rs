@@ -13,7 +13,6 @@ pub fn for_cause(cause: &Cause) -> Option<&'static str> {
             "gossip is not retried, or the retries stop too early. Resend each value until it \
              is acknowledged, or add anti-entropy."
         }
-        Reason::TooLate => "propagation takes longer than the recovery period (`--recovery`).",
         Reason::Overwritten => {
             "read-modify-write is not atomic, so a concurrent write is lost. Use `cas`, and \
              start over if it fails."

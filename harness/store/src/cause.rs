@@ -41,7 +41,7 @@ pub enum Reason {
     LostOnRestart,
     /// A node received a value, but its reads do not return it, and no restart explains that.
     NotStored,
-    /// The messages with a value were dropped, and their sender stopped sending it.
+    /// The messages with a value or an add were dropped, and their sender stopped sending it.
     NotRetried,
     /// The sender restarted before it got a value through, and did not send it afterwards.
     NotResumed,
@@ -61,11 +61,11 @@ pub enum Reason {
     ClockRollback,
     /// A node sent a request that got no reply, and has not replied to a client since.
     BlockedOnReply,
-    /// A value in a service was overwritten by a writer that had not read it.
+    /// A read-modify-write of a service's key lost an update that the anomaly is about.
     Overwritten,
     /// All nodes return the same wrong sum, and none was restarted.
     ConvergedWrong,
-    /// A service returned an overwritten value during a node's final read.
+    /// A service returned an overwritten value during a final read, which was otherwise right.
     StaleRead,
     /// An operation never succeeded, because the replies to it had the wrong format.
     MalformedReply,

@@ -1,39 +1,284 @@
-//! Detects counters that converged on a wrong sum.
+//! Explains the wrong sums of a counter.
 //!
-//! If all nodes agree and none restarted, the error is not an update that one node missed or lost.
+//! A sum does not show which adds it lacks. An event therefore explains a wrong sum only if it
+//! accounts for the amount by which the sum is wrong.
 
-use swelkie_checkers::{Anomaly, AnomalyKind, History, Outcome, Phase, Value};
+use std::collections::BTreeMap;
+
+use swelkie_checkers::{Anomaly, AnomalyKind, History, Operation, Outcome, Phase, Value, counter};
+use swelkie_engine::FaultRecord;
+use swelkie_protocol::text::{counted, list, short};
+use swelkie_protocol::units::timestamp;
 use swelkie_store::report::{Cause, Reason};
 
-use super::{count_anomalies, positions};
+use super::requests::links::LinkMessage;
+use super::{Explanation, Records, group_explained};
+use crate::faults::format_faults;
 
-/// Explains the wrong sums if all of several nodes returned the same one.
-pub(super) fn find_converged_wrong(anomalies: &[Anomaly], history: &History) -> Option<Cause> {
-    let wrong_sums = positions(anomalies, |anomaly| anomaly.kind == AnomalyKind::WrongSum);
-    let first = &anomalies[*wrong_sums.first()?];
-    let sum = &history.operations[*first.operations.first()?].output;
+/// The maximum number of nodes to list by name.
+const MAX_NAMES: usize = 5;
 
-    let nodes = history.nodes.len();
-    if nodes < 2 || !(0..nodes).all(|node| returns_without_restart(history, node, sum)) {
+/// A final read whose result is not a possible sum.
+pub(super) struct WrongSum<'a> {
+    pub read: &'a Operation,
+    pub node: &'a str,
+    pub returned: i128,
+    /// The sum of the acknowledged adds, minus the result.
+    pub shortfall: i128,
+}
+
+impl<'a> WrongSum<'a> {
+    /// Returns `None` if `anomaly` is not a listed `wrong-sum`.
+    pub(super) fn of(anomaly: &Anomaly, history: &'a History) -> Option<WrongSum<'a>> {
+        if anomaly.kind != AnomalyKind::WrongSum {
+            return None;
+        }
+        let read = &history.operations[*anomaly.operations.first()?];
+        let Value::Int(returned) = read.output else {
+            return None;
+        };
+
+        let acknowledged: i128 = acknowledged_adds(history).map(|(_, delta)| delta).sum();
+        Some(WrongSum {
+            read,
+            node: &history.nodes[read.node].name,
+            returned: returned.into(),
+            shortfall: acknowledged - i128::from(returned),
+        })
+    }
+}
+
+/// Returns the acknowledged adds with their deltas.
+fn acknowledged_adds(history: &History) -> impl Iterator<Item = (&Operation, i128)> {
+    history.operations.iter().filter_map(|add| match add.input {
+        Value::Int(delta) if add.outcome == Outcome::Ok => Some((add, delta.into())),
+        _ => None,
+    })
+}
+
+/// Returns the causes of the wrong sums. Each sum has at most one.
+pub(super) fn find(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
+    let mut by_reason: BTreeMap<&str, (Reason, Vec<Explanation>)> = BTreeMap::new();
+    for (index, anomaly) in anomalies.iter().enumerate() {
+        let Some(sum) = WrongSum::of(anomaly, records.history) else {
+            continue;
+        };
+        let (reason, text, faults) = if let Some(text) = stale_read(&sum, records) {
+            (Reason::StaleRead, text, Vec::new())
+        } else if let Some((text, faults)) = dropped_adds(&sum, records) {
+            (Reason::NotRetried, text, faults)
+        } else if has_converged(&sum, records.history) {
+            let text = "Every node returned that sum, and none was restarted".to_owned();
+            (Reason::ConvergedWrong, text, Vec::new())
+        } else {
+            continue;
+        };
+
+        let group = by_reason.entry(reason.name());
+        group.or_insert((reason, Vec::new())).1.push(Explanation {
+            anomaly: index,
+            text,
+            faults,
+        });
+    }
+    by_reason
+        .into_values()
+        .filter_map(|(reason, explanations)| group_explained(reason, &explanations, anomalies))
+        .collect()
+}
+
+/// Describes a stale value that a service returned during the read, if the current values would have
+/// made the sum right.
+fn stale_read(sum: &WrongSum, records: &Records) -> Option<String> {
+    let mut example = None;
+    let mut corrected = sum.returned;
+    for (location, log) in &records.requests.services {
+        // A node that reads a key repeatedly uses the last result.
+        let mut reads = log.reads_between(sum.node, sum.read.invoked, sum.read.end_time());
+        if let Some(read) = reads.next()
+            && log.sum(read.returned) != log.sum(read.current)
+        {
+            corrected += log.sum(read.current) - log.sum(read.returned);
+            example.get_or_insert((location, log, read));
+        }
+    }
+
+    let (location, log, read) = example?;
+    if !counter::is_possible_sum(records.history, corrected.try_into().ok()?) {
+        return None;
+    }
+    let returned = match read.returned {
+        Some(version) => format!("the stale value {}", log.writes[version].excerpt),
+        None => "no value".to_owned(),
+    };
+    let current = &log.writes[read.current?];
+    Some(format!(
+        "{} returned {returned} for key {}, which had been {} since {}",
+        location.service,
+        short(&location.key),
+        current.excerpt,
+        timestamp(current.time),
+    ))
+}
+
+/// A peer whose final sum differs from that of a node. Only such a peer can have had news for it.
+struct Peer<'a> {
+    name: &'a str,
+    /// Its messages to the node before the end of the final read.
+    messages: &'a [LinkMessage],
+    adds: Vec<(&'a Operation, i128)>,
+}
+
+impl Peer<'_> {
+    /// Returns the number of messages up to the last one that no fault dropped.
+    fn before_last_drops(&self) -> usize {
+        let mut messages = self.messages.iter();
+        let last = messages.rposition(|message| message.dropped_by.is_none());
+        last.map_or(0, |last| last + 1)
+    }
+}
+
+/// Describes the dropped messages that account for what the sum lacks, and names their faults.
+fn dropped_adds(sum: &WrongSum, records: &Records) -> Option<(String, Vec<String>)> {
+    let history = records.history;
+    // A restart can lose adds too.
+    if sum.read.incarnation > 0 {
         return None;
     }
 
-    let count = count_anomalies(anomalies, &AnomalyKind::WrongSum);
-    let text = format!(
-        "{}. Every node returned that sum, and none was restarted",
-        first.text
-    );
-    let group = Cause::unexplained(AnomalyKind::WrongSum, count, wrong_sums);
-    Some(group.explained_by(Reason::ConvergedWrong, text))
+    let failed = records.failed_nodes();
+    let mut peers = Vec::new();
+    for (index, node) in history.nodes.iter().enumerate() {
+        let links = &records.requests.links;
+        let peer = Peer {
+            name: &node.name,
+            messages: links.sent(&node.name, sum.node, sum.read.end_time()),
+            adds: acknowledged_adds(history)
+                .filter(|(add, _)| add.node == index)
+                .collect(),
+        };
+
+        // A peer that still tries would send again within twice its last interval.
+        if let [.., before, last] = &peer.messages[peer.before_last_drops()..]
+            && last.sent + 2 * (last.sent - before.sent) >= sum.read.invoked
+        {
+            return None;
+        }
+        let differs = final_sum(history, index).is_some_and(|other| other != sum.returned);
+        if differs && !failed.contains(&index) {
+            peers.push(peer);
+        }
+    }
+
+    let (text, messages) = last_messages(sum, &peers).or_else(|| skipped_adds(sum, &peers))?;
+    let faults: Vec<&FaultRecord> = records
+        .faults
+        .iter()
+        .filter(|fault| {
+            let mut droppers = messages.iter().map(|message| message.dropped_by.as_deref());
+            droppers.any(|name| name == Some(&fault.name))
+        })
+        .collect();
+    // No retry could have passed a fault that lasts.
+    let has_ended =
+        |fault: &&FaultRecord| fault.end.is_some_and(|end| end.nanos() <= sum.read.invoked);
+    if faults.is_empty() || !faults.iter().all(has_ended) {
+        return None;
+    }
+
+    let text = format!("{text} dropped by {}", format_faults(&faults));
+    let names = faults.iter().map(|fault| fault.name.clone()).collect();
+    Some((text, names))
 }
 
-/// Returns `true` if the first incarnation of `node` returned `sum` in its final read.
-fn returns_without_restart(history: &History, node: usize, sum: &Value) -> bool {
-    history
-        .operations
-        .iter()
-        .rfind(|read| read.node == node && read.phase == Phase::Final)
-        .is_some_and(|read| {
-            read.outcome == Outcome::Ok && read.incarnation == 0 && read.output == *sum
-        })
+/// Finds the peers whose last message was dropped, if the adds that they have acknowledged since their
+/// last delivered one cover the shortfall. Other nodes may have relayed some of those adds.
+///
+/// Returns the start of a sentence, and the dropped messages.
+fn last_messages<'a>(sum: &WrongSum, peers: &[Peer<'a>]) -> Option<(String, Vec<&'a LinkMessage>)> {
+    let (mut decrements, mut increments) = (0, 0);
+    let mut names = Vec::new();
+    let mut dropped = Vec::new();
+    for peer in peers {
+        let (earlier, last_drops) = peer.messages.split_at(peer.before_last_drops());
+        let Some(last) = last_drops.last() else {
+            continue;
+        };
+        names.push(peer.name);
+        dropped.push(last);
+
+        let since = earlier.last().map_or(0, |message| message.sent);
+        for &(add, delta) in &peer.adds {
+            if add.end_time() >= since && add.invoked <= last.sent {
+                decrements += delta.min(0);
+                increments += delta.max(0);
+            }
+        }
+    }
+    if !(decrements..=increments).contains(&sum.shortfall) {
+        return None;
+    }
+
+    let route = format!("from {} to {}", list(&names, MAX_NAMES), sum.node);
+    let text = match dropped[..] {
+        [last] => {
+            let time = timestamp(last.sent);
+            format!("The last message {route} before that read, at {time}, was")
+        }
+        _ => format!("The last messages {route} before that read were"),
+    };
+    Some((text, dropped))
+}
+
+/// Finds the adds after which the next message of their node was dropped, if they sum to the shortfall.
+/// A node that forwards each add on its own does not make up for those with later messages.
+///
+/// Returns the start of a sentence, and the dropped messages.
+fn skipped_adds<'a>(sum: &WrongSum, peers: &[Peer<'a>]) -> Option<(String, Vec<&'a LinkMessage>)> {
+    let mut total = 0;
+    let mut names = Vec::new();
+    let mut dropped = Vec::new();
+    for peer in peers {
+        for &(add, delta) in &peer.adds {
+            let messages = peer.messages;
+            let next = messages.partition_point(|message| message.sent < add.invoked);
+            if let Some(message) = messages.get(next)
+                && message.dropped_by.is_some()
+                && delta != 0
+            {
+                total += delta;
+                names.push(peer.name);
+                dropped.push(message);
+            }
+        }
+    }
+    if total != sum.shortfall {
+        return None;
+    }
+
+    names.dedup();
+    let text = format!(
+        "The difference is the sum of {} on {}, after which the next message to {} was",
+        counted(dropped.len() as u64, "add", "adds"),
+        list(&names, MAX_NAMES),
+        sum.node,
+    );
+    Some((text, dropped))
+}
+
+/// Returns `true` if all of several nodes returned the same sum, and none restarted. The error is then
+/// not an update that one node missed or lost.
+fn has_converged(sum: &WrongSum, history: &History) -> bool {
+    let nodes = history.nodes.len();
+    nodes > 1 && (0..nodes).all(|node| final_sum(history, node) == Some(sum.returned))
+}
+
+/// Returns the result of the final read of `node`, unless the node has restarted.
+fn final_sum(history: &History, node: usize) -> Option<i128> {
+    let mut operations = history.operations.iter();
+    let read = operations.rfind(|read| read.node == node && read.phase == Phase::Final)?;
+    match read.output {
+        Value::Int(sum) if read.incarnation == 0 => Some(sum.into()),
+        _ => None,
+    }
 }

@@ -71,8 +71,12 @@ pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     // The verdict lists only the first duplicates, so the history is searched for all of them.
     let mut causes: Vec<Cause> = Vec::new();
     for (id, requests) in requests_by_id(records.history) {
-        let Some(reset) = explain(&requests, records.faults, records.history) else {
+        if requests.len() < 2 {
             continue;
+        }
+        // If IDs also repeat without a reset, some repetitions span a reset by chance.
+        let Some(reset) = explain(&requests, records.faults, records.history) else {
+            return Vec::new();
         };
         let id = records.history.values.text(id);
         let anomaly_index = verdict
@@ -121,7 +125,6 @@ fn requests_by_id(history: &History) -> BTreeMap<ValueId, Vec<&Operation>> {
 }
 
 /// Returns the reset before the first repetition of an ID, if every repetition follows a reset.
-/// Otherwise the node repeats IDs without one, and the resets prove nothing.
 fn explain<'a>(
     requests: &[&Operation],
     faults: &'a [FaultRecord],
@@ -227,13 +230,14 @@ mod tests {
     #[test]
     fn restart_is_not_blamed_for_an_id_that_repeats_anyway() {
         assert_eq!(causes(&[(0, 7), (1, 7), (1, 7)]), []);
+        assert_eq!(causes(&[(0, 7), (0, 8), (0, 8), (1, 7)]), []);
     }
 
     #[test]
-    fn unlisted_duplicates_count_only_if_a_restart_explains_them() {
+    fn unlisted_duplicates_are_counted() {
         let before = (0..20).map(|id| (0, id));
         let after = (0..20).map(|id| (1, id));
-        let replies: Vec<_> = before.chain(after).chain([(1, 99), (1, 99)]).collect();
+        let replies: Vec<_> = before.chain(after).collect();
         assert_eq!(causes(&replies), [(format!("{KIND}/state-reset"), 20)]);
     }
 }

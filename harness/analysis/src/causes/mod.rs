@@ -5,9 +5,10 @@
 //!              └─ received, then the node restarted       ─► lost/lost-on-restart ×6
 //! ```
 //!
-//! A [`Cause`] states only what the history and the journal prove. Its key contains no node, time
-//! or seed, so runs that fail for the same reason have the same key. Anomalies without a proved
-//! cause are grouped by kind.
+//! A [`Cause`] states only what the history and the journal prove, and link to its anomalies: it is
+//! not enough that an event has happened in the same run. Its key contains no node, time or seed, so
+//! runs that fail for the same reason have the same key. Anomalies without a proved cause are grouped
+//! by kind.
 //!
 //! Every anomaly belongs to exactly one cause. This module performs no I/O.
 
@@ -17,16 +18,17 @@ mod malformed;
 mod missing;
 mod node_assertions;
 mod offsets;
+mod overwritten;
 pub mod requests;
 mod type_mismatch;
 mod values;
 mod violations;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
-use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Verdict};
-use swelkie_engine::{FaultRecord, LoggedPanic, ViolationLog};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Verdict, liveness};
+use swelkie_engine::{FaultRecord, LoggedPanic, ViolationKind, ViolationLog};
 use swelkie_store::report::{Cause, Reason};
 
 use crate::propagation::Propagation;
@@ -49,6 +51,31 @@ pub(crate) struct Records<'a> {
     pub panics: &'a [Option<LoggedPanic>],
     /// The protocol violations.
     pub violations: &'a ViolationLog,
+}
+
+impl Records<'_> {
+    /// Returns the nodes that hung, crashed or lost a thread. What they did not send shows nothing
+    /// about their retries.
+    fn failed_nodes(&self) -> BTreeSet<usize> {
+        let mut nodes = BTreeSet::from_iter(liveness::unresponsive_nodes(self.history));
+        for violation in self.violations.iter() {
+            if matches!(
+                violation.kind,
+                ViolationKind::Crashed | ViolationKind::DeadThread
+            ) {
+                nodes.insert(violation.node);
+            }
+        }
+        nodes
+    }
+}
+
+/// The records that link one listed anomaly to a reason.
+struct Explanation {
+    /// The index of the anomaly.
+    anomaly: usize,
+    text: String,
+    faults: Vec<String>,
 }
 
 /// Groups the anomalies of `verdict` by cause. Causes are ordered by their first anomaly.
@@ -99,12 +126,45 @@ fn find_wrong_state(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
     if !offset_causes.is_empty() {
         return offset_causes;
     }
-    if let Some(lost_update) = records.requests.lost_update_cause(anomalies) {
-        return vec![lost_update];
+    match overwritten::find(anomalies, history, &records.requests.services) {
+        Some(lost_update) => vec![lost_update],
+        None => counter::find(anomalies, records),
+    }
+}
+
+/// Returns the cause of the anomalies that have one of the `explanations`, and quotes the first.
+fn group_explained(
+    reason: Reason,
+    explanations: &[Explanation],
+    anomalies: &[Anomaly],
+) -> Option<Cause> {
+    let example = explanations.first()?;
+    let first = &anomalies[example.anomaly];
+    let symptom = first.text.lines().next().unwrap_or_default();
+    let mut cause = Cause::unexplained(first.kind.clone(), 0, Vec::new())
+        .explained_by(reason, format!("{symptom}. {}", example.text));
+
+    for explanation in explanations {
+        let kind = anomalies[explanation.anomaly].kind.clone();
+        *cause.cases.entry(kind).or_default() += 1;
+        cause.anomalies.push(explanation.anomaly);
+        for fault in &explanation.faults {
+            if !cause.faults.contains(fault) {
+                cause.faults.push(fault.clone());
+            }
+        }
     }
 
-    let stale_read = records.requests.stale_read_cause(anomalies, history);
-    Vec::from_iter(stale_read.or_else(|| counter::find_converged_wrong(anomalies, history)))
+    // The listed anomalies are a sample. If all have this reason, they stand for the others.
+    for (kind, count) in &mut cause.cases {
+        let listed = positions(anomalies, |each| {
+            each.kind == *kind && each.omitted.is_none()
+        });
+        if *count == listed.len() as u64 {
+            *count = count_anomalies(anomalies, kind);
+        }
+    }
+    Some(cause)
 }
 
 /// Returns the proved causes of the values that are missing from final reads.

@@ -48,8 +48,13 @@ fn add_consequences_to_first_crash(causes: &mut [Cause], anomalies: &[Anomaly], 
 
     let mut kinds = anomalies.iter().map(|anomaly| &anomaly.kind);
     let have_all_crashed = kinds.any(|kind| *kind == AnomalyKind::AllCrashed);
+    let crashed_nodes: Vec<usize> = anomalies
+        .iter()
+        .filter(|anomaly| anomaly.kind == crashed)
+        .filter_map(|anomaly| anomaly.node)
+        .collect();
     for (index, anomaly) in anomalies.iter().enumerate() {
-        if follows_from_crashes(anomaly, history, have_all_crashed) {
+        if follows_from_crashes(anomaly, history, &crashed_nodes, have_all_crashed) {
             crash.anomalies.push(index);
             *crash.cases.entry(anomaly.kind.clone()).or_default() += 1;
         }
@@ -98,13 +103,19 @@ fn group(anomalies: &[Anomaly], indices: Vec<usize>) -> Cause {
 }
 
 /// Returns `true` if `anomaly` is only a consequence of crashes.
-fn follows_from_crashes(anomaly: &Anomaly, history: &History, have_all_crashed: bool) -> bool {
+fn follows_from_crashes(
+    anomaly: &Anomaly,
+    history: &History,
+    crashed_nodes: &[usize],
+    have_all_crashed: bool,
+) -> bool {
     match anomaly.kind {
         AnomalyKind::AllCrashed | AnomalyKind::NoOperations => have_all_crashed,
         AnomalyKind::NoFinalRead => have_all_crashed && anomaly.node_name.is_none(),
         AnomalyKind::NeverSucceeded => anomaly.operations.iter().all(|&index| {
-            let cause = history.operations[index].cause.as_ref();
-            cause.is_some_and(|cause| cause.kind == CauseKind::NodeDown)
+            let operation = &history.operations[index];
+            operation.cause_kind() == Some(&CauseKind::NodeDown)
+                && crashed_nodes.contains(&operation.node)
         }),
         _ => false,
     }

@@ -34,12 +34,13 @@ pub(super) fn explain(
         ..gap.clone()
     });
     // The user's checker may reuse the name of a built-in kind, whose explanation would not apply.
-    let (from_checker, built_in): (Vec<Anomaly>, Vec<Anomaly>) = ruling
+    let (from_checker, mut built_in): (Vec<Anomaly>, Vec<Anomaly>) = ruling
         .reasons
         .iter()
         .map(describe)
         .chain(gaps)
         .partition(|anomaly| anomaly.from_checker);
+    list_hangs_before_losses(&mut built_in);
 
     // Values whose loss is excused would be explained as if the nodes had lost them.
     let mut assessments = ruling.reasons.iter().chain(&ruling.excused);
@@ -96,6 +97,22 @@ pub(super) fn explain(
         Validity::Unknown => {}
     }
     Explanation { verdict, causes }
+}
+
+/// Moves the nodes that hung before the anomalies of the final state, because a node that hangs does not
+/// pass its values on. Crashes are collected first anyway.
+fn list_hangs_before_losses(anomalies: &mut [Anomaly]) {
+    let mut classes = anomalies.iter().map(|anomaly| anomaly.class);
+    let Some(first_loss) = classes.position(|class| class == Class::Convergence) else {
+        return;
+    };
+    // The first anomaly must remain one that determines the validity.
+    anomalies[first_loss..].sort_by_key(|anomaly| {
+        (
+            anomaly.inconclusive,
+            anomaly.kind != AnomalyKind::Unresponsive,
+        )
+    });
 }
 
 /// Returns an anomaly with what the records of its node show, and with its excuse.

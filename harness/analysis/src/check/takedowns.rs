@@ -20,7 +20,9 @@ pub(super) fn describe_crash(run: &FinishedRun, anomaly: &Anomaly) -> Option<Str
     }
     let origin = run.history.operations.get(*anomaly.operations.first()?)?;
     let crash = run.violations.iter().find(|violation| {
-        violation.kind == ViolationKind::Crashed && violation.node == origin.node
+        violation.kind == ViolationKind::Crashed
+            && violation.node == origin.node
+            && violation.first_time >= Time(origin.invoked)
     })?;
     Some(format!(
         "{} had the value, but crashed at {}.",

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use swelkie::FaultKind;
+use swelkie::{Concurrency, FaultKind};
+use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_report::advice;
 use swelkie_report::summary::summary;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Reason, Report};
 use swelkie_testing::test_size;
 
 use crate::common::{Run, report_json};
@@ -455,4 +456,101 @@ fn stall_cites_the_last_reply_and_the_faults_around_it() {
         "{text}"
     );
     assert!(text.contains("around that time: partition-1"), "{text}");
+}
+
+/// Simulates a bug of `lookalikes.py` on three busy nodes, with one round of final reads.
+fn simulate_lookalike(workload: &str, bug: &str, seed: u64, faults: &str) -> Report {
+    let run = Run::script(workload, "lookalikes.py", &[bug]).nodes(3);
+    let run = run.schedule(&format!("fault = [{faults}]"));
+    let run = run.with(|options| {
+        options.sim = Some(true);
+        options.seed = Some(Seed(seed));
+        options.rate = Some(Rate::PerSecond(100.0));
+        options.concurrency = Some(Concurrency::Clients(9));
+        options.latency = Some(Duration::from_millis(10));
+        options.time_limit = Some(Duration::from_secs(2));
+        options.recovery_fixed = Some(true);
+    });
+    let report = run.report();
+    assert_causes_cover_anomalies(&report);
+    report
+}
+
+/// Returns the reasons of the causes that have advice.
+fn advised(report: &Report) -> Vec<Reason> {
+    let causes = report.causes.iter();
+    causes
+        .filter(|cause| advice::for_cause(cause).is_some())
+        .filter_map(|cause| cause.reason)
+        .collect()
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn cas_is_advised_only_for_the_race_behind_the_anomaly() {
+    for (workload, bug, expected) in [
+        ("g-counter", "shared-key", &[Reason::Overwritten][..]),
+        ("g-counter", "own-key", &[Reason::Overwritten]),
+        ("g-counter", "ignores-cas", &[]),
+        ("kafka", "shared-offset", &[Reason::Overwritten]),
+        ("kafka", "ignored-offset", &[]),
+    ] {
+        let report = simulate_lookalike(workload, bug, 1, "");
+        let text = summary(&report, false);
+        assert_eq!(report.validity, Validity::Invalid, "{bug}: {text}");
+        assert_eq!(advised(&report), expected, "{bug}: {text}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn stale_read_is_blamed_only_if_the_stored_sum_is_right() {
+    // A read is stale by chance.
+    let first_failure = |bug, key| {
+        let mut reports = (1..20).map(|seed| simulate_lookalike("g-counter", bug, seed, ""));
+        let report = reports.find(|report| report.causes.iter().any(|cause| cause.key == key));
+        report.unwrap_or_else(|| panic!("{bug} should fail with {key}"))
+    };
+    for bug in ["stale", "from-memory"] {
+        let report = first_failure(bug, "wrong-sum/stale-read");
+        assert_eq!(report.causes.len(), 1, "{}", summary(&report, false));
+    }
+    // All of these sums are too low, but only a stale read makes them differ.
+    assert_eq!(advised(&first_failure("ignores-cas", "wrong-sum")), []);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn dropped_gossip_is_blamed_only_if_it_accounts_for_the_sum() {
+    let partition = |name, at, length| {
+        format!(
+            "{{ name = '{name}', kind = 'partition', targets = ['n0'], at = '{at}', for = '{length}' }}"
+        )
+    };
+    let early = partition("early", "500ms", "500ms");
+    let both = format!("{early}, {}", partition("late", "1700ms", "1s"));
+    for (bug, faults, expected) in [
+        ("sends-state", &both, &["late"][..]),
+        ("sends-delta", &early, &["early"]),
+        ("sends-delta", &both, &["early", "late"]),
+        ("skips-adds", &both, &[]),
+    ] {
+        let report = simulate_lookalike("g-counter", bug, 1, faults);
+        let text = summary(&report, false);
+        assert_eq!(report.causes.len(), 1, "{bug}: {text}");
+        assert_eq!(report.causes[0].faults, expected, "{bug}: {text}");
+        assert_eq!(advised(&report).is_empty(), expected.is_empty(), "{text}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn hang_comes_first_and_is_not_blamed_on_dropped_messages() {
+    // Only the messages of n0 are dropped, and it hangs before the end of the fault.
+    let drops = "{ kind = 'loss', from = 'n0', probability = '100%', at = '100ms', for = '1800ms' }";
+    let report = simulate_lookalike("broadcast", "hangs", 1, drops);
+
+    let keys = Vec::from_iter(report.causes.iter().map(|cause| &*cause.key));
+    assert_eq!(keys, ["unresponsive", "lost"], "{}", report_json(&report));
+    assert!(report.headline.starts_with("unresponsive, lost"));
 }

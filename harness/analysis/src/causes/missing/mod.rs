@@ -9,7 +9,7 @@ mod describe;
 mod outages;
 mod stored;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_checkers::{AnomalyKind, History, MissingValue};
 use swelkie_engine::FaultRecord;
@@ -41,6 +41,7 @@ pub(super) fn find(
     let mut groups = group_by_cause(missing, propagation, &classifier);
     merge_incidental_restarts(&mut groups);
     discard_unconfirmed_restarts(&mut groups);
+    discard_retries_of_failed_nodes(&mut groups, &records.failed_nodes());
 
     let mut causes = Vec::new();
     for ((cause, kind), cases) in groups {
@@ -177,6 +178,31 @@ fn cause_without_restart(evidence: &Evidence) -> LossCause {
         Some(_) => LossCause::NotRetried,
         None => LossCause::NeverSent,
     }
+}
+
+/// Leaves a value unexplained if all nodes that tried to send it have `failed`. They might have retried
+/// it otherwise.
+fn discard_retries_of_failed_nodes(groups: &mut Groups, failed: &BTreeSet<usize>) {
+    groups.retain(|(cause, _), cases| {
+        if *cause == LossCause::NotRetried {
+            cases.retain(|case| has_working_sender(case, failed));
+        }
+        !cases.is_empty()
+    });
+}
+
+/// Returns `true` if a dropped message of `case` came from a node that has not `failed`.
+fn has_working_sender(case: &Case, failed: &BTreeSet<usize>) -> bool {
+    let endpoints = &case.path.endpoints;
+    case.nodes
+        .iter()
+        .filter_map(|evidence| evidence.dropped_at)
+        .flat_map(|recipient| &endpoints[recipient].attempts)
+        .any(|attempts| {
+            failed
+                .iter()
+                .all(|&node| endpoints[node].name != attempts.from)
+        })
 }
 
 /// Leaves values unexplained if a restart only may have lost them, and other values show a bug that

@@ -1,9 +1,8 @@
 //! Finds nodes that stopped serving clients while they waited for a reply.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rustc_hash::FxHashSet;
-use swelkie_checkers::{Anomaly, AnomalyKind, History, Nanos};
+use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, History, Nanos};
 use swelkie_engine::LoggedPanic;
 use swelkie_protocol::text::{list, short};
 use swelkie_protocol::units::timestamp;
@@ -39,13 +38,16 @@ enum Fate {
 pub(super) struct WaitTracker {
     /// Unanswered requests by sender and `msg_id`. Cleared when the sender replies to a client.
     pending: BTreeMap<String, BTreeMap<i64, PendingRequest>>,
-    /// Message types that were still unanswered when their sender served a client.
-    not_awaited: FxHashSet<String>,
-    /// Message types that were answered before their sender served another client.
-    awaited: FxHashSet<String>,
+    /// The unanswered requests after which their sender served a client, with their types.
+    outlived: BTreeMap<RequestId, String>,
 }
 
 impl WaitTracker {
+    /// Records that a new incarnation of `node` starts, which waits for none of the earlier requests.
+    pub(super) fn on_start(&mut self, node: &str) {
+        self.pending.remove(node);
+    }
+
     pub(super) fn on_request_sent(&mut self, time: Nanos, message: &RpcMessage) {
         let request = PendingRequest {
             recipient: message.server.clone(),
@@ -58,10 +60,16 @@ impl WaitTracker {
     }
 
     pub(super) fn on_reply_delivered(&mut self, id: &RequestId) {
+        self.outlived.remove(id);
         if let Some(pending) = self.pending.get_mut(&id.sender)
-            && let Some(request) = pending.remove(&id.msg_id)
+            && let Some(answered) = pending.remove(&id.msg_id)
         {
-            self.awaited.insert(request.kind);
+            // A retry, or the next round of gossip, shows that the node no longer waits.
+            pending.retain(|_, request| {
+                request.sent >= answered.sent
+                    || request.recipient != answered.recipient
+                    || request.kind != answered.kind
+            });
         }
     }
 
@@ -78,23 +86,24 @@ impl WaitTracker {
 
     /// Records that `node` replied to a client, which shows that it is not blocked.
     pub(super) fn on_reply_to_client(&mut self, node: &str) {
-        if let Some(pending) = self.pending.remove(node) {
-            self.not_awaited
-                .extend(pending.into_values().map(|request| request.kind));
+        for (msg_id, request) in self.pending.remove(node).unwrap_or_default() {
+            let sender = node.to_owned();
+            self.outlived
+                .insert(RequestId { sender, msg_id }, request.kind);
         }
     }
 
     /// Returns the earliest request that each node may be waiting for.
     pub(super) fn finish(self) -> BTreeMap<String, PendingRequest> {
+        // A `msg_id` alone does not prove that the sender waits for a reply. If any node has served
+        // clients without ever getting one, the lack of such a reply does not stop the program.
+        let not_awaited: BTreeSet<String> = self.outlived.into_values().collect();
+
         let mut blocked = BTreeMap::new();
         for (node, requests) in self.pending {
-            // A `msg_id` alone does not prove that the sender waits for a reply.
             let earliest = requests
                 .into_values()
-                .filter(|request| {
-                    self.awaited.contains(&request.kind)
-                        || !self.not_awaited.contains(&request.kind)
-                })
+                .filter(|request| !not_awaited.contains(&request.kind))
                 .min_by_key(|request| request.sent);
             if let Some(request) = earliest {
                 blocked.insert(node, request);
@@ -134,7 +143,7 @@ pub(super) fn causes(
             && panic.is_none()
             && let Some(node) = &anomaly.node_name
             && let Some(request) = blocked.get(node)
-            && has_client_request_since(history, node, request.sent)
+            && began_silence(history, node, request.sent)
         {
             by_kind.entry(&anomaly.kind).or_default().push(BlockedNode {
                 anomaly: index,
@@ -149,13 +158,21 @@ pub(super) fn causes(
         .collect()
 }
 
-/// Returns `true` if a client sent a request to `node` at or after `time`. A request of the node
-/// that no client request follows may be a retry from just before the end of the run.
-fn has_client_request_since(history: &History, node: &str, time: Nanos) -> bool {
-    history
+/// Returns `true` if a request that `node` sent at `time` can have begun its silence.
+///
+/// A client must not have given up on the node before, or the request comes from a thread that has
+/// outlived the hang. A request that no client's follows may be a retry from just before the end.
+fn began_silence(history: &History, node: &str, time: Nanos) -> bool {
+    let mut operations = history
         .operations
         .iter()
-        .any(|operation| operation.invoked >= time && history.nodes[operation.node].name == node)
+        .filter(|operation| history.nodes[operation.node].name == node);
+    let first_ignored = operations.clone().find(|operation| {
+        operation.invoked > history.nodes[operation.node].last_served
+            && operation.cause_kind() == Some(&CauseKind::Timeout)
+    });
+    first_ignored.is_none_or(|operation| time <= operation.end_time())
+        && operations.any(|operation| operation.invoked >= time)
 }
 
 fn cause(kind: &AnomalyKind, nodes: &[BlockedNode]) -> Cause {

@@ -5,10 +5,11 @@ use std::borrow::Cow;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_checkers::canonical;
+use swelkie_protocol::ErrorCode;
 use swelkie_store::journal::SentMessage;
 
 /// The identity of a request: its sender and its `msg_id`.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct RequestId {
     pub sender: String,
     pub msg_id: i64,
@@ -27,6 +28,8 @@ pub(super) struct RpcMessage {
     pub key: Option<String>,
     /// The value that is written or was read, as canonical JSON.
     pub value: Option<String>,
+    /// `true` for the error that a key does not exist.
+    pub is_not_found: bool,
 }
 
 #[derive(Deserialize)]
@@ -35,6 +38,8 @@ struct BodyFields<'a> {
     kind: Cow<'a, str>,
     msg_id: Option<i64>,
     in_reply_to: Option<i64>,
+    #[serde(borrow)]
+    code: Option<&'a RawValue>,
     #[serde(borrow)]
     key: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -62,6 +67,9 @@ impl RpcMessage {
             key: body.key.map(canonical_text),
             // A cas has its new value in `to`.
             value: body.to.or(body.value).map(canonical_text),
+            is_not_found: body.code.is_some_and(|code| {
+                serde_json::from_str(code.get()).ok() == Some(ErrorCode::KeyDoesNotExist.code())
+            }),
         })
     }
 }

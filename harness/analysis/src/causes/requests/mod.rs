@@ -1,31 +1,34 @@
 //! Analyzes requests between nodes and to services.
 //!
-//! One pass over the journal feeds two trackers. `blocked` finds nodes that wait for a reply, and
-//! `services` finds lost updates and stale reads.
+//! One pass over the journal feeds three trackers. `blocked` finds nodes that wait for a reply,
+//! `services` follows the contents of the services, and `links` the messages between nodes.
 
 mod blocked;
+pub(super) mod links;
 mod message;
-mod services;
+pub(super) mod services;
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
-use swelkie_checkers::{Anomaly, History, Nanos, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, Nanos, Verdict};
 use swelkie_engine::LoggedPanic;
 use swelkie_engine::{DropReason, Omitted};
 use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 use swelkie_store::report::Cause;
 
 use blocked::{PendingRequest, WaitTracker};
+use links::{LinkLog, LinkPosition};
 use message::RpcMessage;
-use services::{ServiceFindings, ServiceTracker};
+use services::{ServiceLog, ServiceMessage, ServiceTracker};
 
 /// The findings of the request analysis.
 #[derive(Clone, Debug, Default)]
 pub struct RequestAnalysis {
     /// For each node, its earliest unanswered request since its last reply to a client.
     blocked: BTreeMap<String, PendingRequest>,
-    services: ServiceFindings,
+    pub(super) services: ServiceLog,
+    pub(super) links: LinkLog,
 }
 
 impl RequestAnalysis {
@@ -42,11 +45,11 @@ impl RequestAnalysis {
         is_service: &dyn Fn(&str) -> bool,
         open: impl FnOnce() -> io::Result<Box<dyn BufRead + 'a>>,
     ) -> io::Result<RequestAnalysis> {
-        let is_useful = verdict
-            .anomalies
-            .iter()
-            .any(|anomaly| blocked::can_explain(anomaly) || anomaly.kind.may_follow_lost_update());
-        if !is_useful {
+        let anomalies = &verdict.anomalies;
+        let mut kinds = anomalies.iter().map(|anomaly| &anomaly.kind);
+        let needs_services = kinds.clone().any(AnomalyKind::may_follow_lost_update);
+        let needs_links = kinds.any(|kind| *kind == AnomalyKind::WrongSum);
+        if !needs_services && !anomalies.iter().any(blocked::can_explain) {
             return Ok(RequestAnalysis::default());
         }
 
@@ -55,7 +58,8 @@ impl RequestAnalysis {
             is_service,
             is_incomplete: false,
             waits: WaitTracker::default(),
-            services: ServiceTracker::default(),
+            services: needs_services.then(ServiceTracker::default),
+            links: needs_links.then(LinkLog::default),
         };
         journal::read(open()?, &mut reader)?;
         // An incomplete journal proves nothing.
@@ -65,7 +69,11 @@ impl RequestAnalysis {
 
         Ok(RequestAnalysis {
             blocked: reader.waits.finish(),
-            services: reader.services.finish(),
+            services: reader
+                .services
+                .map(ServiceTracker::finish)
+                .unwrap_or_default(),
+            links: reader.links.unwrap_or_default(),
         })
     }
 
@@ -78,20 +86,6 @@ impl RequestAnalysis {
     ) -> Vec<Cause> {
         blocked::causes(&self.blocked, anomalies, history, panics)
     }
-
-    /// Attributes wrong sums and lost writes to lost updates in a service, if there were any.
-    pub(super) fn lost_update_cause(&self, anomalies: &[Anomaly]) -> Option<Cause> {
-        self.services.lost_update_cause(anomalies)
-    }
-
-    /// Attributes wrong sums to stale values that a service returned during the final read.
-    pub(super) fn stale_read_cause(
-        &self,
-        anomalies: &[Anomaly],
-        history: &History,
-    ) -> Option<Cause> {
-        self.services.stale_read_cause(anomalies, history)
-    }
 }
 
 struct RequestReader<'a> {
@@ -99,7 +93,17 @@ struct RequestReader<'a> {
     is_service: &'a dyn Fn(&str) -> bool,
     is_incomplete: bool,
     waits: WaitTracker,
-    services: ServiceTracker,
+    /// These two grow with the journal, so they exist only if an anomaly needs them.
+    services: Option<ServiceTracker>,
+    links: Option<LinkLog>,
+}
+
+/// What each tracker keeps of a message that is in flight.
+#[derive(Default)]
+struct InFlight {
+    rpc: Option<RpcMessage>,
+    service: Option<ServiceMessage>,
+    link: Option<LinkPosition>,
 }
 
 impl RequestReader<'_> {
@@ -109,13 +113,12 @@ impl RequestReader<'_> {
 }
 
 impl Observer for RequestReader<'_> {
-    /// A request or a reply, which is taken when its first copy is delivered.
-    type Message = Option<RpcMessage>;
+    type Message = InFlight;
 
     fn on_send(&mut self, at: Stamp, sent: &SentMessage) -> Option<Self::Message> {
         if !self.is_server(&sent.src) {
             if RpcMessage::parse(sent).is_some_and(|request| request.kind == "init") {
-                self.services.on_start(&sent.dest);
+                self.waits.on_start(&sent.dest);
             }
             return None;
         }
@@ -125,24 +128,44 @@ impl Observer for RequestReader<'_> {
             return None;
         }
 
-        let message = RpcMessage::parse(sent)?;
-        if message.is_reply {
-            self.services.on_reply_sent(at.time, &message);
-        } else {
-            self.waits.on_request_sent(at.time, &message);
+        let mut message = InFlight {
+            rpc: RpcMessage::parse(sent),
+            ..InFlight::default()
+        };
+        if let Some(rpc) = &message.rpc {
+            if !rpc.is_reply {
+                self.waits.on_request_sent(at.time, rpc);
+            }
+            if let Some(services) = &mut self.services
+                && (self.is_service)(&rpc.server)
+            {
+                message.service = services.on_send(at.time, rpc);
+            }
         }
-        Some(Some(message))
+        // TCP resends a segment on its own.
+        if let Some(links) = &mut self.links
+            && !sent.is_segment
+            && (self.is_node)(&sent.src)
+            && (self.is_node)(&sent.dest)
+        {
+            message.link = Some(links.on_send(at.time, &sent.src, &sent.dest));
+        }
+        Some(message)
     }
 
     fn on_deliver(&mut self, at: Stamp, message: &mut Self::Message) {
-        let Some(message) = message.take() else {
-            return;
-        };
-        if message.is_reply {
-            self.waits.on_reply_delivered(&message.request);
-            self.services.on_reply_delivered(message);
-        } else if (self.is_service)(&message.server) {
-            self.services.on_request_delivered(at.time, message);
+        // Once a copy has arrived, the drop of another one does not matter.
+        if let Some(rpc) = message.rpc.take()
+            && rpc.is_reply
+        {
+            self.waits.on_reply_delivered(&rpc.request);
+        }
+        if let (Some(links), Some(position)) = (&mut self.links, message.link.take()) {
+            links.set_fault(position, None);
+        }
+
+        if let (Some(services), Some(message)) = (&mut self.services, &message.service) {
+            services.on_deliver(at.time, message);
         }
     }
 
@@ -153,8 +176,11 @@ impl Observer for RequestReader<'_> {
         _: DropReason,
         fault: Option<&str>,
     ) {
-        if let Some(message) = message {
-            self.waits.on_drop(&message.request, fault);
+        if let Some(rpc) = &message.rpc {
+            self.waits.on_drop(&rpc.request, fault);
+        }
+        if let (Some(links), Some(position)) = (&mut self.links, message.link) {
+            links.set_fault(position, fault);
         }
     }
 
@@ -164,101 +190,5 @@ impl Observer for RequestReader<'_> {
 
     fn is_done(&self) -> bool {
         self.is_incomplete
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fmt::Write as _;
-
-    use swelkie_checkers::Validity;
-
-    use super::*;
-
-    const INIT: &str = r#""type":"init""#;
-
-    /// Analyzes requests to `lin-kv` that are answered at once. Each is a node, the fields of its
-    /// request, and the fields of the reply. An [`INIT`] goes to the node instead.
-    fn analyze(exchanges: &[(&str, String, String)]) -> RequestAnalysis {
-        let mut journal = String::new();
-        for (index, (node, request, reply)) in exchanges.iter().enumerate() {
-            let (client, server) = match request.as_str() {
-                INIT => ("c0", *node),
-                _ => (*node, "lin-kv"),
-            };
-            let request = format!(r#"{{{request},"key":0,"msg_id":{index}}}"#);
-            let reply = format!(r#"{{{reply},"in_reply_to":{index}}}"#);
-            for (id, src, dest, body) in [
-                (2 * index, client, server, request),
-                (2 * index + 1, server, client, reply),
-            ] {
-                let route = format!(r#""src":"{src}","dest":"{dest}""#);
-                let send = format!(r#""event":"send","id":{id},{route},"body":{body}"#);
-                writeln!(journal, r#"{{"time":{id},{send}}}"#).unwrap();
-                writeln!(journal, r#"{{"time":{id},"event":"deliver","id":{id}}}"#).unwrap();
-            }
-        }
-        let mut verdict = Verdict::valid();
-        verdict.add_anomaly(Validity::Invalid, Anomaly::new("wrong-sum", ""));
-        let is_node = |name: &str| name.starts_with('n');
-        let is_service = |name: &str| name == "lin-kv";
-        let open = || Ok(Box::new(journal.as_bytes()) as Box<dyn BufRead>);
-        RequestAnalysis::read(&verdict, &is_node, &is_service, open).unwrap()
-    }
-
-    fn read(node: &'static str, value: &str) -> (&'static str, String, String) {
-        let reply = format!(r#""type":"read_ok","value":{value}"#);
-        (node, r#""type":"read""#.to_owned(), reply)
-    }
-
-    fn write(node: &'static str, value: &str) -> (&'static str, String, String) {
-        let request = format!(r#""type":"write","value":{value}"#);
-        (node, request, r#""type":"write_ok""#.to_owned())
-    }
-
-    #[test]
-    fn only_an_unread_value_is_a_lost_update() {
-        for (between, is_lost) in [("[1,3]", true), ("[1,2]", false), ("[1, 2]", false)] {
-            let analysis = analyze(&[
-                write("n0", "[1,2]"),
-                read("n1", "[1,2]"),
-                write("n0", between),
-                write("n1", "[1,2,4]"),
-            ]);
-            assert_eq!(
-                !analysis.services.lost_updates.is_empty(),
-                is_lost,
-                "{between}"
-            );
-        }
-    }
-
-    #[test]
-    fn write_does_not_depend_on_a_read_that_an_earlier_request_has_used() {
-        let cas = r#""type":"cas","from":1,"to":2"#;
-        let used_by_cas = ("n1", cas.to_owned(), r#""type":"cas_ok""#.to_owned());
-        let restart = ("n1", INIT.to_owned(), r#""type":"init_ok""#.to_owned());
-        for between in [used_by_cas, restart] {
-            let analysis = analyze(&[
-                write("n0", "1"),
-                read("n1", "1"),
-                between.clone(),
-                write("n0", "3"),
-                write("n1", "0"),
-            ]);
-            assert!(analysis.services.lost_updates.is_empty(), "{between:?}");
-        }
-    }
-
-    #[test]
-    fn only_another_value_is_a_stale_read() {
-        for (returned, is_stale) in [("[1]", true), ("[1, 2]", false)] {
-            let analysis = analyze(&[write("n0", "[1,2]"), read("n1", returned)]);
-            assert_eq!(
-                !analysis.services.stale_reads.is_empty(),
-                is_stale,
-                "{returned}"
-            );
-        }
     }
 }

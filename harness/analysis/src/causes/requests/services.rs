@@ -1,361 +1,271 @@
-//! Finds lost updates and stale reads by following the contents of the key-value services.
-//!
-//! This is a lost update, because n0 overwrites n2's 7 without having read it:
-//!
-//! ```text
-//!   n0  read ─► 5 ─────────────── write 8 ─►
-//!   n2     read ─► 5 ── write 7 ─►
-//! ```
+//! Records the values that the keys of the key-value services held, and which of them each node read.
 
 use std::collections::BTreeMap;
+use std::hash::BuildHasher as _;
 
-use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_checkers::{Anomaly, AnomalyKind, History, Nanos};
-use swelkie_protocol::text::{counted, short};
-use swelkie_protocol::units::timestamp;
-use swelkie_store::report::{Cause, Reason};
+use rustc_hash::{FxBuildHasher, FxHashMap};
+use serde_json::Value;
+use swelkie_checkers::Nanos;
+use swelkie_protocol::text::short;
 
 use super::message::{RequestId, RpcMessage};
-use crate::causes::{count_anomalies, positions};
 
-/// One key of a service. Keys and values are JSON text.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Location {
-    service: String,
-    key: String,
+/// One key of a service. The key is JSON text.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::causes) struct Location {
+    pub service: String,
+    pub key: String,
 }
 
-/// A write or cas that took effect.
-#[derive(Clone, Debug)]
-struct Write {
-    writer: String,
-    value: String,
-    time: Nanos,
-}
+/// What happened to each key.
+pub(in crate::causes) type ServiceLog = BTreeMap<Location, KeyLog>;
 
-/// The lost updates of one key.
-#[derive(Clone, Debug)]
-pub(super) struct LostUpdates {
-    /// The first write that was lost, and the write that replaced it without reading it.
-    lost: Write,
-    replacement: Write,
-    count: u64,
-}
-
-/// A read from a service that returned an overwritten value.
-#[derive(Clone, Debug)]
-pub(super) struct StaleRead {
-    location: Location,
-    returned: String,
-    /// The time of the reply.
-    time: Nanos,
-    /// The write of the value that was current at that time.
-    current: Write,
-}
-
-/// The lost updates and stale reads of a run.
+/// What happened to one key.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ServiceFindings {
-    pub lost_updates: BTreeMap<Location, LostUpdates>,
-    /// For each node, the last stale value that a service returned to it.
-    pub stale_reads: BTreeMap<String, StaleRead>,
+pub(in crate::causes) struct KeyLog {
+    /// The writes that took effect, in order. A *version* is an index into this list.
+    pub writes: Vec<Write>,
+    /// For each node, its reads in the order in which their replies arrived.
+    pub reads: BTreeMap<String, Vec<Read>>,
 }
 
-/// The current value of one key of a service.
-struct StoredValue {
-    write: Write,
-    /// The nodes that have seen this value.
-    seen_by: FxHashSet<String>,
+impl KeyLog {
+    /// Returns the reads that `node` sent and completed from `since` to `until`, the latest first.
+    pub(in crate::causes) fn reads_between(
+        &self,
+        node: &str,
+        since: Nanos,
+        until: Nanos,
+    ) -> impl Iterator<Item = &Read> {
+        let reads = self.reads.get(node).map_or(&[][..], Vec::as_slice);
+        let completed = reads.partition_point(|read| read.received <= until);
+        reads[..completed]
+            .iter()
+            .rev()
+            .take_while(move |read| read.received >= since)
+            .filter(move |read| read.sent >= since)
+    }
+
+    /// Returns the [sum](Write::sum) of a version, or 0 for a key that does not exist.
+    pub(in crate::causes) fn sum(&self, version: Option<usize>) -> i128 {
+        version.map_or(0, |version| self.writes[version].sum)
+    }
 }
 
-/// A write or cas whose reply has not been delivered.
+/// A `write` or `cas` that took effect.
+#[derive(Clone, Debug)]
+pub(in crate::causes) struct Write {
+    pub writer: String,
+    pub is_cas: bool,
+    /// The time at which the request was sent.
+    pub sent: Nanos,
+    /// The time at which it took effect.
+    pub time: Nanos,
+    /// The latest version that the writer had read when it sent the request.
+    pub newest_read: Option<usize>,
+    /// The value, escaped and truncated for display.
+    pub excerpt: String,
+    pub is_number: bool,
+    /// The sum of the integers in the value, which may be a counter or a map of subtotals.
+    pub sum: i128,
+    /// The integers that the previous value did not contain.
+    pub added: Vec<i64>,
+    /// The integers of the previous value that are gone, each with the version that added it.
+    pub removed: Vec<(i64, usize)>,
+}
+
+/// A read whose reply was delivered.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::causes) struct Read {
+    pub sent: Nanos,
+    pub received: Nanos,
+    /// The version that was returned, or `None` if the key was not found.
+    pub returned: Option<usize>,
+    /// The latest version at the time of the reply.
+    pub current: Option<usize>,
+}
+
+/// A request to a service, or the reply to a read, while it is in flight.
+pub(super) enum ServiceMessage {
+    Request(RequestId, Request),
+    ReadReply(String, Location, Read),
+}
+
+/// A `read`, `write` or `cas`.
 #[derive(Clone)]
-struct PendingWrite {
-    key: String,
-    value: String,
+pub(super) struct Request {
+    location: Location,
+    /// The new value, as JSON text.
+    value: Option<String>,
+    sent: Nanos,
+    newest_read: Option<usize>,
 }
 
-/// A model of the services' contents, and of what each node knows about them.
+/// An integer within a value, with a hash of the names of the fields that lead to it.
+type Element = (u64, i64);
+
+#[derive(Default)]
+struct KeyState {
+    log: KeyLog,
+    /// The latest version with each value, by the hash of the value.
+    versions: FxHashMap<u64, usize>,
+    /// For each element of the current value, the version that added each of its occurrences.
+    origins: BTreeMap<Element, Vec<usize>>,
+    /// The latest version that each node has read.
+    newest_reads: BTreeMap<String, Option<usize>>,
+}
+
+/// Builds the [`ServiceLog`] from the messages of a run.
 #[derive(Default)]
 pub(super) struct ServiceTracker {
-    findings: ServiceFindings,
-    stored: FxHashMap<Location, StoredValue>,
-    /// The key of each read whose reply has not been delivered.
-    reads: FxHashMap<RequestId, String>,
-    writes: FxHashMap<RequestId, PendingWrite>,
-    /// The number of reads minus that of writes and `cas`, by node and location, since it started.
-    reads_minus_writes: FxHashMap<(String, Location), i64>,
+    keys: BTreeMap<Location, KeyState>,
+    /// The requests that a service has received, but not answered.
+    received: FxHashMap<RequestId, Request>,
 }
 
 impl ServiceTracker {
-    /// Records that a new incarnation of `node` starts, which knows none of the earlier reads.
-    pub(super) fn on_start(&mut self, node: &str) {
-        self.reads.retain(|request, _| request.sender != node);
-        self.reads_minus_writes
-            .retain(|(reader, _), _| reader != node);
-    }
-
-    /// Records that a service received a request.
-    pub(super) fn on_request_delivered(&mut self, time: Nanos, message: RpcMessage) {
-        let Some(key) = message.key else {
-            return;
-        };
-        match (&*message.kind, message.value) {
-            ("read", _) => {
-                self.reads.insert(message.request, key);
-            }
-            // Only the reply shows whether a cas took effect.
-            ("cas", Some(value)) => {
-                // A cas uses up a read, but need not follow one: it may create the key.
-                let sender = message.request.sender.clone();
-                let location = Location::new(&message.server, &key);
-                if let Some(unmatched @ 1..) = self.reads_minus_writes.get_mut(&(sender, location))
-                {
-                    *unmatched -= 1;
-                }
-                self.writes
-                    .insert(message.request, PendingWrite { key, value });
-            }
-            ("write", Some(value)) => {
-                let location = Location::new(&message.server, &key);
-                let write = Write {
-                    writer: message.request.sender.clone(),
-                    value: value.clone(),
-                    time,
-                };
-                self.writes
-                    .insert(message.request, PendingWrite { key, value });
-                self.check_for_lost_update(&location, &write);
-                self.store(location, write);
-            }
-            _ => {}
-        }
-    }
-
-    /// Records that a node or service sent a reply.
-    pub(super) fn on_reply_sent(&mut self, time: Nanos, reply: &RpcMessage) {
-        match (&*reply.kind, &reply.value) {
-            ("cas_ok", _) => {
-                if let Some(cas) = self.writes.get(&reply.request).cloned() {
-                    let write = Write {
-                        writer: reply.request.sender.clone(),
-                        value: cas.value,
-                        time,
-                    };
-                    self.store(Location::new(&reply.server, &cas.key), write);
-                }
-            }
-            ("read_ok", Some(value)) => self.check_for_stale_read(time, reply, value),
-            _ => {}
-        }
-    }
-
-    /// Records what a node learned from a reply.
-    pub(super) fn on_reply_delivered(&mut self, reply: RpcMessage) {
-        let node = &reply.request.sender;
-
-        if let Some(write) = self.writes.remove(&reply.request)
-            && let Some(current) =
-                self.stored_if_current(&Location::new(&reply.server, &write.key), &write.value)
-        {
-            // A writer has seen its own write.
-            current.seen_by.insert(node.clone());
-        } else if let Some(key) = self.reads.remove(&reply.request) {
-            self.on_read_completed(&reply, Location::new(&reply.server, &key));
-        }
-    }
-
-    /// Records that a node received the `reply` to its read of `location`.
-    fn on_read_completed(&mut self, reply: &RpcMessage, location: Location) {
-        let node = &reply.request.sender;
-
-        // A reader has seen the stored value, unless the reply is an error or is outdated by now.
-        if reply.kind == "read_ok"
-            && let Some(value) = &reply.value
-            && let Some(current) = self.stored_if_current(&location, value)
-        {
-            current.seen_by.insert(node.clone());
-        }
-
-        // Even a failed read can begin a read-modify-write, since the key may not exist yet.
-        *self
-            .reads_minus_writes
-            .entry((node.clone(), location))
-            .or_default() += 1;
-    }
-
-    /// Returns the entry for `location`, if it currently holds `value`.
-    fn stored_if_current(&mut self, location: &Location, value: &str) -> Option<&mut StoredValue> {
-        let stored = self.stored.get_mut(location)?;
-        (stored.write.value == value).then_some(stored)
-    }
-
-    fn check_for_stale_read(&mut self, time: Nanos, reply: &RpcMessage, returned: &str) {
-        let Some(key) = self.reads.get(&reply.request) else {
-            return;
-        };
-        let location = Location::new(&reply.server, key);
-        if let Some(current) = self.stored.get(&location)
-            && current.write.value != returned
-        {
-            let stale = StaleRead {
-                location,
-                returned: returned.to_owned(),
-                time,
-                current: current.write.clone(),
+    /// Records a message to or from a service. Returns what its deliveries need.
+    pub(super) fn on_send(&mut self, time: Nanos, message: &RpcMessage) -> Option<ServiceMessage> {
+        let node = &message.request.sender;
+        if !message.is_reply {
+            let location = Location {
+                service: message.server.clone(),
+                key: message.key.clone()?,
             };
-            let node = reply.request.sender.clone();
-            self.findings.stale_reads.insert(node, stale);
-        }
-    }
-
-    /// Counts a lost update if `write` is part of a read-modify-write, and replaces a different
-    /// value that its writer has not seen.
-    fn check_for_lost_update(&mut self, location: &Location, write: &Write) {
-        let follows_read = self.match_with_read(&write.writer, location);
-        if !follows_read {
-            return;
+            let state = self.keys.get(&location);
+            let request = Request {
+                newest_read: state.and_then(|state| *state.newest_reads.get(node)?),
+                location,
+                value: message.value.clone(),
+                sent: time,
+            };
+            return Some(ServiceMessage::Request(message.request.clone(), request));
         }
 
-        let Some(current) = self.stored.get(location) else {
-            return;
+        // Only the reply shows whether a request took effect.
+        let request = self.received.remove(&message.request)?;
+        let state = self.keys.entry(request.location.clone()).or_default();
+        let returned = match (&*message.kind, &request.value) {
+            ("write_ok" | "cas_ok", Some(value)) => {
+                state.store(time, message, &request, value);
+                return None;
+            }
+            ("read_ok", _) => {
+                let hash = FxBuildHasher.hash_one(message.value.as_deref()?);
+                Some(*state.versions.get(&hash)?)
+            }
+            (_, None) if message.is_not_found => None,
+            _ => return None,
         };
-        if current.seen_by.contains(&write.writer) || current.write.value == write.value {
-            return;
-        }
-
-        let updates = self
-            .findings
-            .lost_updates
-            .entry(location.clone())
-            .or_insert_with(|| LostUpdates {
-                lost: current.write.clone(),
-                replacement: write.clone(),
-                count: 0,
-            });
-        updates.count += 1;
+        let read = Read {
+            sent: request.sent,
+            received: time,
+            returned,
+            current: state.log.writes.len().checked_sub(1),
+        };
+        Some(ServiceMessage::ReadReply(
+            node.clone(),
+            request.location,
+            read,
+        ))
     }
 
-    /// Counts a write, and returns `true` if `writer` had read `location` more often than written
-    /// it. A node that reads before each write means to preserve the value, even if it wrote it.
-    fn match_with_read(&mut self, writer: &str, location: &Location) -> bool {
-        let key = (writer.to_owned(), location.clone());
-        let balance = self.reads_minus_writes.entry(key).or_default();
-        let has_unmatched_read = *balance > 0;
-        *balance -= 1;
-        has_unmatched_read
-    }
+    /// Records the delivery of one copy of a message. A service executes every copy of a request.
+    pub(super) fn on_deliver(&mut self, time: Nanos, message: &ServiceMessage) {
+        match message {
+            ServiceMessage::Request(id, request) => {
+                self.received.insert(id.clone(), request.clone());
+            }
+            ServiceMessage::ReadReply(node, location, read) => {
+                let state = self.keys.entry(location.clone()).or_default();
+                let newest = state.newest_reads.entry(node.clone()).or_default();
+                *newest = read.returned.max(*newest);
 
-    fn store(&mut self, location: Location, write: Write) {
-        // Writing the current value again changes nothing that a reader could have missed.
-        let current = self.stored.get(&location);
-        if current.is_none_or(|current| current.write.value != write.value) {
-            let seen_by = FxHashSet::default();
-            self.stored.insert(location, StoredValue { write, seen_by });
+                let reads = state.log.reads.entry(node.clone()).or_default();
+                reads.push(Read {
+                    received: time,
+                    ..*read
+                });
+            }
         }
     }
 
-    pub(super) fn finish(self) -> ServiceFindings {
-        self.findings
+    pub(super) fn finish(self) -> ServiceLog {
+        self.keys
+            .into_iter()
+            .map(|(location, state)| (location, state.log))
+            .collect()
     }
 }
 
-impl Location {
-    fn new(service: &str, key: &str) -> Location {
-        Location {
-            service: service.to_owned(),
-            key: key.to_owned(),
+impl KeyState {
+    /// Records that `reply` confirms the `request` to store `text`.
+    fn store(&mut self, time: Nanos, reply: &RpcMessage, request: &Request, text: &str) {
+        let version = self.log.writes.len();
+        self.versions.insert(FxBuildHasher.hash_one(text), version);
+
+        let value = serde_json::from_str(text).unwrap_or_default();
+        let mut counts = BTreeMap::new();
+        count_elements(&value, 0, &mut counts);
+
+        let mut sum = 0;
+        let mut added = Vec::new();
+        for (&(path, number), &count) in &counts {
+            sum += i128::from(number) * count as i128;
+            let origins = self.origins.entry((path, number)).or_default();
+            if origins.len() < count {
+                origins.resize(count, version);
+                added.push(number);
+            }
         }
-    }
-}
 
-impl ServiceFindings {
-    /// Attributes every anomaly that a lost update can produce to the lost updates of one key.
-    /// Returns `None` if there are no lost updates or no such anomalies.
-    pub(super) fn lost_update_cause(&self, anomalies: &[Anomaly]) -> Option<Cause> {
-        // Prefer the key with the longest value, so that a log is chosen over an offset into it.
-        let (location, updates) = self
-            .lost_updates
-            .iter()
-            .max_by_key(|(_, updates)| (updates.lost.value.len(), updates.count))?;
-
-        let explained = positions(anomalies, |anomaly| anomaly.kind.may_follow_lost_update());
-        let first = &anomalies[*explained.first()?];
-        let symptom = first.text.lines().next().unwrap_or_default();
-        let cases = explained
-            .iter()
-            .map(|&index| &anomalies[index].kind)
-            .map(|kind| (kind.clone(), count_anomalies(anomalies, kind)))
-            .collect();
-
-        Some(Cause {
-            // The key omits the anomaly kind, which varies from run to run.
-            key: Reason::Overwritten.name().to_owned(),
-            kind: None,
-            reason: Some(Reason::Overwritten),
-            cases,
-            text: Some(format!("{symptom}. {}", updates.describe(location))),
-            faults: Vec::new(),
-            anomalies: explained,
-        })
-    }
-
-    /// Returns the cause of the wrong sums that a node computed while a service returned a stale
-    /// value to it, or `None` if there are none.
-    pub(super) fn stale_read_cause(
-        &self,
-        anomalies: &[Anomaly],
-        history: &History,
-    ) -> Option<Cause> {
-        let explained = positions(anomalies, |anomaly| {
-            self.stale_read_behind(anomaly, history).is_some()
+        let mut removed = Vec::new();
+        self.origins.retain(|element, origins| {
+            let count = counts.get(element).copied().unwrap_or(0);
+            removed.extend(origins.drain(count..).map(|origin| (element.1, origin)));
+            count > 0
         });
-        let first = &anomalies[*explained.first()?];
-        let stale = self.stale_read_behind(first, history)?;
 
-        let text = format!(
-            "{}. {} returned the stale value {} for key {}, which had been {} since {}",
-            first.text,
-            stale.location.service,
-            short(&stale.returned),
-            short(&stale.location.key),
-            short(&stale.current.value),
-            timestamp(stale.current.time),
-        );
-        let group = Cause::unexplained(AnomalyKind::WrongSum, explained.len() as u64, explained);
-        Some(group.explained_by(Reason::StaleRead, text))
-    }
-
-    /// Returns the stale read that a node made while it computed a wrong sum.
-    fn stale_read_behind(&self, anomaly: &Anomaly, history: &History) -> Option<&StaleRead> {
-        if anomaly.kind != AnomalyKind::WrongSum {
-            return None;
-        }
-        let stale = self.stale_reads.get(anomaly.node_name.as_deref()?)?;
-        let read = &history.operations[*anomaly.operations.first()?];
-        let during = read.invoked..=read.completed.unwrap_or(Nanos::MAX);
-        during.contains(&stale.time).then_some(stale)
+        self.log.writes.push(Write {
+            writer: reply.request.sender.clone(),
+            is_cas: reply.kind == "cas_ok",
+            sent: request.sent,
+            time,
+            newest_read: request.newest_read,
+            excerpt: short(text),
+            is_number: text.trim_matches('"').parse::<i64>().is_ok(),
+            sum,
+            added,
+            removed,
+        });
     }
 }
 
-impl LostUpdates {
-    fn describe(&self, location: &Location) -> String {
-        let owner = if self.lost.writer == self.replacement.writer {
-            "its own".to_owned()
-        } else {
-            format!("{}'s", self.lost.writer)
-        };
-        format!(
-            "In {}, {} to key {} replaced a value that the writer had not read, first at {}: \
-             {} wrote {} over {owner} {}, written at {}",
-            location.service,
-            counted(self.count, "write", "writes"),
-            short(&location.key),
-            timestamp(self.replacement.time),
-            self.replacement.writer,
-            short(&self.replacement.value),
-            short(&self.lost.value),
-            timestamp(self.lost.time),
-        )
+/// Counts the integers in `value`, which is in the field with the hash `path`. The logs of different
+/// keys contain the same small integers, so only their fields tell them apart.
+fn count_elements(value: &Value, path: u64, counts: &mut BTreeMap<Element, usize>) {
+    match value {
+        Value::Number(number) => {
+            if let Some(number) = number.as_i64() {
+                *counts.entry((path, number)).or_default() += 1;
+            }
+        }
+        // Many nodes serialize a value before they store it.
+        Value::String(text) => {
+            if let Ok(inner) = serde_json::from_str(text) {
+                count_elements(&inner, path, counts);
+            }
+        }
+        Value::Array(items) => {
+            for item in items {
+                count_elements(item, path, counts);
+            }
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                count_elements(field, FxBuildHasher.hash_one((path, name)), counts);
+            }
+        }
+        Value::Null | Value::Bool(_) => {}
     }
 }
