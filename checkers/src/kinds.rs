@@ -339,6 +339,7 @@ impl AnomalyKind {
                 | Self::IncompatibleOrder
                 | Self::LostUpdate
                 | Self::LostWrite
+                | Self::Unseen
                 | Self::InconsistentOffsets
         )
     }

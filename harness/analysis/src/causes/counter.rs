@@ -65,11 +65,11 @@ pub(super) fn find(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
         };
         let (reason, text, faults) = if let Some(text) = stale_read(&sum, records) {
             (Reason::StaleRead, text, Vec::new())
-        } else if let Some((text, faults)) = dropped_adds(&sum, records) {
-            (Reason::NotRetried, text, faults)
         } else if has_converged(&sum, records.history) {
             let text = "Every node returned that sum, and none was restarted".to_owned();
             (Reason::ConvergedWrong, text, Vec::new())
+        } else if let Some((text, faults)) = dropped_adds(&sum, records) {
+            (Reason::NotRetried, text, faults)
         } else {
             continue;
         };
@@ -121,7 +121,7 @@ fn stale_read(sum: &WrongSum, records: &Records) -> Option<String> {
     ))
 }
 
-/// A peer whose final sum differs from that of a node. Only such a peer can have had news for it.
+/// A peer of the node with a wrong sum, which has neither failed nor restarted.
 struct Peer<'a> {
     name: &'a str,
     /// Its messages to the node before the end of the final read.
@@ -164,8 +164,7 @@ fn dropped_adds(sum: &WrongSum, records: &Records) -> Option<(String, Vec<String
         {
             return None;
         }
-        let differs = final_sum(history, index).is_some_and(|other| other != sum.returned);
-        if differs && !failed.contains(&index) {
+        if final_sum(history, index).is_some() && !failed.contains(&index) {
             peers.push(peer);
         }
     }

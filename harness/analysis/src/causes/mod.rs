@@ -27,7 +27,7 @@ mod violations;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
-use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Verdict, liveness};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Outcome, Phase, Verdict};
 use swelkie_engine::{FaultRecord, LoggedPanic, ViolationKind, ViolationLog};
 use swelkie_store::report::{Cause, Reason};
 
@@ -54,10 +54,19 @@ pub(crate) struct Records<'a> {
 }
 
 impl Records<'_> {
-    /// Returns the nodes that hung, crashed or lost a thread. What they did not send shows nothing
-    /// about their retries.
+    /// Returns the nodes that crashed, lost a thread, or were up but did not answer their final read.
+    /// What they did not send shows nothing about their retries.
     fn failed_nodes(&self) -> BTreeSet<usize> {
-        let mut nodes = BTreeSet::from_iter(liveness::unresponsive_nodes(self.history));
+        let history = self.history;
+        let mut nodes: BTreeSet<usize> = (0..history.nodes.len())
+            .filter(|&node| history.nodes[node].checked)
+            .collect();
+        for read in &history.operations {
+            if read.phase == Phase::Final && read.outcome == Outcome::Ok {
+                nodes.remove(&read.node);
+            }
+        }
+
         for violation in self.violations.iter() {
             if matches!(
                 violation.kind,

@@ -240,7 +240,7 @@ impl<'a> Counter<'a> {
     fn describe_result(&self, read: &Read) -> &'a str {
         match read.returned {
             Some(version) => &self.log.writes[version].excerpt,
-            None => "nothing",
+            None => "`key-does-not-exist`",
         }
     }
 }
@@ -268,11 +268,16 @@ fn removals<'a>(services: &'a ServiceLog, operations: &Operations) -> BTreeMap<I
     let mut removals = BTreeMap::new();
     for (location, log) in services {
         for write in &log.writes {
-            if write.is_cas || write.removed.is_empty() || !modifies_read(log, write, operations) {
+            if write.is_cas || write.removed.is_empty() {
                 continue;
             }
+            let Some(read) = modified_read(log, write, operations) else {
+                continue;
+            };
+
             for &(number, version) in &write.removed {
-                if Some(version) <= write.newest_read {
+                // A node may remove what it has read on purpose.
+                if Some(version) <= read.returned {
                     continue;
                 }
                 let origin = &log.writes[version];
@@ -290,21 +295,22 @@ fn removals<'a>(services: &'a ServiceLog, operations: &Operations) -> BTreeMap<I
     removals
 }
 
-/// Returns `true` if one transaction or send has read the key, and then made `write`.
-fn modifies_read(log: &KeyLog, write: &Write, operations: &Operations) -> bool {
-    operations.during(write).any(|operation| {
-        let mut reads = log.reads_between(&write.writer, operation.invoked, write.sent);
+/// Returns the first read of the key within the transaction or send that made `write`, if there is one.
+fn modified_read<'a>(log: &'a KeyLog, write: &Write, operations: &Operations) -> Option<&'a Read> {
+    let served = operations.during(write).filter(|operation| {
         let items = written_items(operation);
         let adds_item = items.iter().any(|(_, value)| write.added.contains(value));
-        let is_its_write = match operation.f {
+        match operation.f {
             // Even a transaction that only reads may write the database back.
             "txn" => adds_item || write.added.is_empty(),
             // A single number is an offset or one message, and not a log that was extended.
             "send" => adds_item && !write.is_number,
             _ => false,
-        };
-        is_its_write && reads.next().is_some()
-    })
+        }
+    });
+    served
+        .flat_map(|operation| log.reads_between(&write.writer, operation.invoked, write.sent))
+        .min_by_key(|read| read.returned)
 }
 
 /// Describes the removal of an item of the anomaly's key that its operations wrote or returned.

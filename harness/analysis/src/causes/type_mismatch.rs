@@ -1,6 +1,6 @@
 //! Detects values that changed their JSON type, such as `0` being read back as `"0"`.
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Value, ValueId};
 use swelkie_protocol::text::{counted, short};
 use swelkie_store::report::Reason;
@@ -29,20 +29,15 @@ pub(super) fn extract(
     }
 
     let never_added = never_added(history);
-    let returned_by = returned_values(history);
     let mut mismatches = Vec::new();
     for value in std::mem::take(missing) {
         let converted = toggle_quotes(history.values.text(value.value));
-        let mut nodes = value.nodes.iter();
         match never_added.get(&*converted) {
-            // A node that returns neither form lacks the value for another reason.
-            Some(&returned) if nodes.any(|&node| returned_by.contains(&(node, returned))) => {
-                mismatches.push(Mismatch {
-                    sent: value,
-                    returned,
-                });
-            }
-            _ => missing.push(value),
+            Some(&returned) => mismatches.push(Mismatch {
+                sent: value,
+                returned,
+            }),
+            None => missing.push(value),
         }
     }
     cause_of(&mismatches, history)
@@ -83,17 +78,6 @@ fn never_added(history: &History) -> FxHashMap<&str, ValueId> {
         .filter(|&value| !is_added[value as usize])
         .map(|value| (history.values.text(value), value))
         .collect()
-}
-
-/// Returns each node with each value that one of its reads returned.
-fn returned_values(history: &History) -> FxHashSet<(usize, ValueId)> {
-    let mut returned = FxHashSet::default();
-    for read in &history.operations {
-        if let Value::ReadDiff(diff) = &read.output {
-            returned.extend(diff.added.iter().map(|&value| (read.node, value)));
-        }
-    }
-    returned
 }
 
 /// Removes the quotes from a JSON string, or adds quotes to any other JSON text.

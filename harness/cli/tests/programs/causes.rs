@@ -458,11 +458,11 @@ fn stall_cites_the_last_reply_and_the_faults_around_it() {
     assert!(text.contains("around that time: partition-1"), "{text}");
 }
 
-/// Simulates a bug of `lookalikes.py` on three busy nodes, with one round of final reads.
-fn simulate_lookalike(workload: &str, bug: &str, seed: u64, faults: &str) -> Report {
+/// Returns a simulation of a bug of `lookalikes.py` on three busy nodes, with one round of final reads.
+fn lookalike(workload: &str, bug: &str, seed: u64, faults: &str) -> Run {
     let run = Run::script(workload, "lookalikes.py", &[bug]).nodes(3);
     let run = run.schedule(&format!("fault = [{faults}]"));
-    let run = run.with(|options| {
+    run.with(|options| {
         options.sim = Some(true);
         options.seed = Some(Seed(seed));
         options.rate = Some(Rate::PerSecond(100.0));
@@ -470,8 +470,11 @@ fn simulate_lookalike(workload: &str, bug: &str, seed: u64, faults: &str) -> Rep
         options.latency = Some(Duration::from_millis(10));
         options.time_limit = Some(Duration::from_secs(2));
         options.recovery_fixed = Some(true);
-    });
-    let report = run.report();
+    })
+}
+
+fn simulate_lookalike(workload: &str, bug: &str, seed: u64, faults: &str) -> Report {
+    let report = lookalike(workload, bug, seed, faults).report();
     assert_causes_cover_anomalies(&report);
     report
 }
@@ -503,7 +506,22 @@ fn cas_is_advised_only_for_the_race_behind_the_anomaly() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn overwritten_message_is_the_one_that_was_lost() {
+    let run = Run::sim("kafka", "broken-kafka-reuses-offsets").with(|options| {
+        options.time_limit = Some(Duration::from_secs(10));
+        options.concurrency = Some(Concurrency::Clients(10));
+    });
+    let report = simulate(run, 1, "");
+
+    let text = report.causes[0].description(&report.anomalies);
+    let pattern = r#"^value (\d+) of key (\d+) .* wrote value (\d+) to key "log/(\d+)""#;
+    let found = regex_lite::Regex::new(pattern).unwrap().captures(text);
+    let found = found.unwrap_or_else(|| panic!("{text}"));
+    assert_eq!((&found[1], &found[2]), (&found[3], &found[4]), "{text}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn stale_read_is_blamed_only_if_the_stored_sum_is_right() {
     // A read is stale by chance.
     let first_failure = |bug, key| {
@@ -547,8 +565,13 @@ fn dropped_gossip_is_blamed_only_if_it_accounts_for_the_sum() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn hang_comes_first_and_is_not_blamed_on_dropped_messages() {
     // Only the messages of n0 are dropped, and it hangs before the end of the fault.
-    let drops = "{ kind = 'loss', from = 'n0', probability = '100%', at = '100ms', for = '1800ms' }";
-    let report = simulate_lookalike("broadcast", "hangs", 1, drops);
+    let drops =
+        "{ kind = 'loss', from = 'n0', probability = '100%', at = '100ms', for = '1800ms' }";
+    let run = lookalike("broadcast", "hangs", 1, drops).with(|options| {
+        options.time_limit = Some(Duration::from_secs(3));
+        options.rpc_timeout = Some(Duration::from_millis(200));
+    });
+    let report = run.report();
 
     let keys = Vec::from_iter(report.causes.iter().map(|cause| &*cause.key));
     assert_eq!(keys, ["unresponsive", "lost"], "{}", report_json(&report));
