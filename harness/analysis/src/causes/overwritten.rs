@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
-use swelkie_checkers::{Anomaly, AnomalyKind, History, Nanos, Operation, Value};
+use swelkie_checkers::{Anomaly, AnomalyKind, Class, History, Nanos, Operation, Value};
 use swelkie_protocol::text::{counted, short};
 use swelkie_protocol::units::timestamp;
 use swelkie_store::report::{Cause, Reason};
@@ -196,6 +196,7 @@ impl<'a> Counter<'a> {
     /// Describes two increments with the same result, if a send of `anomaly` got its offset from one.
     fn explain_offset(&self, anomaly: &Anomaly, history: &History) -> Option<String> {
         let log = self.log;
+        let until = shown_at(anomaly, history);
         let sends: Vec<&Operation> = subjects(anomaly, history)
             .filter(|operation| acknowledged_offset(operation).is_some())
             .collect();
@@ -205,10 +206,10 @@ impl<'a> Counter<'a> {
                 history.nodes[send.node].name == write.writer
                     && write.sent <= send.end_time()
                     && incremented_read(log, write, send).is_some()
-                    && self.twin(increment, anomaly).is_some()
+                    && self.twin(increment, until).is_some()
             })
         })?;
-        let twin = self.twin(own, anomaly)?;
+        let twin = self.twin(own, until)?;
 
         let first = &log.writes[own.version.min(twin.version)];
         let second = &log.writes[own.version.max(twin.version)];
@@ -225,15 +226,15 @@ impl<'a> Counter<'a> {
         ))
     }
 
-    /// Returns another increment with the same result that precedes `anomaly`.
-    fn twin(&self, increment: &Increment, anomaly: &Anomaly) -> Option<&Increment<'a>> {
+    /// Returns another increment with the same result, no later than `until`.
+    fn twin(&self, increment: &Increment, until: Nanos) -> Option<&Increment<'a>> {
         let write = &self.log.writes[increment.version];
         self.increments.iter().find(|other| {
             let other_write = &self.log.writes[other.version];
             // A write that was sent or delivered twice follows the same read.
             let is_repetition =
                 other_write.writer == write.writer && std::ptr::eq(other.read, increment.read);
-            other_write.sum == write.sum && !is_repetition && precedes(other_write, anomaly)
+            other_write.sum == write.sum && !is_repetition && other_write.time <= until
         })
     }
 
@@ -331,7 +332,7 @@ fn explain_removal(
     items.iter().find_map(|item| {
         let removal = removals.get(item)?;
         let Removal { origin, write, .. } = removal;
-        (item.0 == key && precedes(write, anomaly)).then(|| {
+        (item.0 == key && write.time <= shown_at(anomaly, history)).then(|| {
             format!(
                 "In {}, {} wrote value {} to key {} at {}. {} had read that key without it, and \
                  removed it with a write at {}",
@@ -358,8 +359,15 @@ fn subjects<'a>(anomaly: &Anomaly, history: &'a History) -> impl Iterator<Item =
     indices.map(|&index| &history.operations[index])
 }
 
-fn precedes(write: &Write, anomaly: &Anomaly) -> bool {
-    anomaly.time.is_some_and(|time| write.time <= time)
+/// Returns the time by which `anomaly` had shown.
+fn shown_at(anomaly: &Anomaly, history: &History) -> Nanos {
+    // An anomaly of the final state need not cite the final reads.
+    if anomaly.class == Class::Convergence {
+        return Nanos::MAX;
+    }
+    let operations = anomaly.operations.iter();
+    let ends = operations.map(|&index| history.operations[index].end_time());
+    ends.max().unwrap_or(0)
 }
 
 /// Returns the micro-operations of a transaction, a send or a poll, such as `["append", 9, 4]`.

@@ -217,3 +217,50 @@ fn describe(nodes: &[BlockedNode], example: &BlockedNode) -> String {
         timestamp(request.sent),
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the `msg_id` that n0 is left waiting for. An event is a request `>1`, the reply to it
+    /// `<1`, or `serve` for a reply to a client.
+    fn awaited(events: &str) -> Option<Nanos> {
+        let mut tracker = WaitTracker::default();
+        for event in events.split(' ') {
+            let Ok(msg_id) = event[1..].parse::<u32>() else {
+                tracker.on_reply_to_client("n0");
+                continue;
+            };
+            let message = RpcMessage {
+                request: RequestId {
+                    sender: "n0".to_owned(),
+                    msg_id: msg_id.into(),
+                },
+                server: "n1".to_owned(),
+                is_reply: event.starts_with('<'),
+                kind: "gossip".to_owned(),
+                key: None,
+                value: None,
+                is_not_found: false,
+            };
+            if message.is_reply {
+                tracker.on_reply_delivered(&message.request);
+            } else {
+                tracker.on_request_sent(msg_id.into(), &message);
+            }
+        }
+        tracker.finish().get("n0").map(|request| request.sent)
+    }
+
+    #[test]
+    fn node_that_has_done_without_a_reply_does_not_wait_for_one() {
+        assert_eq!(awaited(">1 <1 serve >2 serve <2 >3"), Some(3));
+        assert_eq!(awaited(">1 <1 serve >2 serve >3"), None);
+    }
+
+    #[test]
+    fn answered_retry_ends_the_wait() {
+        assert_eq!(awaited(">1 >2"), Some(1));
+        assert_eq!(awaited(">1 >2 <2"), None);
+    }
+}
