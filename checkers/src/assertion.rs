@@ -4,7 +4,8 @@
 //! An assertion is checked twice. Before the run, [`Assertion::verify`] uses the [`MetricCatalog`]
 //! to reject unknown metrics and mismatched units. After the run, [`Assertion::evaluate`] compares
 //! the measured value. A known metric can have no value in a run, such as the latency of reads that
-//! never succeeded. The assertion is then undecided: it was shown neither to hold nor to fail.
+//! never succeeded. The assertion is then undecided: it was shown neither to hold nor to fail. So is
+//! a limit on stable latency that is met only as far as rare reads can tell.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,6 +16,8 @@ use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_p
 use crate::catalog::{MEDIAN, MetricCatalog, MetricKind, nearest};
 use crate::kinds::AnomalyKind;
 use crate::metrics::{Metric, Metrics};
+use crate::set_full::Resolution;
+use crate::transactions;
 use crate::verdict::{Anomaly, Validity};
 
 /// A comparison operator.
@@ -122,6 +125,21 @@ impl Limit {
         };
         let (Operand::Plain(bound) | Operand::Percent(bound) | Operand::Time(bound)) = self.operand;
         self.comparison.holds(measured, bound)
+    }
+
+    /// Returns the resolution of the metric `name` if the metric meets this limit, but was measured
+    /// too coarsely for that to mean anything.
+    ///
+    /// Rare reads only ever lower a stable latency, so they can still prove that it is too high.
+    #[must_use]
+    pub fn insufficient_resolution(self, name: &str, metrics: &Metrics) -> Option<Resolution> {
+        let Operand::Time(bound) = self.operand else {
+            return None;
+        };
+        if self.is_lower_bound() || !self.holds_for(metrics.get(name)?) {
+            return None;
+        }
+        Resolution::of(name, metrics).filter(|resolution| !resolution.resolves(bound as u64))
     }
 }
 
@@ -328,8 +346,8 @@ impl Assertion {
     ///
     /// # Errors
     /// Returns an `assertion` anomaly with the validity that it implies: [`Validity::Invalid`] if
-    /// the condition is false, and [`Validity::Unknown`] if the run has no value for the metric or
-    /// the unit does not fit.
+    /// the condition is false, and [`Validity::Unknown`] if the run has no value for the metric, the
+    /// value is too coarse, or the unit does not fit.
     #[expect(clippy::result_large_err, reason = "evaluated once per run")]
     pub fn evaluate(&self, metrics: &Metrics) -> Result<(), (Validity, Anomaly)> {
         let Some(metric) = metrics.get(&self.name) else {
@@ -337,6 +355,9 @@ impl Assertion {
         };
         if let Err(mismatch) = self.check_unit(metric.into()) {
             return Err(self.undecided(mismatch));
+        }
+        if let Some(resolution) = self.limit.insufficient_resolution(&self.name, metrics) {
+            return Err(self.undecided(format!("only reads show this latency, and {resolution}")));
         }
         if self.limit.holds_for(metric) {
             return Ok(());
@@ -371,6 +392,10 @@ impl Assertion {
     }
 
     fn describe_unmeasured(&self, metrics: &Metrics) -> String {
+        if self.name == transactions::REPLICATED {
+            return "replication was not observed, not even during the recovery".to_owned();
+        }
+
         let problem = format!("this run has no value for {}", short(&self.name));
         match nearest(&self.name, metrics.0.keys().map(String::as_str)) {
             Some(suggestion) => format!("{problem} (did you mean `{}`?)", short(suggestion)),
@@ -396,6 +421,7 @@ mod tests {
             "broadcast.stable-latency.p99",
             Metric::Duration(600_000_000),
         );
+        metrics.set("broadcast.read-gap", Metric::Duration(20_000_000));
         metrics.set("availability", Metric::Number(0.99));
         metrics.count("broadcast.lost-count", 0);
         metrics
@@ -570,6 +596,25 @@ mod tests {
             "{}",
             anomaly.text
         );
+    }
+
+    #[test]
+    fn rare_reads_can_break_a_limit_on_latency_but_not_meet_it() {
+        let validity = |limit: &str, gap: Option<u64>| {
+            let mut metrics = Metrics::default();
+            metrics.set("g-set.stable-latency.max", Metric::Duration(100));
+            if let Some(gap) = gap {
+                metrics.set("g-set.read-gap", Metric::Duration(gap));
+            }
+            let assertion: Assertion = format!("g-set.stable-latency.max {limit}").parse().unwrap();
+            let failure = assertion.evaluate(&metrics).err();
+            failure.map_or(Validity::Valid, |(validity, _)| validity)
+        };
+        assert_eq!(validity("< 500ns", Some(500)), Validity::Valid);
+        assert_eq!(validity("< 500ns", Some(501)), Validity::Unknown);
+        assert_eq!(validity("< 500ns", None), Validity::Unknown);
+        assert_eq!(validity("< 50ns", Some(501)), Validity::Invalid);
+        assert_eq!(validity("> 50ns", Some(501)), Validity::Valid);
     }
 
     #[test]

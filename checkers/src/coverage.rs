@@ -6,9 +6,8 @@
 //! | kind | condition | result |
 //! |---|---|---|
 //! | `no-operations` | nothing was written, or nothing was read | unknown |
-//! | `never-succeeded` | a kind of operation never got a meaningful answer | unknown |
+//! | `never-succeeded` | a kind of request never got a meaningful answer | unknown |
 //! | | and every reply to it was malformed or `not-supported` | invalid |
-//! | | but it is [auxiliary](Role::Auxiliary) | a warning |
 
 use std::collections::BTreeMap;
 
@@ -18,10 +17,6 @@ use crate::history::{History, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::liveness::describe_error;
 use crate::verdict::{Anomaly, Validity, Verdict};
-
-/// The kind of [warning](crate::Warning) for an auxiliary operation that never got a meaningful
-/// answer.
-pub const NEVER_SUCCEEDED: &str = "never-succeeded";
 
 /// The number of failed operations cited as evidence.
 const EXAMPLES: usize = 3;
@@ -38,7 +33,7 @@ pub enum Role {
     /// Failed with an error that describes the state, such as a failed precondition.
     /// Counts as a successful read.
     NegativeRead,
-    /// A request that clients can do without.
+    /// Sends a request, but neither observes nor changes the state that is checked.
     Auxiliary,
     /// Runs in the client and sends no request.
     Local,
@@ -68,10 +63,37 @@ pub enum Source {
     Schedule,
 }
 
-/// The completed operations of one kind.
+/// The names of the requests that an operation has sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Requests {
+    /// The request that determines the outcome of the operation.
+    pub main: &'static str,
+    /// The request that followed the success of the main one, if there was one. The operation is
+    /// `ok` either way, and has a [cause](Operation::cause) if this request failed.
+    pub follow_up: Option<&'static str>,
+}
+
+impl Requests {
+    /// Returns the requests of an operation that sends only the one that it is named after.
+    #[must_use]
+    pub fn single(operation: &Operation) -> Requests {
+        Requests {
+            main: operation.f,
+            follow_up: None,
+        }
+    }
+
+    /// Returns each request of `operation`, and whether it got a meaningful answer.
+    fn answers(self, operation: &Operation, role: Role) -> Vec<(&'static str, bool)> {
+        let mut answers = vec![(self.main, is_answered(operation, role))];
+        answers.extend(self.follow_up.map(|name| (name, operation.cause.is_none())));
+        answers
+    }
+}
+
+/// The completed requests of one kind.
 #[derive(Default)]
 struct Attempts {
-    auxiliary: bool,
     answered: bool,
     /// Indices of the operations without a meaningful answer.
     failed: Vec<usize>,
@@ -105,36 +127,48 @@ impl Exercised {
 /// The completed requests of a run, without those of the progress phase.
 #[derive(Default)]
 struct Tally {
-    by_function: BTreeMap<&'static str, Attempts>,
+    by_request: BTreeMap<&'static str, Attempts>,
     exercised: Exercised,
+    /// The number of operations without a meaningful answer.
+    failed_count: usize,
     /// `true` if a request of the main phase completed.
     has_main_phase: bool,
 }
 
 impl Tally {
-    fn new(history: &History, role_of: impl Fn(&Operation) -> Role) -> Tally {
+    fn new(
+        history: &History,
+        role_of: impl Fn(&Operation) -> Role,
+        requests_of: impl Fn(&Operation) -> Requests,
+    ) -> Tally {
         let mut tally = Tally::default();
         for (index, operation) in history.operations.iter().enumerate() {
             let role = role_of(operation);
             let is_completed_request = role != Role::Local && operation.outcome != Outcome::Pending;
             if is_completed_request && operation.phase != Phase::Progress {
-                tally.add(index, operation, role);
+                tally.add(index, operation, role, requests_of(operation));
             }
         }
         tally
     }
 
     /// Counts `operation`, which is at `index` in the history.
-    fn add(&mut self, index: usize, operation: &Operation, role: Role) {
+    fn add(&mut self, index: usize, operation: &Operation, role: Role, requests: Requests) {
         self.has_main_phase |= operation.phase == Phase::Main;
 
-        let attempts = self.by_function.entry(operation.f).or_default();
-        attempts.auxiliary = role == Role::Auxiliary;
         if is_answered(operation, role) {
-            attempts.answered = true;
             self.exercised.add(role);
         } else {
-            attempts.failed.push(index);
+            self.failed_count += 1;
+        }
+
+        for (name, is_answered) in requests.answers(operation, role) {
+            let attempts = self.by_request.entry(name).or_default();
+            if is_answered {
+                attempts.answered = true;
+            } else {
+                attempts.failed.push(index);
+            }
         }
     }
 
@@ -146,13 +180,6 @@ impl Tally {
         } else {
             Some("no operation completed")
         }
-    }
-
-    fn failed_count(&self) -> usize {
-        self.by_function
-            .values()
-            .map(|attempts| attempts.failed.len())
-            .sum()
     }
 }
 
@@ -170,24 +197,21 @@ pub fn check(
     probes: &[Operation],
     source: Source,
     role_of: impl Fn(&Operation) -> Role,
+    requests_of: impl Fn(&Operation) -> Requests,
 ) -> Verdict {
-    let mut tally = Tally::new(history, &role_of);
+    let mut tally = Tally::new(history, &role_of, &requests_of);
     for probe in probes {
-        if let Some(attempts) = tally.by_function.get_mut(probe.f) {
-            attempts.answered |= is_answered(probe, role_of(probe));
+        for (name, is_answered) in requests_of(probe).answers(probe, role_of(probe)) {
+            if let Some(attempts) = tally.by_request.get_mut(name) {
+                attempts.answered |= is_answered;
+            }
         }
     }
 
     let mut verdict = Verdict::valid();
-    for attempts in tally
-        .by_function
-        .values()
-        .filter(|attempts| !attempts.answered)
-    {
-        let (validity, anomaly) = never_succeeded(history, &attempts.failed);
-        if attempts.auxiliary {
-            verdict.warn(NEVER_SUCCEEDED, anomaly.text);
-        } else {
+    for (name, attempts) in &tally.by_request {
+        if !attempts.answered {
+            let (validity, anomaly) = never_succeeded(history, name, &attempts.failed);
             verdict.add_anomaly(validity, anomaly);
         }
     }
@@ -198,7 +222,7 @@ pub fn check(
     {
         verdict.add_anomaly(
             Validity::Unknown,
-            tested_nothing(problem, tally.failed_count(), source),
+            tested_nothing(problem, tally.failed_count, source),
         );
     }
     verdict
@@ -262,9 +286,9 @@ pub fn check_any_succeeded(history: &History) -> Verdict {
     verdict
 }
 
-/// Describes a kind of operation whose attempts all `failed`. The result is invalid if the replies
-/// show that the operation is not implemented, and unknown otherwise.
-fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
+/// Describes the request `name`, whose attempts all `failed`. The result is invalid if the replies
+/// show that the request is not implemented, and unknown otherwise.
+fn never_succeeded(history: &History, name: &str, failed: &[usize]) -> (Validity, Anomaly) {
     let operations = &history.operations;
     let replied: Vec<usize> = failed
         .iter()
@@ -287,7 +311,7 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
 
     // An error reply is more informative than a timeout.
     let examples = if replied.is_empty() { failed } else { &replied };
-    let anomaly = describe_attempts(history, failed.len(), detail, examples);
+    let anomaly = describe_attempts(history, name, failed.len(), detail, examples);
     if all_unimplemented {
         (Validity::Invalid, anomaly)
     } else {
@@ -296,11 +320,16 @@ fn never_succeeded(history: &History, failed: &[usize]) -> (Validity, Anomaly) {
 }
 
 /// Returns the anomaly for `count` failed attempts, of which `examples` has at least one index.
-fn describe_attempts(history: &History, count: usize, detail: &str, examples: &[usize]) -> Anomaly {
+fn describe_attempts(
+    history: &History,
+    name: &str,
+    count: usize,
+    detail: &str,
+    examples: &[usize],
+) -> Anomaly {
     let example = &history.operations[examples[0]];
     let text = format!(
-        "{} was tried {} and never succeeded{detail}; the attempt on {}{} ended with {}",
-        example.f,
+        "{name} was tried {} and never succeeded{detail}; the attempt on {}{} ended with {}",
         if count == 1 {
             "once".to_owned()
         } else {
@@ -363,6 +392,7 @@ mod tests {
                 "cas" => Role::NegativeRead,
                 _ => Role::Auxiliary,
             },
+            Requests::single,
         )
     }
 
@@ -404,9 +434,9 @@ mod tests {
     }
 
     #[test]
-    fn auxiliary_operations_only_warn() {
+    fn auxiliary_operations_must_succeed_too() {
         let verdict = verdict(&[("assign", "not-supported"), ("put", "ok"), ("get", "ok")]);
-        assert_eq!(verdict.validity, Validity::Valid);
-        assert_eq!(verdict.warnings[0].kind, NEVER_SUCCEEDED);
+        assert_eq!(verdict.validity, Validity::Invalid);
+        assert_eq!(verdict.anomalies[0].kind, AnomalyKind::NeverSucceeded);
     }
 }

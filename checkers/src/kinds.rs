@@ -146,7 +146,7 @@ named_kinds! {
         Undecided = "undecided",
         /// the run wrote nothing or read nothing.
         NoOperations = "no-operations",
-        /// a kind of operation never got a meaningful answer.
+        /// a kind of request never got a meaningful answer.
         NeverSucceeded = "never-succeeded",
         /// a node stopped answering.
         Unresponsive = "unresponsive",

@@ -239,7 +239,7 @@ pub struct StaleRead {
 /// A caveat that does not affect validity. Displayed and serialized as `kind: text`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
-    /// A stable identifier, such as `never-succeeded`.
+    /// A stable identifier, such as `no-replication`.
     pub kind: &'static str,
     /// A human-readable explanation.
     pub text: String,

@@ -330,7 +330,7 @@ impl Workload for LinKv {
                 let expected = self.probed_value.as_deref().unwrap_or("0");
                 invocation(CAS, spare_key, format_args!("[{expected},{value}]"))
             }
-            ProbeKind::Read => read(spare_key),
+            ProbeKind::Read | ProbeKind::Auxiliary => read(spare_key),
         }
     }
 

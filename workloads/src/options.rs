@@ -37,6 +37,8 @@ pub struct TransactionOptions {
     pub max_length: usize,
     /// The consistency models to check.
     pub models: Vec<Model>,
+    /// `true` if the final reads continue until one node has returned a write of another.
+    pub awaits_replication: bool,
 }
 
 impl Default for TransactionOptions {
@@ -44,6 +46,7 @@ impl Default for TransactionOptions {
         TransactionOptions {
             max_length: 4,
             models: vec![Model::STRICT_SERIALIZABLE],
+            awaits_replication: false,
         }
     }
 }

@@ -33,13 +33,18 @@ pub enum ProbeKind {
     CompareAndSet,
     /// Any read.
     Read,
+    /// Any request that is [auxiliary](Role::Auxiliary).
+    Auxiliary,
 }
 
 impl ProbeKind {
     /// Returns `true` if the access may change the state.
     #[must_use]
     pub fn writes(self) -> bool {
-        !matches!(self, ProbeKind::ReadKey(_) | ProbeKind::Read)
+        matches!(
+            self,
+            ProbeKind::WriteKey(_) | ProbeKind::Write | ProbeKind::CompareAndSet
+        )
     }
 }
 
@@ -81,7 +86,10 @@ impl Probe {
     pub fn key(&self) -> Option<u64> {
         match self.kind {
             ProbeKind::ReadKey(key) | ProbeKind::WriteKey(key) => Some(key),
-            ProbeKind::Write | ProbeKind::CompareAndSet | ProbeKind::Read => None,
+            ProbeKind::Write
+            | ProbeKind::CompareAndSet
+            | ProbeKind::Read
+            | ProbeKind::Auxiliary => None,
         }
     }
 
@@ -96,6 +104,7 @@ impl Probe {
             ProbeKind::WriteKey(_) | ProbeKind::Write => role.writes(),
             ProbeKind::CompareAndSet => true,
             ProbeKind::ReadKey(_) | ProbeKind::Read => role.reads(),
+            ProbeKind::Auxiliary => role == Role::Auxiliary,
         }
     }
 }
@@ -125,10 +134,10 @@ pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
     // There may be thousands of keys, and their reads all have the same answer.
     let mut reads_worked = None;
     probes.retain(|probe| {
-        if probe.kind.writes() {
-            has_worked(probe, workload, history)
-        } else {
+        if matches!(probe.kind, ProbeKind::ReadKey(_)) {
             *reads_worked.get_or_insert_with(|| has_worked(probe, workload, history))
+        } else {
+            has_worked(probe, workload, history)
         }
     });
     probes

@@ -40,6 +40,9 @@ const LONG_LIVED_ONE_IN: u32 = 16;
 /// The number of writes after which a long-lived key is retired.
 const LONG_LIVED_MAX_WRITES: u64 = 1_000;
 
+/// The number of keys that every node is asked for while the final reads wait for replication.
+const WATCHED_KEYS: u64 = 32;
+
 const TXN: &str = "txn";
 
 /// The pool that a key comes from. Each pool numbers its keys from 0.
@@ -54,6 +57,8 @@ pub(crate) struct Transactions {
     data: DataType,
     reply_format: ReplyFormat,
     models: Vec<Model>,
+    /// `true` if the final reads continue until one node has returned a write of another.
+    awaits_replication: bool,
     /// The maximum number of steps per transaction.
     max_length: usize,
     short_lived: KeyPool,
@@ -106,6 +111,7 @@ impl Transactions {
                 description,
             },
             models: options.transactions.models.clone(),
+            awaits_replication: options.transactions.awaits_replication,
             max_length: options.transactions.max_length.max(1),
             short_lived: KeyPool::new(short_lived),
             long_lived: (long_lived.count > 0).then(|| KeyPool::new(long_lived)),
@@ -253,6 +259,14 @@ impl Workload for Transactions {
     fn repeat_final_reads(&mut self) {
         self.rereads = self.unread.iter().map(|&(key, _)| key).collect();
         self.rereads.dedup();
+
+        // One node may win every conflict, so all nodes must read the same keys. The oldest keys
+        // have had the most time to spread.
+        if self.rereads.is_empty() && self.awaits_replication {
+            self.rereads = (0..WATCHED_KEYS)
+                .map_while(|index| self.nth_key(index))
+                .collect();
+        }
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
@@ -301,7 +315,7 @@ impl Workload for Transactions {
         let new_key = self.unused_key();
         let step = match kind {
             ProbeKind::ReadKey(key) => read_step(key),
-            ProbeKind::Read => read_step(new_key),
+            ProbeKind::Read | ProbeKind::Auxiliary => read_step(new_key),
             ProbeKind::WriteKey(_) | ProbeKind::Write | ProbeKind::CompareAndSet => {
                 self.probe_writes += 1;
                 self.write_step(new_key, self.probe_writes)
@@ -377,8 +391,9 @@ impl Workload for Transactions {
             .all(|read| read.outcome == Outcome::Ok)
     }
 
-    fn has_caught_up(&self, _history: &History) -> bool {
+    fn has_caught_up(&self, history: &History) -> bool {
         self.unread.is_empty()
+            && (!self.awaits_replication || transactions::is_replicated(history, self.data))
     }
 
     fn schema(&self) -> Schema {

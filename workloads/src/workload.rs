@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use swelkie_checkers::catalog::MetricCatalog;
-use swelkie_checkers::coverage::Role;
+use swelkie_checkers::coverage::{Requests, Role};
 use swelkie_checkers::logs::LaggingNode;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict};
 use swelkie_protocol::{Body, Rng};
@@ -196,6 +196,11 @@ pub trait Workload: Send {
 
     /// Classifies a completed operation for [`coverage`](swelkie_checkers::coverage).
     fn role(&self, operation: &Operation) -> Role;
+
+    /// Names the requests that a completed operation has sent. Each kind must succeed at least once.
+    fn requests(&self, operation: &Operation) -> Requests {
+        Requests::single(operation)
+    }
 
     /// Returns `true` if the operation has no side effects. It then completes `fail`, never `info`.
     fn is_read_only(&self, invocation: &Invocation) -> bool;

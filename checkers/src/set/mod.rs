@@ -91,6 +91,7 @@ pub fn check_with_audiences(history: &History, rules: &Rules, audiences: &Audien
 
     let pooled = set_full::analyze(history, rules, &reads, audiences);
     pooled.write_metrics(rules.prefix, &mut verdict);
+    set_full::measure_read_gap(history, rules, &mut verdict.metrics);
     visibility::measure(history, rules, &ledger, &reads, &mut verdict.metrics);
     verdict
 }

@@ -37,6 +37,11 @@
 //! A value that one node never receives can be stable, with a latency that lasts until that node's
 //! last read. So if the last read of a checked node omits a known value, there are also
 //! `arrived-latency.*` and `arrived-latency.<class>.*`: the stable latencies of the other values.
+//!
+//! A latency is only as exact as reads are frequent, and is 0 without any. `read-gap` is the median
+//! time between the successful reads of the main phase. See [`Resolution`].
+
+mod resolution;
 
 use std::collections::BTreeMap;
 
@@ -47,6 +52,9 @@ use crate::metrics::{Metric, ORDER_STATISTICS};
 use crate::set::{ARRIVED_LATENCY, Audiences, Read, Reads, Rules};
 use crate::value_table::ValueId;
 use crate::verdict::{StaleRead, Validity, Verdict};
+
+pub use resolution::Resolution;
+pub(crate) use resolution::measure_read_gap;
 
 const MILLISECOND: Nanos = 1_000_000;
 
@@ -466,6 +474,7 @@ fn write_quantiles(verdict: &mut Verdict, name: &str, mut sample: Vec<Latency>) 
 pub(crate) fn register_metrics(catalog: &mut MetricCatalog, prefix: &str) {
     catalog.add_all(MetricKind::Count, prefix, &COUNTS);
     catalog.add(MetricKind::Count, format!("{prefix}.maelstrom.valid"));
+    catalog.add(MetricKind::Duration, resolution::metric_name(prefix));
     for name in ["stable-latency", "lost-latency", ARRIVED_LATENCY] {
         add_quantiles(catalog, &format!("{prefix}.{name}"));
     }

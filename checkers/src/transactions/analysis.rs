@@ -90,9 +90,7 @@ impl Analysis<'_> {
             let transaction = log.transaction(id);
             for read in log.reads_of(id) {
                 let key = log.steps[read].key;
-                let values = log.values(read).iter();
-                let mut writers = values
-                    .filter_map(|&value| self.versions[self.versions.find(key, value)?].writer);
+                let mut writers = self.versions.writers(log, read);
                 if writers.any(|writer| group_of(writer) != group) {
                     return 0;
                 }

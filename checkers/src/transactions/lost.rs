@@ -13,6 +13,7 @@
 //!
 //! The loss is a violation if a requested model requires some read to contain the append. Under
 //! serializability, for example, every later read may be stale. The first case is then a warning.
+//! So is an append that the only final read of its key lacks, if most keys have a final read.
 //!
 //! If an unread append must be visible, and another append of the same transaction was still there
 //! afterward, the transaction was applied in part. An earlier read proves less: the whole
@@ -55,14 +56,21 @@ pub(super) fn find(history: &History, analysis: &Analysis, models: &[Model]) -> 
     }
 
     let reads = Reads::new(history, log, &analysis.versions);
-    let missing = missing_appends(history, log, &analysis.versions, &reads);
     let is_violated = models.iter().any(|&model| analysis.rules_out(model));
+
+    // A single final read proves no loss, but it is all that many histories have.
+    let min_misses = if !is_violated && reads.has_final_sweep(log) {
+        1
+    } else {
+        MIN_FINAL_READS
+    };
+    let missing = missing_appends(history, log, &analysis.versions, &reads, min_misses);
     let witnesses = is_violated.then(|| Witnesses::new(analysis, models, &reads, &missing));
 
     let mut allowed = Vec::new();
     for append in &missing {
         let Some(witness) = witnesses.as_ref().and_then(|all| all.find(append)) else {
-            if append.is_gone() {
+            if append.final_misses >= min_misses {
                 allowed.push(append);
             }
             continue;
@@ -82,9 +90,14 @@ pub(super) fn find(history: &History, analysis: &Analysis, models: &[Model]) -> 
             .add(kind, || describe(log, append, witness, applied));
     }
 
-    losses.warning = allowed.first().map(|example| {
+    let strongest = allowed.iter().find(|append| append.is_gone());
+    losses.warning = strongest.or(allowed.first()).map(|example| {
+        let times = match example.final_misses {
+            1 => "only once, so that read may just be stale".to_owned(),
+            count => format!("{count} times"),
+        };
         format!(
-            "no final read returned {}, such as {}'s {}, whose key was read {} times; the \
+            "no final read returned {}, such as {}'s {}, whose key was read {times}; the \
              requested models allow that",
             counted(
                 allowed.len() as u64,
@@ -93,7 +106,6 @@ pub(super) fn find(history: &History, analysis: &Analysis, models: &[Model]) -> 
             ),
             log.name(example.writer),
             describe_append(log, example.step),
-            example.final_misses,
         )
     });
     losses
@@ -242,6 +254,17 @@ impl Reads {
         reads
     }
 
+    /// Returns `true` if most of the keys that were written have a final read. Otherwise, the
+    /// history may have been cut off, and ordinary reads just happen to follow its last write.
+    fn has_final_sweep(&self, log: &TransactionLog) -> bool {
+        let writes = log.steps.iter().filter(|step| step.is_write);
+        let keys: Vec<ValueId> = writes.map(|step| step.key).unique().collect();
+        let read = keys
+            .iter()
+            .filter(|key| self.final_counts.contains_key(key));
+        2 * read.count() > keys.len()
+    }
+
     /// Returns the step of the read of `key` that began last.
     fn last(&self, key: ValueId) -> Option<usize> {
         self.by_key.get(&key)?.last().copied()
@@ -304,12 +327,13 @@ fn begins_after(log: &TransactionLog, step: usize, earlier: TransactionId) -> bo
 }
 
 /// Returns the committed appends that no other transaction read although a later one read the key,
-/// and those that are [gone](MissingAppend::is_gone).
+/// and those that all final reads lack, if their key has at least `min_misses` of them.
 fn missing_appends(
     history: &History,
     log: &TransactionLog,
     versions: &Versions,
     reads: &Reads,
+    min_misses: usize,
 ) -> Vec<MissingAppend> {
     let mut missing = Vec::new();
     for (writer, transaction) in (0..).zip(&log.transactions) {
@@ -336,7 +360,7 @@ fn missing_appends(
                 final_misses,
             };
             let is_unread = !reads.is_read[version.get()] && begins_after(log, last_read, writer);
-            if is_unread || append.is_gone() {
+            if is_unread || final_misses >= min_misses {
                 missing.push(append);
             }
         }

@@ -28,6 +28,7 @@ mod lists;
 mod log;
 mod lost;
 mod models;
+mod own_writes;
 mod parse;
 mod polygraph;
 mod proof;
@@ -54,9 +55,15 @@ use log::{TransactionId, TransactionLog};
 use models::{Method, is_forbidden};
 use parse::Malformed;
 use report::Reporter;
+use versions::Versions;
 
 pub use log::DataType;
 pub use models::{Model, UnknownModel};
+
+/// The metric that is 1 if a transaction read a value that was written on another node.
+///
+/// It is never 0. Weak models set no deadline for replication, so a history cannot refute it.
+pub const REPLICATED: &str = "txn.replicated";
 
 /// The number of reads that must miss earlier writes to suggest that the nodes do not store or
 /// replicate them. A few may simply have come too early.
@@ -75,6 +82,7 @@ const MIN_MISSES: usize = 5;
 /// Sets these metrics:
 /// - `txn.committed`: the number of `ok` transactions.
 /// - `txn.complete`: 1 if every model was decided, otherwise 0.
+/// - [`REPLICATED`], if [`is_replicated`] holds.
 /// - `txn.anomalies.<kind>`: the number of anomalies. For cycles it is a lower bound.
 #[must_use]
 pub fn check(history: &History, data: DataType, models: &[Model]) -> Verdict {
@@ -98,11 +106,15 @@ fn check_with_budget(
     let is_complete = is_complete(verdict.validity, &open_models);
     verdict.metrics.count("txn.committed", committed.len());
     verdict.metrics.count("txn.complete", is_complete.into());
+    if has_remote_read(history, &log, &analysis.versions) {
+        verdict.metrics.count(REPLICATED, 1);
+    }
 
     if verdict.validity != Validity::Invalid {
         warn_if_incomplete(&open_models.incomplete, &mut verdict);
         check_read_dependencies(&analysis, &committed, &mut verdict);
         warn_if_unreplicated(history, &analysis, &committed, &mut verdict);
+        own_writes::warn_if_missed(history, &analysis, &committed, &mut verdict);
     }
     if !committed.is_empty() {
         verdict.remark = summary(&analysis, models, &open_models, verdict.validity);
@@ -110,6 +122,26 @@ fn check_with_budget(
 
     liveness::check(history, &mut verdict);
     verdict
+}
+
+/// Returns `true` if a committed transaction read a value that was written on another node.
+#[must_use]
+pub fn is_replicated(history: &History, data: DataType) -> bool {
+    let (log, _malformed) = parse::parse_history(history, data);
+    has_remote_read(history, &log, &Versions::from_writes(&log))
+}
+
+fn has_remote_read(history: &History, log: &TransactionLog, versions: &Versions) -> bool {
+    let node_of = |id| history.operations[log.transaction(id).operation].node;
+    for reader in committed_transactions(history, log) {
+        let mut writers = log
+            .reads_of(reader)
+            .flat_map(|read| versions.writers(log, read));
+        if writers.any(|writer| node_of(writer) != node_of(reader)) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns a verdict with the anomalies of `analysis`, and with what could not be checked.
@@ -304,5 +336,6 @@ fn list_names(models: &[Model]) -> String {
 pub fn register_metrics(catalog: &mut MetricCatalog) {
     catalog.add(MetricKind::Count, "txn.committed");
     catalog.add(MetricKind::Count, "txn.complete");
+    catalog.add(MetricKind::Count, REPLICATED);
     catalog.add(MetricKind::Count, "txn.anomalies.*");
 }

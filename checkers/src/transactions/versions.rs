@@ -256,6 +256,18 @@ impl Versions {
     pub(super) fn own_write_before(&self, step: usize) -> Option<usize> {
         self.earlier_steps[step].last_write.map(Index::get)
     }
+
+    /// Returns the transactions that wrote the values which the step `read` returned.
+    pub(super) fn writers(
+        &self,
+        log: &TransactionLog,
+        read: usize,
+    ) -> impl Iterator<Item = TransactionId> {
+        let key = log.steps[read].key;
+        log.values(read)
+            .iter()
+            .filter_map(move |&value| self[self.find(key, value)?].writer)
+    }
 }
 
 /// Returns the initial version of each key, and a version for each write.

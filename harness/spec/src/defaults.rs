@@ -4,7 +4,9 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
+use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
+use swelkie_checkers::transactions::REPLICATED;
 use swelkie_engine::{EngineOptions, Rate, Recovery};
 use swelkie_faults::{DEFAULT_INTERVAL, FaultKind};
 use swelkie_network::{Latency, LatencyShape, node_names};
@@ -231,6 +233,7 @@ impl RunSpec {
                     .max_txn_length
                     .unwrap_or(default.transactions.max_length),
                 models,
+                awaits_replication: self.asserts_on(|metric| metric == REPLICATED),
             },
             unique_values: self.unique_values == Some(true),
             no_cas: self.no_cas == Some(true),
@@ -331,6 +334,15 @@ impl RunSpec {
     #[must_use]
     pub fn assertions(&self) -> &[String] {
         self.assert.as_deref().unwrap_or_default()
+    }
+
+    /// Returns `true` if there is an assertion on a metric whose name satisfies `is_wanted`.
+    /// Ignores malformed assertions, which planning rejects.
+    #[must_use]
+    pub fn asserts_on(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
+        let texts = self.assertions().iter();
+        let mut assertions = texts.filter_map(|text| text.parse::<Assertion>().ok());
+        assertions.any(|assertion| is_wanted(assertion.name()))
     }
 
     /// Returns `true` if a checker or a model of the user needs the run's records.

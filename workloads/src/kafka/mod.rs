@@ -25,17 +25,17 @@ use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::json;
 use swelkie_checkers::catalog::MetricCatalog;
-use swelkie_checkers::coverage::{NEVER_SUCCEEDED, Role};
+use swelkie_checkers::coverage::{Requests, Role};
 use swelkie_checkers::logs::{self, LaggingNode, PollResult};
 use swelkie_checkers::{
     History, Operation, Outcome, Phase, Value, ValueTable, Verdict, liveness, stats,
 };
 use swelkie_protocol::Body;
-use swelkie_protocol::text::{counted, short};
+use swelkie_protocol::text::short;
 
 use crate::headline::{FinalReads, all_counted};
 use crate::keys::{KeyConfig, KeyPool, Write};
-use crate::progress::{Probe, ProbeKind};
+use crate::progress::{Probe, ProbeKind, has_worked};
 use crate::properties::{FinalState, Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFields, ReplyFormat, ReplyValue};
@@ -55,6 +55,9 @@ pub(crate) const POLL: &str = "poll";
 pub(crate) const ASSIGN: &str = "assign";
 const CRASH: &str = "crash";
 pub(crate) const OPERATIONS: [&str; 4] = [SEND, POLL, ASSIGN, CRASH];
+
+const LIST_COMMITTED_OFFSETS: &str = "list_committed_offsets";
+const COMMIT_OFFSETS: &str = "commit_offsets";
 
 const SEND_OK: ReplyFormat = ReplyFormat {
     kind: "send_ok",
@@ -162,6 +165,11 @@ impl Kafka {
         let positions = self.clients.entry(process).or_default();
         let next = *positions.entry(key.clone()).or_insert(0);
         poll(&Offsets::from([(key, next)]))
+    }
+
+    /// Returns a key with acknowledged messages, if there is one.
+    fn first_key(&self) -> &str {
+        self.expected.keys().next().map_or("0", String::as_str)
     }
 
     /// Returns `true` if some client has sent a commit for `key` at or above `offset`.
@@ -381,31 +389,6 @@ fn polled_offsets(output: &Value) -> Vec<PolledLog> {
     polled
 }
 
-/// Describes the first failure if `commit_offsets` was sent and never succeeded.
-///
-/// A commit is part of its poll, which is `ok` either way and records the commit's failure as its
-/// cause. Coverage by kind of operation therefore does not see it.
-fn failed_commits(history: &History) -> Option<String> {
-    let mut failures = Vec::new();
-    for operation in &history.operations {
-        let has_commit = operation.f == POLL && !polled_offsets(&operation.output).is_empty();
-        if !has_commit {
-            continue;
-        }
-        let Some(cause) = &operation.cause else {
-            return None; // this commit succeeded
-        };
-        failures.push(cause);
-    }
-
-    let first = failures.first()?;
-    Some(format!(
-        "commit_offsets was tried {} and never succeeded; the first attempt ended with {}",
-        counted(failures.len() as u64, "time", "times"),
-        short(first.kind.as_str()),
-    ))
-}
-
 /// Describes a history in which nodes were asked for acknowledged commits, and never reported one.
 ///
 /// Offset 0 proves nothing either way, because many programs report it for a key without a commit.
@@ -525,7 +508,7 @@ impl Workload for Kafka {
         (is_first_poll || (reader.is_progressing && is_behind(next, wanted))).then(|| poll(next))
     }
 
-    fn probes(&self, _history: &History) -> Vec<Probe> {
+    fn probes(&self, history: &History) -> Vec<Probe> {
         // Each log can have its own leader. Once the final reads have begun, they cover every key.
         let mut probes = Vec::new();
         if self.final_readers.is_empty() {
@@ -534,6 +517,16 @@ impl Workload for Kafka {
             }
         }
         probes.extend([Probe::write(SEND, "a send"), Probe::read(POLL, "a poll")]);
+
+        // A short run may ask for offsets only at its start, before the nodes have a leader.
+        let listing = Probe {
+            f: ASSIGN,
+            kind: ProbeKind::Auxiliary,
+            description: "a list_committed_offsets",
+        };
+        if !has_worked(&listing, self, history) {
+            probes.push(listing);
+        }
         probes
     }
 
@@ -545,10 +538,8 @@ impl Workload for Kafka {
                 None => self.probe_send(self.keys.pick(cx.rng)),
             },
             ProbeKind::ReadKey(key) => self.probe_poll(key.to_string(), cx.process),
-            ProbeKind::Read => {
-                let key = self.expected.keys().next().map_or("0", String::as_str);
-                self.probe_poll(key.to_owned(), cx.process)
-            }
+            ProbeKind::Read => self.probe_poll(self.first_key().to_owned(), cx.process),
+            ProbeKind::Auxiliary => invocation(ASSIGN, &json!([self.first_key()])),
         }
     }
 
@@ -573,7 +564,7 @@ impl Workload for Kafka {
             ASSIGN => {
                 // An `assign` with explicit offsets is not a list, and needs no request.
                 let keys: Vec<String> = parse(&invocation.input)?;
-                json!({"type": "list_committed_offsets", "keys": keys})
+                json!({"type": LIST_COMMITTED_OFFSETS, "keys": keys})
             }
             _ => return None,
         };
@@ -603,7 +594,7 @@ impl Workload for Kafka {
             }
         }
         Some(Body::encode(
-            &json!({"type": "commit_offsets", "offsets": offsets}),
+            &json!({"type": COMMIT_OFFSETS, "offsets": offsets}),
         ))
     }
 
@@ -721,13 +712,22 @@ impl Workload for Kafka {
         }
     }
 
+    fn requests(&self, operation: &Operation) -> Requests {
+        let mut requests = Requests::single(operation);
+        match operation.f {
+            ASSIGN => requests.main = LIST_COMMITTED_OFFSETS,
+            POLL if !polled_offsets(&operation.output).is_empty() => {
+                requests.follow_up = Some(COMMIT_OFFSETS);
+            }
+            _ => {}
+        }
+        requests
+    }
+
     fn check(&self, history: &History) -> Verdict {
         let mut verdict = logs::check(history);
         for lagging in logs::lagging_nodes(history) {
             verdict.warn(logs::STALE_POLLS, lagging.text);
-        }
-        if let Some(text) = failed_commits(history) {
-            verdict.warn(NEVER_SUCCEEDED, text);
         }
         if let Some(text) = forgotten_commits(history) {
             verdict.warn("forgotten-commits", text);

@@ -140,7 +140,6 @@ fn loss_that_the_model_allows_is_a_warning() {
     for (transactions, count) in [
         ("x+1 | x+2 | x+3 | x=1 | x=1", Some(2)),
         ("x+1 | x+2 | x+3 | x=1 | x=1,2,3", None),
-        ("x+1 | x+2 | x+3 | x=1", None),
         ("x+1 | ? x+2 | x=1 | x=1", None),
     ] {
         let verdict = verdict(transactions, "snapshot-isolation");
@@ -153,6 +152,30 @@ fn loss_that_the_model_allows_is_a_warning() {
         });
         let warnings = verdict.warnings.iter().map(ToString::to_string);
         assert_eq!(warnings.collect_vec(), Vec::from_iter(expected));
+    }
+}
+
+#[test]
+fn append_that_the_only_final_read_lacks_is_a_warning() {
+    for (transactions, is_suspicious) in [
+        ("x+1 | y+1 | x+2 | x=2 | y=1", true),
+        ("x+1 | x=1 | y+1 | x= | y=1", true),
+        // The stale read is not the final one.
+        ("x+1 | x= | y+1 | x=1 | y=1", false),
+        // The append need not have taken effect, or not before the read.
+        ("x+1 | y+1 | ? x+2 | x=1 | y=1", false),
+        ("y+1 | x+1 | x+2 | & x=1 y=1", false),
+        // The history merely ends with a stale read.
+        ("y+1 | z+1 | x+1 | x+2 | x=1", false),
+    ] {
+        let verdict = verdict(transactions, "snapshot-isolation");
+        assert_eq!(verdict.validity, Validity::Valid, "{transactions}");
+        let warnings = verdict.warnings.iter().map(|warning| warning.kind);
+        let expected = Vec::from_iter(is_suspicious.then_some("lost-append"));
+        assert_eq!(warnings.collect_vec(), expected, "{transactions}");
+        if is_suspicious {
+            assert!(verdict.warnings[0].text.contains("may just be stale"));
+        }
     }
 }
 

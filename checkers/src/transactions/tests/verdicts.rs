@@ -108,6 +108,29 @@ fn warns_without_read_dependencies() {
 }
 
 #[test]
+fn warns_about_missed_own_writes_that_no_overwrite_explains() {
+    // Each key is written with 1 by one transaction, and then with 2 by one that reads it back.
+    let warns = |writer_node, writer_end, result| {
+        let mut builder = HistoryBuilder::new(2);
+        for key in 0..5 {
+            let write = Value::Json(format!(r#"[["w",{key},1]]"#).into());
+            builder.operation(writer_node, "txn", write.clone(), ok(0, writer_end), write);
+            let steps = Value::Json(format!(r#"[["w",{key},2],["r",{key},{result}]]"#).into());
+            builder.operation(0, "txn", steps.clone(), ok(5, 6), steps);
+        }
+        let models = [model("read-uncommitted")];
+        let verdict = check(&builder.build(), DataType::Registers, &models);
+        assert_ne!(verdict.validity, Validity::Invalid);
+        warnings(&verdict).contains(&"internal")
+    };
+    assert!(warns(0, 1, "1") && warns(1, 1, "null"));
+    assert!(!warns(0, 1, "2"));
+
+    // The other write is concurrent, or may have been replicated between the two steps.
+    assert!(!warns(0, 9, "1") && !warns(1, 1, "1"));
+}
+
+#[test]
 fn finds_violations_between_distant_transactions() {
     // The padding puts consecutive transactions further apart than the first window reaches.
     let padding = |key: char| (1..=3_000).map(|value| format!("{key}+{value}")).join("|");

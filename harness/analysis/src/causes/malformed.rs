@@ -2,7 +2,7 @@
 //!
 //! A node that misspells a field of `read_ok` has no read that succeeds, and so no final read.
 
-use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, Operation, ViolationKind};
+use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, Operation, Outcome, ViolationKind};
 use swelkie_protocol::text::short;
 use swelkie_store::report::{Cause, Reason};
 
@@ -11,7 +11,10 @@ use super::{Records, positions};
 /// Adds a cause for each kind of operation that never succeeded because its replies were malformed.
 pub(super) fn add(causes: &mut Vec<Cause>, anomalies: &[Anomaly], records: &Records) {
     let operations = &records.history.operations;
-    let is_malformed = |reply: &Operation| reply.cause_kind() == Some(&CauseKind::MalformedReply);
+    // An operation is `ok` if only the reply to its follow-up request was malformed.
+    let is_malformed = |reply: &Operation| {
+        reply.outcome != Outcome::Ok && reply.cause_kind() == Some(&CauseKind::MalformedReply)
+    };
 
     // Returns the kind of operation whose malformed replies are all the evidence of an anomaly.
     let malformed_kind = |anomaly: &Anomaly| {

@@ -236,7 +236,7 @@ impl<'a> Stall<'a> {
             match probe.kind {
                 ProbeKind::ReadKey(key) => read_keys.insert(key),
                 ProbeKind::WriteKey(key) => written_keys.insert(key),
-                ProbeKind::Read | ProbeKind::Write | ProbeKind::CompareAndSet => continue,
+                _ => continue,
             };
         }
 

@@ -93,6 +93,7 @@ fn check_coverage(run: &FinishedRun, source: coverage::Source) -> Verdict {
             probes.unwrap_or_default(),
             source,
             |operation| run.workload.role(operation),
+            |operation| run.workload.requests(operation),
         )
     } else if run.client_programs && run.end_reason == EndReason::Complete {
         coverage::check_any_succeeded(&run.history)

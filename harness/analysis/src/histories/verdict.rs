@@ -4,6 +4,7 @@ use std::io::Read;
 
 use swelkie_checkers::{
     Anomaly, AnomalyKind, Metric, Operation, Outcome, Phase, Validity, Verdict, coverage, stats,
+    transactions,
 };
 use swelkie_workloads::recorded::Schema;
 use swelkie_workloads::{FinalReads, ImportedHistory, Workload, progress};
@@ -99,6 +100,10 @@ fn remove_placeholders(recording: &Recording, verdict: &mut Verdict) {
     if recording.clock.missing {
         let metrics = &mut verdict.metrics.0;
         metrics.retain(|_, metric| !matches!(metric, Metric::Duration(_)));
+    }
+
+    if recording.nodes.is_empty() {
+        verdict.metrics.0.remove(transactions::REPLICATED);
     }
 
     let history = &recording.history;

@@ -703,7 +703,8 @@ fn warns_without_read_dependencies() {
             .iter()
             .map(|warning| warning.kind)
             .collect();
-        assert_eq!(kinds == ["no-read-dependencies"], warns, "{transactions}");
+        let has_warning = kinds.contains(&"no-read-dependencies");
+        assert_eq!(has_warning, warns, "{transactions}");
     }
 }
 

@@ -61,10 +61,8 @@ def handle(body):
                 msgs[key] = entries or None
         return {"type": "poll_ok", "msgs": msgs}
     if kind == "commit_offsets":
-        if behavior == "never-commits":
-            return {"type": "error", "code": 11, "text": "not now"}
         committed.update(body["offsets"])
-        if behavior == "commits-unacknowledged":
+        if behavior == "commits-unacknowledged" and body["msg_id"] % 8:
             return {"type": "error", "code": 13}
         return {"type": "commit_ok" if behavior == "misnames-commit" else "commit_offsets_ok"}
     if kind == "list_committed_offsets":

@@ -187,6 +187,14 @@ fn intended_solutions_need_no_messages_between_nodes() {
 }
 
 #[test]
+fn transactions_on_several_nodes_must_be_replicated() {
+    let line = "suite|glomers/6|--builtin|txn|--sim|--seed|1|--rate|20|--time-limit|2|--no-store";
+    let output = run_swelkie(line);
+    assert!(output.contains("Passed"), "{output}");
+    assert_eq!(output.matches("txn.replicated").count(), 3, "{output}");
+}
+
+#[test]
 fn unknown_suite_lists_alternatives() {
     let errors = ["glomers/7", "glomer/3d", "ci.toml"].map(|suite| {
         let error = run_swelkie(&format!("suite|{suite}|--builtin|flood"));

@@ -8,7 +8,6 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Cause;
 
-use crate::common::warning_text;
 use crate::common::{Run, report_json};
 
 #[test]
@@ -16,9 +15,8 @@ use crate::common::{Run, report_json};
 fn each_bug_yields_its_anomaly() {
     let cases = [
         ("none", None),
-        // Slow polls and failing commits violate no property.
+        // Slow polls violate no property.
         ("one-by-one", None),
-        ("never-commits", None),
         ("loses", Some("lost-write")),
         ("loses-last", Some("unseen")),
         ("duplicates", Some("duplicate")),
@@ -134,10 +132,13 @@ fn other_bugs_are_not_blamed_on_offsets() {
 #[test]
 #[ignore = "slow"]
 fn clients_continue_after_failed_assign() {
-    for behavior in ["never-lists", "rarely-lists"] {
+    for (behavior, validity) in [
+        ("never-lists", Validity::Unknown),
+        ("rarely-lists", Validity::Valid),
+    ] {
         let run = run(behavior, false);
         let report = run.report();
-        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
+        assert_eq!(report.validity, validity, "{}", report_json(&report));
         let count = |name| report.metrics.get(name).unwrap().as_f64();
         assert!(count("ops.assign.fail") > 5.0 && count("ops.send.ok") > 300.0);
         let files = run.files();
@@ -181,19 +182,6 @@ fn uncommitted_offset_is_a_protocol_violation() {
         let report = short_run(true).report();
         assert_eq!(report.validity, Validity::Invalid);
         assert_eq!(report.anomalies[0].kind, "inconsistent-reply");
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn warns_if_no_commit_succeeds() {
-    for (behavior, warnings) in [("none", 0), ("never-commits", 1), ("misnames-commit", 1)] {
-        let report = run(behavior, false).report();
-        assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-        let found = warning_text(&report)
-            .matches("never-succeeded: commit_offsets")
-            .count();
-        assert_eq!(found, warnings, "{behavior}");
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use swelkie_checkers::node_assertions::EVALUATED;
+use swelkie_checkers::set_full::Resolution;
 use swelkie_checkers::stats;
 use swelkie_checkers::{Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Rate};
@@ -85,6 +86,11 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
 
         let mut convergence = Vec::new();
         add_stable_latency(&mut convergence, metrics, report.spec.workload());
+        if let [overall] = &mut convergence[..]
+            && let Some(text) = time_to_all_if_reads_are_rare(metrics, report.spec.workload())
+        {
+            *overall = ("propagation", text);
+        }
         // A fixed recovery period measures nothing.
         if convergence.is_empty() && report.spec.recovery_fixed != Some(true) {
             add_recovery(&mut convergence, report);
@@ -285,17 +291,50 @@ fn add_stable_latency(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) 
     if metrics.count_of(&format!("{workload}.anomalies.lost")) > 0 {
         return;
     }
-    let Some(overall) = quantiles(metrics, &format!("{workload}.stable-latency")) else {
+    let Some(overall) = stable_latency(metrics, &format!("{workload}.stable-latency")) else {
         return;
     };
 
     facts.push(("stable after", overall));
     for priority in [Priority::Urgent, Priority::Normal, Priority::Bulk] {
         let name = priority.as_str();
-        if let Some(text) = quantiles(metrics, &format!("{workload}.stable-latency.{name}")) {
+        if let Some(text) = stable_latency(metrics, &format!("{workload}.stable-latency.{name}")) {
             facts.push((name, text));
         }
     }
+}
+
+/// Formats the stable latency `name`, without the quantiles that reads were too rare to measure.
+fn stable_latency(metrics: &Metrics, name: &str) -> Option<String> {
+    let resolution = Resolution::of(name, metrics)?;
+    if is_measured(metrics, &format!("{name}.p50")) {
+        return quantiles(metrics, name);
+    }
+
+    let max = format!("{name}.max");
+    let longest = format_metric(metrics.get(&max)?);
+    if is_measured(metrics, &max) {
+        Some(format!("{longest} max; no median, because {resolution}"))
+    } else {
+        Some(format!("not measured, because {resolution}"))
+    }
+}
+
+/// Returns `true` if the metric `name`, a stable latency, is no shorter than the gap between reads.
+fn is_measured(metrics: &Metrics, name: &str) -> bool {
+    match (Resolution::of(name, metrics), metrics.get(name)) {
+        (Some(resolution), Some(Metric::Duration(latency))) => resolution.resolves(latency),
+        _ => false,
+    }
+}
+
+/// Describes the time that messages took to reach all nodes, if reads were too rare to show it.
+fn time_to_all_if_reads_are_rare(metrics: &Metrics, workload: &str) -> Option<String> {
+    if is_measured(metrics, &format!("{workload}.stable-latency.p50")) {
+        return None;
+    }
+    let times = quantiles(metrics, &format!("{workload}.propagation.time-to-all"))?;
+    Some(format!("{times} to reach all nodes"))
 }
 
 /// Adds the time, hops and redundancy with which values reached all nodes.

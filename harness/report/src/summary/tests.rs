@@ -35,6 +35,7 @@ pub(crate) fn valid() -> Report {
     metrics.set("net.servers.msgs-per-op", Metric::Number(13.577));
     metrics.count("net.dropped", 0);
     metrics.quantiles("broadcast.stable-latency", vec![0, 81 * MS, 402 * MS]);
+    metrics.set("broadcast.read-gap", Metric::Duration(20 * MS));
     metrics.quantiles("broadcast.propagation.time-to-all", vec![90 * MS, 250 * MS]);
     metrics.count("broadcast.propagation.hops.max", 3);
     metrics.set(
@@ -216,6 +217,34 @@ timeline      swelkie show store/broadcast/2026-11-22T11-27-32-7 --timeline
 files         store/broadcast/2026-11-22T11-27-32-7
 ";
     assert_eq!(summary(&invalid(), false), expected);
+}
+
+#[test]
+fn stable_latency_is_shown_only_as_far_as_reads_measured_it() {
+    let brief = |report: &Report| wrapped_summary(report, false, usize::MAX, Detail::Brief);
+    for (gap, expected) in [
+        (
+            100,
+            "stable after  402 ms max; no median, because successful reads",
+        ),
+        (500, "stable after  not measured, because successful reads"),
+    ] {
+        let mut report = valid();
+        report
+            .metrics
+            .set("broadcast.read-gap", Metric::Duration(gap * MS));
+        assert!(summary(&report, false).contains(expected), "{gap}");
+
+        let text = brief(&report);
+        assert!(text.contains("propagation   90.0 ms p50"), "{text}");
+        assert!(!text.contains("stable after"), "{text}");
+
+        report
+            .metrics
+            .0
+            .retain(|name, _| !name.contains("propagation"));
+        assert!(brief(&report).contains(expected), "{gap}");
+    }
 }
 
 #[test]

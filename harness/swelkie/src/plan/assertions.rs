@@ -23,13 +23,7 @@ pub(super) fn parse(spec: &RunSpec, workload: &dyn Workload) -> Result<Vec<Asser
 
 /// Returns `true` if `spec` has an assertion about the messages that the nodes send.
 pub(super) fn limits_traffic(spec: &RunSpec) -> bool {
-    // A malformed assertion is reported by `parse`.
-    let texts = spec.assertions().iter();
-    let mut assertions = texts.filter_map(|text| text.parse::<Assertion>().ok());
-    assertions.any(|assertion| {
-        let name = assertion.name();
-        name.starts_with("net.servers.") || name.starts_with("net.all.")
-    })
+    spec.asserts_on(|name| name.starts_with("net.servers.") || name.starts_with("net.all."))
 }
 
 #[cfg(test)]
@@ -44,8 +38,7 @@ mod tests {
                 assert: Some(vec![assertion.to_owned()]),
                 ..RunSpec::builder(workload).builtin(node).build()
             };
-            let config = Plan::new(&spec).unwrap().config;
-            config.recovery.fixed || config.agreement == std::time::Duration::MAX
+            Plan::new(&spec).unwrap().config.recovery.fixed
         };
         for (workload, node) in [
             ("broadcast", "flood"),

@@ -254,8 +254,10 @@ fn make_explicit(spec: &RunSpec, harness: &Harness) -> RunSpec {
     let mut explicit = spec.clone();
     explicit.builtin = builtin::resolve_node(spec, &harness.registry);
 
-    // Only workloads that converge keep reading while they wait. The others read once at the end.
-    if counts_whole_recovery(spec) && !spec.workload_properties().converges() {
+    // Maelstrom counts messages for the entire recovery phase, so a node that gossips on a timer
+    // must not meet a limit because the run ended sooner. Nor must a node miss one because repeated
+    // final reads cost messages, without counting as operations.
+    if spec.has_final_reads() && assertions::limits_traffic(spec) {
         explicit.recovery_fixed = Some(true);
     }
     explicit
@@ -323,16 +325,8 @@ fn warnings(
             Warning::new(WarningKind::Option, text).about(name.display())
         });
 
-    let mut unused = spec.unused_options();
-    let uses_agreement =
-        spec.is_set(Key::Agreement) && unused.iter().all(|&(key, _)| key != Key::Agreement);
-    if uses_agreement && counts_whole_recovery(spec) {
-        unused.push((
-            Key::Agreement,
-            "a limit on messages covers the whole recovery",
-        ));
-    }
-    let about_unused = unused
+    let about_unused = spec
+        .unused_options()
         .into_iter()
         .map(|(key, reason)| unused_option(WarningKind::Option, key, reason));
     about_faults
@@ -349,20 +343,9 @@ fn unused_option(kind: WarningKind, key: Key, reason: &str) -> Warning {
     Warning::new(kind, format!("{key} has no effect, because {reason}")).about(key.name())
 }
 
-/// Returns `true` if the run must not end when the nodes agree, because it has a limit on traffic.
-///
-/// Maelstrom counts messages for the entire recovery phase. A node that gossips on a timer must not
-/// meet a limit because the run ended sooner.
-fn counts_whole_recovery(spec: &RunSpec) -> bool {
-    spec.has_final_reads() && assertions::limits_traffic(spec)
-}
-
 /// Returns how long the nodes must keep agreeing before the run ends.
 fn agreement(spec: &RunSpec, workload: &dyn Workload) -> Duration {
     let properties = workload.properties();
-    if counts_whole_recovery(spec) {
-        return Duration::MAX;
-    }
     if let Some(agreement) = spec.agreement {
         return agreement;
     }

@@ -271,12 +271,20 @@ fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
     counts
 }
 
-/// Returns the values in `report` of the metrics that `test` tracks.
+/// Returns the values in `report` of the metrics that `test` tracks, without those that are too
+/// coarse for their limit.
 fn tracked_values(report: &Report, test: &TestCase) -> BTreeMap<String, Metric> {
     tracked_metrics(&test.spec)
         .into_iter()
         .filter_map(|tracked| {
             let value = report.metrics.get(&tracked.name)?;
+            if let Some(limit) = tracked.limit
+                && limit
+                    .insufficient_resolution(&tracked.name, &report.metrics)
+                    .is_some()
+            {
+                return None;
+            }
             Some((tracked.name, value))
         })
         .collect()

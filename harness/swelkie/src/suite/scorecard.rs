@@ -17,7 +17,7 @@ use swelkie_store::{KeyMetric, MESSAGES_PER_OPERATION};
 
 use super::table::{Table, describe_ignored, short_name};
 use super::worst::{TrackedMetric, tracked_metrics};
-use super::{Counts, Results, RunResult, TestResults};
+use super::{Counts, Results, RunResult, TestResults, group_anomalies};
 use crate::plan::ignored_options;
 
 /// The length at which the name of a metric is truncated.
@@ -34,6 +34,12 @@ struct Score {
     /// The reason why the metric does not pass, or nothing.
     remark: &'static str,
     is_lower_bound: bool,
+}
+
+impl Score {
+    fn meets_limit(&self) -> bool {
+        !self.limit.is_empty() && self.remark.is_empty()
+    }
 }
 
 /// Returns the scorecard, with a row for each metric of each test. Returns `None` if it would add
@@ -53,6 +59,9 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
         has_scores |= !scores.is_empty();
         has_several_values |= !scores.is_empty() && test.counts().completed() > 1;
         has_lower_bound |= scores.iter().any(|score| score.is_lower_bound);
+        if test.counts().failed > 0 {
+            lead_with_failure(test, &mut scores);
+        }
         if scores.is_empty() {
             scores.push(Score::default());
         }
@@ -93,6 +102,21 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
         );
     }
     Some(table)
+}
+
+/// Puts a reason for the failure of `test` first, because the first score shares its row with the
+/// word `FAILED`. The reason is a limit that does not pass, or else the most frequent anomaly.
+fn lead_with_failure(test: &TestResults, scores: &mut Vec<Score>) {
+    scores.sort_by_key(|score| score.remark.is_empty());
+    if scores.first().is_some_and(Score::meets_limit)
+        && let Some(anomaly) = group_anomalies(test.runs).first()
+    {
+        let reason = Score {
+            label: format!("({})", excerpt(&anomaly.kind, MAX_METRIC_NAME)),
+            ..Score::default()
+        };
+        scores.insert(0, reason);
+    }
 }
 
 /// Returns `passed` for a single run, and a text such as `2 passed, 10 FAILED` for several.

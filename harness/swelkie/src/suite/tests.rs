@@ -390,6 +390,8 @@ fn scorecard_shows_each_limit_with_the_worst_value() {
         test_case("limits", "flood", &[1, 2, 3]),
         test_case("unmeasured", "flood", &[1]),
         test_case("ends early", "set-hash", &[1]),
+        test_case("rare reads", "flood", &[1]),
+        test_case("loses", "broken-never-gossip", &[1]),
     ];
     let limits_of_test = [
         "net.servers.msgs-per-op < 1.5",
@@ -403,7 +405,10 @@ fn scorecard_shows_each_limit_with_the_worst_value() {
     tests[1].spec.assert = Some(vec!["broadcast.stable-latency.max < 1.5ms".to_owned()]);
     tests[1].spec.time_limit = Some(Duration::ZERO);
     tests[2].spec.agreement = Some(Duration::ZERO);
-    tests[2].spec.availability = Some(vec!["total".parse().unwrap()]);
+    tests[3].spec.assert = Some(vec!["broadcast.stable-latency.max < 10ms".to_owned()]);
+    for test in &mut tests[2..] {
+        test.spec.availability = Some(vec!["total".parse().unwrap()]);
+    }
 
     let runs = run_suite(&tests, &limits(2), &mut ());
     let mut out = SummaryWriter::new(false);

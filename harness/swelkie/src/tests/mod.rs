@@ -8,4 +8,5 @@ mod links;
 mod mutations;
 mod patience;
 mod recovery;
+mod requirements;
 mod storms;

@@ -54,7 +54,7 @@ const DEFECTS: [Defect; 7] = [
 
 /// The state of a sequential store, of which each workload uses one part.
 #[derive(Clone, Default)]
-struct Store {
+pub(super) struct Store {
     number: i64,
     items: VecDeque<Value>,
     values: BTreeMap<String, Value>,
@@ -63,7 +63,7 @@ struct Store {
 
 impl Store {
     /// Executes a request of `workload`, and returns the reply.
-    fn execute(&mut self, workload: &str, request: &Value) -> Value {
+    pub(super) fn execute(&mut self, workload: &str, request: &Value) -> Value {
         let kind = request["type"].as_str().unwrap();
         let result = match (workload, kind) {
             (_, "topology") => Ok(json!({})),
@@ -177,7 +177,7 @@ impl Store {
     }
 }
 
-fn error(code: u32) -> Value {
+pub(super) fn error(code: u32) -> Value {
     json!({"type": "error", "code": code})
 }
 

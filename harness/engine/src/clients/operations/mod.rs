@@ -432,23 +432,18 @@ impl Operations {
             return;
         };
         let operation = &mut self.history.operations[pending.op];
-        let mut cause = Box::new(Cause {
+        operation.cause = Some(Box::new(Cause {
             kind: failure.kind,
             text: failure.text,
-            affected: false,
-        });
+            affected: pending.is_undelivered
+                || cluster.was_disturbed_since(operation.node, Time(operation.invoked)),
+        }));
 
         // A result is held only while a follow-up request is outstanding.
         if let Some(main_result) = pending.result.take() {
-            operation.cause = Some(cause);
             self.succeed(now, slot, main_result.value, Some(&main_result.json), cx);
             return;
         }
-
-        // Record whether something other than the node can explain the failure.
-        cause.affected = pending.is_undelivered
-            || cluster.was_disturbed_since(operation.node, Time(operation.invoked));
-        operation.cause = Some(cause);
 
         // A read-only operation has no effect, so it is never indeterminate.
         let outcome = if self.workload.is_read_only(&pending.invocation) {

@@ -1,0 +1,123 @@
+//! The shortest stable latency that the reads of a history can measure.
+
+use std::fmt;
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use swelkie_protocol::units::short_duration;
+
+use crate::history::{History, Nanos, Outcome, Phase};
+use crate::metrics::{Metric, Metrics};
+use crate::set::Rules;
+
+/// The median time between the successful reads under load, on any nodes. Displayed as a clause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Resolution {
+    /// `None` if fewer than two reads succeeded.
+    gap: Option<Nanos>,
+}
+
+impl Resolution {
+    /// Returns the resolution of the metric `name`, or `None` if that is not a stable latency.
+    #[must_use]
+    pub fn of(name: &str, metrics: &Metrics) -> Option<Resolution> {
+        let (prefix, _) = name.split_once(".stable-latency")?;
+        let gap = match metrics.get(&metric_name(prefix)) {
+            Some(Metric::Duration(gap)) => Some(gap),
+            _ => None,
+        };
+        Some(Resolution { gap })
+    }
+
+    /// Returns `true` if reads were frequent enough to notice a latency of this length.
+    #[must_use]
+    pub fn resolves(self, latency: Nanos) -> bool {
+        self.gap.is_some_and(|gap| gap <= latency)
+    }
+}
+
+impl fmt::Display for Resolution {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self.gap {
+            Some(gap) => {
+                let gap = short_duration(Duration::from_nanos(gap));
+                write!(f, "successful reads were typically {gap} apart")
+            }
+            None => f.write_str("fewer than two reads succeeded under load"),
+        }
+    }
+}
+
+pub(super) fn metric_name(prefix: &str) -> String {
+    format!("{prefix}.read-gap")
+}
+
+/// Sets `<prefix>.read-gap`, unless fewer than two reads of the main phase succeeded.
+///
+/// A gap counts once for each read that was attempted in it. Otherwise, nodes that serve a few reads
+/// and then refuse all others would have a short median.
+pub(crate) fn measure_read_gap(history: &History, rules: &Rules, metrics: &mut Metrics) {
+    let reads: Vec<_> = history
+        .operations
+        .iter()
+        .filter(|operation| operation.f == rules.read && operation.phase == Phase::Main)
+        .collect();
+    let successes: Vec<usize> = reads
+        .iter()
+        .positions(|read| read.outcome == Outcome::Ok)
+        .collect();
+    if successes.len() < 2 {
+        return;
+    }
+
+    // The first and the last attempt bound the gaps before and after all successes.
+    let bounds = [0].into_iter().chain(successes).chain([reads.len() - 1]);
+    let mut gaps = Vec::new();
+    for (start, end) in bounds.tuple_windows() {
+        let gap = reads[end].invoked.saturating_sub(reads[start].invoked);
+        gaps.extend(std::iter::repeat_n(gap, end - start));
+    }
+
+    gaps.sort_unstable();
+    let median = gaps[(gaps.len() - 1) / 2];
+    metrics.set(metric_name(rules.prefix), Metric::Duration(median));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{HistoryBuilder, fail, ms, ok};
+
+    /// Returns the gap of a history with a read every 10 ms, which succeeds at each `+`.
+    fn gap(reads: &str) -> Option<Nanos> {
+        let mut builder = HistoryBuilder::new(2);
+        for (index, outcome) in reads.chars().enumerate() {
+            let span = if outcome == '+' { ok } else { fail };
+            let time = 10 * index as u64;
+            builder.read(index % 2, Phase::Main, span(time, time + 1), &[]);
+        }
+        builder.read(0, Phase::Final, ok(1000, 1001), &[]);
+
+        let mut metrics = Metrics::default();
+        measure_read_gap(&builder.build(), &Rules::G_SET, &mut metrics);
+        Resolution::of("g-set.stable-latency.max", &metrics)
+            .unwrap()
+            .gap
+    }
+
+    #[test]
+    fn gap_is_between_the_successful_reads_of_all_nodes_under_load() {
+        assert_eq!(gap("+++++"), Some(ms(10)));
+        assert_eq!(gap("+-+-+-"), Some(ms(20)));
+        for reads in ["", "----", "-+--"] {
+            assert_eq!(gap(reads), None, "{reads}");
+        }
+    }
+
+    #[test]
+    fn outage_counts_only_if_it_covers_most_attempts() {
+        assert_eq!(gap("++++---++++"), Some(ms(10)));
+        assert_eq!(gap("+++-------"), Some(ms(70)));
+        assert_eq!(gap("-------+++"), Some(ms(70)));
+    }
+}
