@@ -38,7 +38,7 @@ pub(crate) struct ThresholdArguments {
     #[arg(long, value_name = "SPEC")]
     builtin: Option<String>,
     /// Search for the smallest sufficient value of this parameter; a program needs bounds, such as
-    /// p=0..1 for fractions or k=1..24 for whole numbers
+    /// p=0..1 or c=0.0..4.0, or k=1..24 for whole numbers
     #[arg(long, value_name = "NAME[=MIN..MAX]", value_parser = parse_parameter)]
     vary: Parameter,
     /// Set a variable in the program's environment (repeatable)

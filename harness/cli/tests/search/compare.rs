@@ -5,6 +5,7 @@ use std::process::Output;
 
 use serde_json::Value;
 
+use crate::common::project::Project;
 use crate::common::{nodes_directory, program, redact, text};
 
 fn compare(directory: &Path, line: &str) -> Output {
@@ -99,6 +100,22 @@ fn conclusion_names_the_best_of_the_nodes_that_passed() {
         conclusions += &format!("$ compare {nodes}\n{conclusion}\n\n");
     }
     insta::assert_snapshot!(conclusions);
+}
+
+#[test]
+fn node_that_refuses_values_is_not_the_cheapest() {
+    let project = Project::new();
+    project.write("picky.py", include_str!("../nodes/picky.py"));
+    let comparison = project.run(
+        "compare --contender 'picky=python3 picky.py' --builtin flood --node-count 2 --latency 0 \
+         --time-limit 1 --recovery 1 --rate 50 --seed 1 --no-store",
+    );
+
+    assert!(
+        comparison.stdout.contains("picky is not ranked"),
+        "{comparison}"
+    );
+    assert!(!comparison.stdout.contains("fewest"), "{comparison}");
 }
 
 #[test]

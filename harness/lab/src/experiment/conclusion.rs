@@ -16,7 +16,7 @@ use crate::estimate::{Estimate, format_percent_up};
 use crate::interval::{Confidence, Interval};
 use crate::measure::Metric;
 use crate::result::CellResult;
-use crate::threshold::{Candidates, Search, Threshold, peak};
+use crate::threshold::{Search, Threshold, peak};
 
 const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
 const COST: Metric = Metric::MessagesPerNode;
@@ -254,9 +254,12 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
         }
     };
     // The bounds differ if some candidates were too close to the target to decide.
-    let [low, high] = [low, high].map(|bound| match search.candidates {
-        Candidates::Counts { .. } => bound.to_string(),
-        Candidates::Fractions { .. } => format_percent_up(bound),
+    let [low, high] = [low, high].map(|bound| {
+        if search.candidates.are_percentages() {
+            format_percent_up(bound)
+        } else {
+            bound.to_string()
+        }
     });
     let value = if threshold.may_be_below_bounds() {
         format!("at most {high}")

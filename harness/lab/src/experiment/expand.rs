@@ -250,12 +250,18 @@ fn candidates(
     }
 
     let candidates = match block.candidates {
-        Some(candidates) => candidates,
-        None => {
+        Some(candidates) if block.program.is_some() => candidates,
+        bounds => {
             let strategy = cell.registry.get(&cell.strategy);
             let strategy = strategy.map_err(|error| parser.error("strategy", error.to_string()))?;
-            Candidates::of_parameter(strategy, &block.parameter, cell.nodes, block.resolution)
-                .map_err(located)?
+            Candidates::of_parameter(
+                strategy,
+                &block.parameter,
+                cell.nodes,
+                bounds,
+                block.resolution,
+            )
+            .map_err(located)?
         }
     };
     match block.resolution {
@@ -305,6 +311,7 @@ fn offending_key(error: &CandidatesError) -> &'static str {
         CandidatesError::TooFewNodes => "nodes",
         CandidatesError::NoNumericParameters(_)
         | CandidatesError::UnknownParameter { .. }
+        | CandidatesError::OutOfLimits { .. }
         | CandidatesError::Bounds => "strategy",
         CandidatesError::ResolutionForCount(_) | CandidatesError::Resolution(_) => "resolution",
     }

@@ -21,7 +21,7 @@ pub enum Candidates {
         /// The last candidate.
         max: u32,
     },
-    /// Evenly spaced fractions.
+    /// Evenly spaced real numbers.
     Fractions {
         /// The first candidate.
         min: f64,
@@ -57,9 +57,17 @@ pub enum CandidatesError {
     /// The resolution is out of range.
     #[error("`resolution` is {0}: expected a step from {MIN_STEP} to {MAX_STEP}")]
     Resolution(f64),
-    /// The bounds are not a range of fractions or of integers.
-    #[error("expected ascending fractions such as 0..1, or whole numbers such as 1..24")]
+    /// The bounds are not a range of real numbers or of integers.
+    #[error("expected ascending bounds such as 0..1 or 0.0..4.0, or whole numbers such as 1..24")]
     Bounds,
+    /// The bounds leave none of the values that a strategy's parameter can have.
+    #[error("`{parameter}` needs bounds within {limits}")]
+    OutOfLimits {
+        /// The name of the parameter.
+        parameter: String,
+        /// The default candidates.
+        limits: Candidates,
+    },
 }
 
 /// The smallest allowed step between fractions.
@@ -74,7 +82,10 @@ const MAX_COUNT: u32 = 100;
 /// The least number of steps between explicit bounds, by default.
 const MIN_STEPS: f64 = 50.0;
 
-/// Parses bounds, such as `0..1` or `50%..100%` for fractions and `1..24` for integers.
+/// The largest bound of real numbers, which keeps the number of candidates within an index.
+const MAX_BOUND: f64 = 1e6;
+
+/// Parses bounds, such as `0..1`, `50%..100%` or `0.0..4.0` for real numbers and `1..24` for integers.
 impl FromStr for Candidates {
     type Err = CandidatesError;
 
@@ -86,10 +97,14 @@ impl FromStr for Candidates {
             return Ok(Candidates::Counts { min, max });
         }
 
-        let allow_bare = true;
-        match [min, max].map(|bound| parse_fraction(bound, allow_bare)) {
-            [Ok(min), Ok(max)] if min < max => {
-                let places = (MIN_STEPS / (max - min)).log10().ceil();
+        let allow_bare = false;
+        let numbers = [min, max].map(|bound| {
+            let percentage = parse_fraction(bound, allow_bare).ok();
+            percentage.or_else(|| bound.parse().ok())
+        });
+        match numbers {
+            [Some(min), Some(max)] if 0.0 <= min && min < max && max <= MAX_BOUND => {
+                let places = (MIN_STEPS / (max - min)).log10().ceil().max(1.0);
                 let step = power_of_a_tenth(places as i32).max(MIN_STEP);
                 Ok(Candidates::Fractions { min, max, step })
             }
@@ -99,22 +114,24 @@ impl FromStr for Candidates {
 }
 
 impl Candidates {
-    /// Returns the default candidates for `parameter` of `strategy` in a cluster of `nodes` nodes,
-    /// which are at least two. `step` overrides the default spacing of fractions.
+    /// Returns the candidates for `parameter` of `strategy` in a cluster of `nodes` nodes, which are
+    /// at least two. `bounds` override the default ones, and `resolution` the step of fractions.
     ///
     /// # Errors
-    /// Returns an error if the strategy has no such numeric parameter.
+    /// Returns an error if the strategy has no such numeric parameter, or if `bounds` do not fit it.
     pub(crate) fn of_parameter(
         strategy: &NodeEntry,
         parameter: &str,
         nodes: u32,
-        step: Option<f64>,
+        bounds: Option<Candidates>,
+        resolution: Option<f64>,
     ) -> Result<Self, CandidatesError> {
         // Zero is not a candidate, because it often means "no limit" or "not set".
         let peers = nodes - 1;
-        Ok(match numeric_parameter_kind(strategy, parameter)? {
+        let kind = numeric_parameter_kind(strategy, parameter)?;
+        let limits = match kind {
             Kind::Fraction => {
-                let step = step.unwrap_or_else(|| default_step(nodes));
+                let step = resolution.unwrap_or_else(|| default_step(nodes));
                 Candidates::Fractions {
                     min: step,
                     max: 1.0,
@@ -126,7 +143,34 @@ impl Candidates {
                 min: 1,
                 max: peers.max(MAX_COUNT),
             },
-        })
+        };
+        let Some(bounds) = bounds else {
+            return Ok(limits);
+        };
+
+        match (bounds, kind) {
+            (Candidates::Fractions { min, max, step }, Kind::Fraction) if max <= 1.0 => {
+                let step = resolution.unwrap_or(step);
+                let min = if min == 0.0 { step.min(max) } else { min };
+                Ok(Candidates::Fractions { min, max, step })
+            }
+            (Candidates::Counts { min, max }, Kind::Peers) if min <= peers => {
+                Ok(Candidates::Counts {
+                    min: min.max(1),
+                    max: max.min(peers),
+                })
+            }
+            (Candidates::Counts { min, max }, Kind::Count | Kind::Number) => {
+                Ok(Candidates::Counts {
+                    min: min.max(1),
+                    max,
+                })
+            }
+            _ => Err(CandidatesError::OutOfLimits {
+                parameter: parameter.to_owned(),
+                limits,
+            }),
+        }
     }
 
     /// Returns the candidates of `parameter` between the same bounds, `step` apart.
@@ -157,11 +201,16 @@ impl Candidates {
         }
     }
 
+    /// Returns `true` if the candidates are real numbers up to 1, which are shown as percentages.
+    pub(crate) fn are_percentages(&self) -> bool {
+        matches!(*self, Candidates::Fractions { max, .. } if max <= 1.0)
+    }
+
     /// Returns `true` if the lower bound leaves out positive values.
     pub(crate) fn omits_smaller_values(&self) -> bool {
         match *self {
             Candidates::Counts { min, .. } => min > 1,
-            Candidates::Fractions { min, step, .. } => min > step,
+            Candidates::Fractions { min, .. } => min > 0.0,
         }
     }
 
@@ -175,9 +224,10 @@ impl Candidates {
     /// Formats a value of the parameter for a reader: a fraction as a percentage.
     #[must_use]
     pub fn display(&self, value: f64) -> String {
-        match self {
-            Candidates::Counts { .. } => value.to_string(),
-            Candidates::Fractions { .. } => format!("{}%", format_trimmed(value * 100.0)),
+        if self.are_percentages() {
+            format!("{}%", format_trimmed(value * 100.0))
+        } else {
+            value.to_string()
         }
     }
 
@@ -206,7 +256,8 @@ impl fmt::Display for Candidates {
 /// Returns the number of decimal places of a fraction, without those of rounding error.
 fn decimal_places(fraction: f64) -> usize {
     let text = format!("{fraction:.9}");
-    text.trim_end_matches('0').len() - "0.".len()
+    let (_, decimals) = text.split_once('.').unwrap_or_default();
+    decimals.trim_end_matches('0').len()
 }
 
 /// Returns the kind of `parameter`, which must be a numeric parameter of `strategy`.

@@ -10,7 +10,7 @@ use swelkie_report::warnings::Warnings;
 
 use super::{FaultActivity, RunOutcome, RunResult, RunSummary, TestCase, format_seeds};
 
-/// The failed runs that share a kind of anomaly, displayed as `lost ×3 (seeds 4, 19, 33)`.
+/// The failed runs that share a kind of anomaly, displayed as `lost in 3 runs (seeds 4, 19, 33)`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AnomalyGroup {
     /// The kind of anomaly, such as `lost`. Runs that failed without an anomaly are grouped under
@@ -44,7 +44,9 @@ impl fmt::Display for AnomalyGroup {
             "seeds"
         };
         let list = format_seeds(self.seeds.iter().copied());
-        write!(f, "{} ×{} ({seeds} {list})", self.kind, self.runs)
+        // Elsewhere, `lost ×3` counts the anomalies of one run.
+        let runs = counted(self.runs, "run", "runs");
+        write!(f, "{} in {runs} ({seeds} {list})", self.kind)
     }
 }
 

@@ -82,7 +82,7 @@ fn write_first_failure(out: &mut SummaryWriter, test: &TestResults, run: &RunRes
     summary::write_summary(out, report);
 }
 
-/// Describes the failed runs of a test, such as `2 of 5 runs: lost ×2 (seeds 1, 4)`.
+/// Describes the failed runs of a test, such as `2 of 5 runs: lost in 2 runs (seeds 1, 4)`.
 pub(super) fn describe_failures(test: &TestResults) -> String {
     let counts = test.counts();
     format!(

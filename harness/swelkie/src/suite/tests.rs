@@ -349,7 +349,7 @@ fn anomalies_are_grouped_by_kind() {
     let runs = run_suite(&tests, &limits(2), &mut ());
     let grouped = group_anomalies(&runs);
     assert_eq!(grouped.len(), 1, "{grouped:?}");
-    assert_eq!(grouped[0].to_string(), "lost ×3 (seeds 4, 19, 33)");
+    assert_eq!(grouped[0].to_string(), "lost in 3 runs (seeds 4, 19, 33)");
     let json = json(&results(&tests, &runs));
     let rate = &json["tests"][0]["failure_rate"];
     assert_eq!(

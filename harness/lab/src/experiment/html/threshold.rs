@@ -10,7 +10,7 @@ use super::scaled_point;
 use crate::estimate::Estimate;
 use crate::experiment::conclusion::describe_setting;
 use crate::interval::{Confidence, Proportion};
-use crate::threshold::{Candidates, Search, Threshold};
+use crate::threshold::{Search, Threshold};
 
 /// Returns a chart by cluster size for each parameter that was searched at several sizes, and then
 /// a curve for each set of conditions. `thresholds` are the results of the first `searches`.
@@ -41,9 +41,10 @@ pub(super) fn charts(searches: &[Search], thresholds: &[Threshold]) -> Vec<Chart
 
 /// Returns the factor from a parameter's values to those on its axis, and the label of the axis.
 fn axis_of(threshold: &Threshold) -> (f64, String) {
-    match threshold.candidates {
-        Candidates::Counts { .. } => (1.0, threshold.parameter.clone()),
-        Candidates::Fractions { .. } => (100.0, format!("{} (%)", threshold.parameter)),
+    if threshold.candidates.are_percentages() {
+        (100.0, format!("{} (%)", threshold.parameter))
+    } else {
+        (1.0, threshold.parameter.clone())
     }
 }
 
@@ -68,6 +69,8 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
         .iter()
         .map(|&(x, trials)| scaled_point(x, &Estimate::proportion(trials, Confidence::P95), 100.0))
         .collect();
+    let x_min = points.first().map_or(0.0, |point| point.x);
+    let y_min = points.iter().map(|point| point.y).fold(100.0, f64::min);
     let x_max = points.last().map_or(1.0, |point| point.x);
 
     let mut series = vec![Series::measured("", points)];
@@ -82,7 +85,7 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
             // The mark leads from the target across to the curve, and down to the threshold.
             [_, Some(value)] => {
                 let x = value * scale;
-                let corners = [(0.0, target), (x, target), (x, 0.0)];
+                let corners = [(x_min, target), (x, target), (x, y_min.min(target))];
                 Series::reference(&name, corners.map(|(x, y)| Point::new(x, y)).to_vec())
             }
             [_, None] => Series::baseline(&name, target),
@@ -91,9 +94,12 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
 
     let setting = describe_setting(&search.cell, &targets[0].ineffective);
     let title = format!("{setting}: {}", search.subject());
-    Chart::new(title, &x_label, "reached all (%)", series)
-        .with_percent_axis()
-        .with_x_up_to(x_max)
+    let chart = Chart::new(title, &x_label, "reached all (%)", series);
+    // Axes from zero would squeeze the curve of narrow bounds into a corner.
+    if x_min > x_max / 2.0 {
+        return chart;
+    }
+    chart.with_percent_axis().with_x_up_to(x_max)
 }
 
 /// Returns the name of the series of a threshold, such as `topology grid, target 99%`.

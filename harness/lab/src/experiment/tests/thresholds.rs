@@ -145,6 +145,26 @@ fn invalid_searches() {
 }
 
 #[test]
+fn bounds_keep_to_the_values_that_a_strategy_can_use() {
+    let registry = swelkie_nodes::registry::Registry::new();
+    let within = |strategy: &str, parameter: &str, bounds: &str| {
+        let entry = registry.get(strategy).unwrap();
+        let found = Candidates::of_parameter(entry, parameter, 10, bounds.parse().ok(), None);
+        found.map_or_else(|error| error.to_string(), |found| found.to_string())
+    };
+    // A `k` of 0 means that a rumor never stops.
+    assert_eq!(within("rumor", "k", "0..200"), "1..200");
+    assert_eq!(within("sample", "fanout", "5..20"), "5..9");
+    assert_eq!(within("sample", "share", "0..1"), "0.01..1 by 0.01");
+    for bounds in ["15..20", "0..1"] {
+        assert_eq!(
+            within("sample", "fanout", bounds),
+            "`fanout` needs bounds within 1..9"
+        );
+    }
+}
+
+#[test]
 fn bounds_are_fractions_or_whole_numbers() {
     let ends = |text: &str| {
         let candidates: Candidates = text.parse().ok()?;
@@ -152,10 +172,11 @@ fn bounds_are_fractions_or_whole_numbers() {
         Some(indices.map(|index| candidates.format(index)).join(" "))
     };
     assert_eq!(ends("0..1").unwrap(), "0.00 0.01 1.00");
+    assert_eq!(ends("10.0..14.0").unwrap(), "10.00 10.01 14.00");
     assert_eq!(ends("90%..100%").unwrap(), "0.900 0.901 1.000");
     assert_eq!(ends("0.125..0.7").unwrap(), "0.125 0.135 0.695");
     assert_eq!(ends("0..24").unwrap(), "0 1 24");
-    for invalid in ["1", "1..0", "5..5", "0.5..2", "-1..3", "a..b"] {
+    for invalid in ["1", "1..0", "5..5", "0.5..inf", "-1..3", "a..b"] {
         assert_eq!(ends(invalid), None, "{invalid}");
     }
 

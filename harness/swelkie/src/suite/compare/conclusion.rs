@@ -1,11 +1,12 @@
 //! The sentences at the top of a ranking. They name a winner only where the
 //! [evidence](super::evidence) tells it from all its rivals.
 
+use swelkie_lab::interval::Proportion;
 use swelkie_protocol::text::{counted, list};
 
 use super::display::format_reach;
 use super::evidence::{is_lower, is_more_reliable};
-use super::{Ranking, RankingKind, RankingMetric, Tolerance, measure, reached_all};
+use super::{Ranking, RankingKind, RankingMetric, Tolerance, measure, reached_all, reports};
 use crate::suite::TestResults;
 use crate::suite::table::short_name;
 
@@ -17,6 +18,9 @@ const SUGGESTED_RUNS: u64 = 10;
 
 /// The factor by which more runs are suggested. It halves the width of an interval.
 const MORE_RUNS: u64 = 4;
+
+/// The share of the most available contender's acknowledgments that another needs to be ranked.
+const MIN_RELATIVE_AVAILABILITY: f64 = 0.9;
 
 /// The needs for which a survey recommends a strategy, each with the metric that decides, and the
 /// tolerances that qualify.
@@ -151,6 +155,30 @@ impl Conclusion<'_> {
 
     /// Adds a sentence that starts with `among` for each side of the trade-off between `nodes`.
     fn compare_costs(&mut self, nodes: &[&TestResults], among: &str) {
+        // A node that refuses values has nothing to spread, and would look cheap.
+        let most = nodes
+            .iter()
+            .filter_map(|node| acknowledged(node))
+            .fold(0.0, f64::max);
+        let mut ranked = Vec::new();
+        for &node in nodes {
+            match acknowledged(node) {
+                Some(share) if share < MIN_RELATIVE_AVAILABILITY * most => {
+                    self.sentences.push(format!(
+                        "{} is not ranked, because it acknowledged only {:.0}% of the values.",
+                        short_name(node.test),
+                        share * 100.0
+                    ));
+                }
+                _ => ranked.push(node),
+            }
+        }
+        let among = if ranked.len() < nodes.len() {
+            "Of the others, "
+        } else {
+            among
+        };
+
         // The trade-off is between the metric that the user sorts by and the messages.
         let metrics = match self.ranking.metric {
             RankingMetric::Messages | RankingMetric::Lost => {
@@ -160,11 +188,11 @@ impl Conclusion<'_> {
         };
 
         for metric in metrics {
-            let measured = nodes.iter().filter(|node| measure(node, metric).is_some());
+            let measured = ranked.iter().filter(|node| measure(node, metric).is_some());
             if measured.count() < 2 {
                 continue;
             }
-            match leaders(nodes, metric) {
+            match leaders(&ranked, metric) {
                 Some((value, leaders)) if leaders.len() == 1 => {
                     let name = self.ranking.name(leaders[0]);
                     self.sentences
@@ -205,7 +233,7 @@ impl Conclusion<'_> {
     fn add_tie(&mut self, among: &str, nodes: &[&TestResults], noun: &str) {
         self.has_ties = true;
         self.sentences.push(format!(
-            "{among}{} are too close in {noun} to tell apart in {}.",
+            "{among}{} cannot be ranked by {noun} after {}.",
             names(nodes),
             self.runs()
         ));
@@ -275,6 +303,22 @@ fn leaders<'a>(
         value,
         nodes.filter(|node| !is_lower(best, node, metric)).collect(),
     ))
+}
+
+/// Returns the share of the values that `node` acknowledged, if its workload has values.
+fn acknowledged(node: &TestResults) -> Option<f64> {
+    let workload = node.test.spec.workload();
+    let total = |name: &str| -> u64 {
+        let metric = format!("{workload}.{name}");
+        reports(node)
+            .map(|report| report.metrics.count_of(&metric))
+            .sum()
+    };
+    let share = Proportion {
+        successes: total("acknowledged-count"),
+        trials: total("attempt-count"),
+    };
+    share.estimate()
 }
 
 fn names(nodes: &[&TestResults]) -> String {

@@ -1,0 +1,33 @@
+#!/usr/bin/env python3
+"""A correct broadcast node that accepts only every fourth value from its clients."""
+import json
+import sys
+
+values = set()
+peers = []
+offered = 0
+
+for line in sys.stdin:
+    message = json.loads(line)
+    node, body = message["dest"], message["body"]
+    reply = {"type": body["type"] + "_ok"}
+
+    if body["type"] == "init":
+        peers = [peer for peer in body["node_ids"] if peer != node]
+    elif body["type"] == "gossip":
+        values.add(body["message"])
+        continue
+    elif body["type"] == "read":
+        reply["messages"] = list(values)
+    elif body["type"] == "broadcast":
+        offered += 1
+        if offered % 4 == 1:
+            values.add(body["message"])
+            for peer in peers:
+                gossip = {"type": "gossip", "message": body["message"]}
+                print(json.dumps({"src": node, "dest": peer, "body": gossip}))
+        else:
+            reply = {"type": "error", "code": 11}
+
+    reply["in_reply_to"] = body["msg_id"]
+    print(json.dumps({"src": node, "dest": message["src"], "body": reply}), flush=True)
