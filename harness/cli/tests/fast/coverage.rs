@@ -91,7 +91,8 @@ fn ci_outputs_warn() {
 fn empty_schedule_warns() {
     for (schedule, warnings) in [
         ("# nothing\n", 1),
-        ("[network]\nlatency = '0ms'", 1),
+        ("[network]\nclient-latency = '0ms'", 1),
+        ("[network]\nlatency = '0ms'", 0),
         ("[network]\nlatency = '5ms'", 0),
         ("[network]\nloss = '5%'", 0),
     ] {
