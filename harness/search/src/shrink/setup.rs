@@ -273,7 +273,8 @@ impl fmt::Display for FailingRun {
         write!(f, ", {}", counted(operations, "operation", "operations"))?;
 
         let network = &self.setup.faults.plan.network;
-        if let Some(mean) = nonzero_mean(network.latency) {
+        let is_default = self.setup.latency() == self.setup.spec.latency();
+        if !is_default && let Some(mean) = nonzero_mean(network.latency) {
             write!(f, ", {} latency", exact_duration(mean))?;
         }
         if let Some(mean) = nonzero_mean(network.client_latency) {

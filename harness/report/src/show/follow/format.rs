@@ -22,15 +22,13 @@ pub(super) fn describe_drops(dropped: &DropGroup) -> String {
     let which = if dropped.count > 1 { "the first " } else { "" };
     let sender = safe(dropped.from.as_str());
 
-    let first_ns = dropped.times_ns[0];
-    let when = if first_ns == dropped.last_ns {
-        format!("at {}", format_time(first_ns))
+    // Times that are a few hops apart may look the same.
+    let first = format_time(dropped.times_ns[0]);
+    let last = format_time(dropped.last_ns);
+    let when = if first == last {
+        format!("at {first}")
     } else {
-        format!(
-            "{} to {}",
-            format_time(first_ns),
-            format_time(dropped.last_ns)
-        )
+        format!("{first} to {last}")
     };
     format!("{messages} dropped: {reason}, {which}from {sender}, {when}")
 }
