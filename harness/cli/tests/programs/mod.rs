@@ -16,6 +16,7 @@ mod hermetic;
 mod hierarchy;
 mod kafka;
 mod members;
+mod mistakes;
 mod models;
 mod node_assertions;
 mod process_faults;
