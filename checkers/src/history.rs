@@ -202,7 +202,8 @@ pub struct NodeRecord {
 pub struct History {
     /// The nodes under test.
     pub nodes: Vec<NodeRecord>,
-    /// The nodes that ignored the progress phase after the cluster had shown that it works, by index.
+    /// The nodes that ignored the progress phase although a missing leader does not explain that, by
+    /// index.
     pub absentees: BTreeSet<usize>,
     /// The operations, in invocation order.
     pub operations: Vec<Operation>,

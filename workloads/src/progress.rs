@@ -5,7 +5,9 @@
 use std::collections::BTreeSet;
 
 use swelkie_checkers::coverage::Role;
-use swelkie_checkers::{Anomaly, Class, History, Operation, Outcome, Phase, Validity, Verdict};
+use swelkie_checkers::{
+    Anomaly, AnomalyKind, Class, History, Operation, Outcome, Phase, Validity, Verdict,
+};
 
 use crate::workload::Workload;
 
@@ -189,7 +191,10 @@ pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<A
 
     // The other classes are about values that have not spread yet.
     let mut revealed = workload.check(history).anomalies;
-    revealed.retain(is_safety_violation);
+    revealed.retain(|anomaly| {
+        let is_absent = |node| history.absentees.contains(&node);
+        is_safety_violation(anomaly) || (is_hang(anomaly) && anomaly.node.is_some_and(is_absent))
+    });
 
     history.operations.truncate(first_probe);
     history.completions.retain(|&index| index < first_probe);
@@ -200,16 +205,29 @@ fn is_safety_violation(anomaly: &Anomaly) -> bool {
     anomaly.class == Class::Safety && !anomaly.inconclusive
 }
 
-/// Adds the violations from [`split_off_probes`] to the `verdict` on the rest of the history, unless
-/// that violates safety already. They would then mostly repeat its anomalies.
+fn is_hang(anomaly: &Anomaly) -> bool {
+    anomaly.kind == AnomalyKind::Unresponsive && !anomaly.inconclusive
+}
+
+/// Adds the violations from [`split_off_probes`] to the `verdict` on the rest of the history.
 #[must_use]
-pub fn with_revealed(verdict: Verdict, revealed: &[Anomaly]) -> Verdict {
+pub fn with_revealed(mut verdict: Verdict, revealed: &[Anomaly]) -> Verdict {
+    // The proof that a node has hung replaces what the rest of the history says about its silence.
+    for hang in revealed.iter().filter(|anomaly| is_hang(anomaly)) {
+        let anomalies = &mut verdict.anomalies;
+        anomalies.retain(|other| other.class != Class::Silence || other.node != hang.node);
+        verdict.add_anomaly(Validity::Invalid, hang.clone());
+    }
+
+    // Further violations of safety would mostly repeat those of the verdict.
     if verdict.anomalies.iter().any(is_safety_violation) {
         return verdict;
     }
-
     let mut violations = Verdict::valid();
-    for anomaly in revealed {
+    for anomaly in revealed
+        .iter()
+        .filter(|anomaly| is_safety_violation(anomaly))
+    {
         violations.add_anomaly(Validity::Invalid, anomaly.clone());
     }
     violations.merge(verdict)

@@ -37,6 +37,8 @@ pub enum Class {
     Stall,
     /// Too few operations succeeded, or a metric missed its bound.
     Shortfall,
+    /// A member fails operations, or stays behind, although the cluster as a whole works.
+    Service,
     /// A node did not come up in time.
     Timeout,
     /// A node gave up: it exited with a status, or rejected its initialization.

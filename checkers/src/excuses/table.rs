@@ -6,7 +6,7 @@ use super::CircumstanceKind::{
     OnlyCopy, PeerDown, RespondsToPeers, SharedHost, SilentAdapter, StoresNothing, Supervised,
     Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress, UnreachableState, Wiped,
 };
-use super::Class::{self, Convergence, Exit, Panic, Shortfall, Silence, Stall, Timeout};
+use super::Class::{self, Convergence, Exit, Panic, Service, Shortfall, Silence, Stall, Timeout};
 use super::Effect::{self, Doubt, Expected, Premature};
 use super::{Circumstance, Scope};
 use crate::kinds::AnomalyKind::{self, Violation};
@@ -14,8 +14,8 @@ use crate::violation_kind::ViolationKind;
 use Nodes::{Any, Own};
 use Timing::{AtEnd, During};
 
-pub(super) const LIVENESS: &[Class] = &[Convergence, Silence, Stall, Shortfall, Timeout];
-const UNAVAILABILITY: &[Class] = &[Silence, Stall, Shortfall, Timeout];
+pub(super) const LIVENESS: &[Class] = &[Convergence, Silence, Stall, Shortfall, Service, Timeout];
+const UNAVAILABILITY: &[Class] = &[Silence, Stall, Shortfall, Service, Timeout];
 
 /// The kinds of anomaly in each class. All others are violations of safety.
 pub(super) const CLASSES: &[(Class, &[AnomalyKind])] = &[
@@ -43,9 +43,9 @@ pub(super) const CLASSES: &[(Class, &[AnomalyKind])] = &[
             AnomalyKind::NoOperations,
             AnomalyKind::NeverSucceeded,
             AnomalyKind::Unavailable,
-            Violation(ViolationKind::NotServing),
         ],
     ),
+    (Service, &[Violation(ViolationKind::NotServing)]),
     (
         Timeout,
         &[
@@ -71,7 +71,10 @@ pub(super) const TABLE: &[Row] = &[
     row(Leaving,            &[Exit],                            Own, AtEnd,  Expected),
     row(Joining,            &[Exit],                            Own, AtEnd,  Expected),
     row(Supervised,         &[Exit],                            Own, AtEnd,  Expected),
-    row(EndedEarly,         &[Convergence, Silence, Shortfall], Any, AtEnd,  Premature),
+    row(NodeDown,           &[Service],                         Any, AtEnd,  Expected),
+    row(Wiped,              &[Service],                         Own, AtEnd,  Expected),
+    row(EndedEarly,         &[Convergence, Silence],            Any, AtEnd,  Premature),
+    row(EndedEarly,         &[Shortfall, Service],              Any, AtEnd,  Premature),
     row(CorruptedPeer,      UNAVAILABILITY,                     Any, AtEnd,  Doubt),
     row(CorruptedQuorum,    &[Exit, Panic],                     Any, AtEnd,  Doubt),
     row(OnlyCopy,           &[Convergence],                     Any, AtEnd,  Doubt),
@@ -84,7 +87,8 @@ pub(super) const TABLE: &[Row] = &[
     row(UnreachableAddress, UNAVAILABILITY,                     Any, During, Doubt),
     row(UnreachableAddress, &[Exit, Panic],                     Own, During, Doubt),
     row(UnreachableState,   &[Convergence],                     Any, During, Doubt),
-    row(NoReconnect,        &[Silence, Stall, Shortfall],       Own, AtEnd,  Doubt),
+    row(NoReconnect,        &[Silence, Stall],                  Own, AtEnd,  Doubt),
+    row(NoReconnect,        &[Shortfall, Service],              Own, AtEnd,  Doubt),
     row(SilentAdapter,      &[Silence],                         Own, During, Doubt),
     row(AllAdaptersSilent,  &[Stall],                           Any, AtEnd,  Doubt),
     row(RespondsToPeers,    &[Silence],                         Own, During, Doubt),

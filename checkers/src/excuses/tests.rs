@@ -20,7 +20,8 @@ fn classes() -> Vec<Class> {
         Class::Convergence => Some(Class::Silence),
         Class::Silence => Some(Class::Stall),
         Class::Stall => Some(Class::Shortfall),
-        Class::Shortfall => Some(Class::Timeout),
+        Class::Shortfall => Some(Class::Service),
+        Class::Service => Some(Class::Timeout),
         Class::Timeout => Some(Class::Exit),
         Class::Exit => Some(Class::Panic),
         Class::Panic => None,
@@ -64,7 +65,7 @@ fn guide_rows() -> Vec<GuideRow> {
         let kind = circumstance.split('`').nth(1).unwrap();
         let classes = classes.replace(
             "liveness",
-            "convergence, silence, stall, shortfall, timeout",
+            "convergence, silence, stall, shortfall, service, timeout",
         );
         rows.push(GuideRow {
             kind: serde_json::from_value(kind.into()).unwrap(),

@@ -249,7 +249,10 @@ pub(crate) fn survey(now: Time, history: &History, fleet: &Fleet, cx: &mut Conte
             help,
         );
     }
-    for node in membership.members().filter(|&node| !fleet.is_up(node)) {
+
+    // The members may also depend on a lost node whose own membership is uncertain.
+    let down = membership.members().filter(|&node| !fleet.is_up(node));
+    for node in down.chain(fleet.lost_members()).collect::<BTreeSet<_>>() {
         let text = format!("{} stayed down", cx.directory.node_name(node));
         note(
             cx,

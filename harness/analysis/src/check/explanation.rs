@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::Assessment;
+use swelkie_checkers::logs::STALE_POLLS;
 use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity, Verdict};
 use swelkie_engine::FinishedRun;
 use swelkie_store::report::Cause;
@@ -12,7 +13,7 @@ use super::observations::Observations;
 use super::ruling::Ruling;
 use super::{JournalAnalysis, OwnChecks};
 use super::{damage, external, headline, membership, missing, rounds, stalls, stderr};
-use super::{takedowns, termination};
+use super::{takedowns, termination, violations};
 use crate::causes::{Records, find_causes};
 
 /// The result of [`explain`].
@@ -60,6 +61,9 @@ pub(super) fn explain(
         remark: observed.remark.clone(),
         ..Verdict::valid()
     };
+    if violations::blames_all_lagging_nodes(run, &observed.circumstances) {
+        verdict.warnings.retain(|each| each.kind != STALE_POLLS);
+    }
 
     let records = Records {
         history: &run.history,

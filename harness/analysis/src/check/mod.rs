@@ -5,6 +5,7 @@
 //! 1. `observations` collects the anomalies, the circumstances and the metrics.
 //! 2. The table of [`excuses`] pairs each anomaly with its excuse.
 //! 3. `ruling` derives the validity, and selects the anomalies that are its reasons.
+//!    `workload_verdict` does the same for the anomalies of the workload's checker alone.
 //! 4. `explanation` adds evidence to those anomalies, and groups them by cause.
 //!
 //! It performs no I/O. Nothing that is rendered later changes its verdict.
@@ -36,6 +37,7 @@ mod unfired;
 mod violations;
 mod warnings;
 mod workload;
+mod workload_verdict;
 
 use std::collections::BTreeMap;
 
@@ -156,6 +158,8 @@ pub fn check_run(
     let observed = Observations::collect(run, requirements, own_checks, analyze);
     let assessments = excuses::apply(&observed.anomalies, &observed.circumstances);
     let ruling = Ruling::derive(&assessments, &observed.gaps, progress::was_unanswered(run));
+    let of_workload = observed.of_workload.clone();
+    let workload_verdict = of_workload.map(|own| workload_verdict::derive(run, &assessments[own]));
     let Explanation { verdict, causes } = explanation::explain(run, own_checks, &observed, &ruling);
 
     let mut warnings = warnings::of_run(run, requirements, &verdict);
@@ -169,10 +173,10 @@ pub fn check_run(
     let propagation = observed.journal.propagation.as_ref();
     let propagation = propagation.filter(|propagation| !propagation.is_skipped());
     CheckResult {
-        workload_verdict: observed.workload_verdict.clone(),
+        workload_verdict,
         headline: headline::of_causes(run.workload.name(), &verdict, &causes),
         exit_status: exit_status(run, own_checks, verdict.validity),
-        violations: violations::non_fatal(run, &causes),
+        violations: violations::non_fatal(run, &observed.circumstances, &causes),
         warnings,
         causes,
         propagation: propagation.map(Propagation::source),

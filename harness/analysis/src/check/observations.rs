@@ -1,10 +1,11 @@
 //! Collects what happened in a run. Nothing here depends on whether an anomaly counts.
 
+use std::ops::Range;
+
 use swelkie_checkers::excuses::Circumstance;
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::{Anomaly, AnomalyKind, Class, Metrics, MissingValue, Verdict, Warning};
 use swelkie_engine::{EndReason, FinishedRun};
-use swelkie_store::report::WorkloadVerdict;
 
 use super::ruling::Gaps;
 use super::{JournalAnalysis, OwnChecks, Requirements};
@@ -26,8 +27,8 @@ pub(super) struct Observations {
     pub remark: Option<String>,
     /// What the user's model has shown, if it accepted the history.
     pub model_remark: Option<String>,
-    /// The verdict of the workload's checker alone, or `None` if the workload never started.
-    pub workload_verdict: Option<WorkloadVerdict>,
+    /// The indices of the `anomalies` of the workload's checker, or `None` if it never started.
+    pub of_workload: Option<Range<usize>>,
     pub journal: JournalAnalysis,
 }
 
@@ -39,7 +40,6 @@ impl Observations {
         own_checks: &OwnChecks,
         analyze: impl FnOnce(&Verdict) -> JournalAnalysis,
     ) -> Observations {
-        let circumstances = circumstances::of_run(run);
         let has_started = run.milestones.zero.is_some();
 
         // A failed node assertion comes first, because it is closer to the bug than its consequences.
@@ -48,11 +48,12 @@ impl Observations {
             .merge(exits::check(run))
             .merge(termination::check(run));
 
-        let mut workload_verdict = None;
+        let mut of_workload = None;
         if has_started {
-            let checked = workload::check(run, requirements, &circumstances);
+            let checked = workload::check(run, requirements);
+            let first = found.anomalies.len();
+            of_workload = Some(first..first + checked.own_count);
             found = found.merge(checked.verdict);
-            workload_verdict = Some(checked.summary);
         }
         metrics::set(run, &mut found.metrics);
 
@@ -89,7 +90,7 @@ impl Observations {
 
         Observations {
             anomalies: found.anomalies,
-            circumstances,
+            circumstances: circumstances::of_run(run),
             gaps: Gaps {
                 untested,
                 unfired: unfired::check(run),
@@ -99,7 +100,7 @@ impl Observations {
             warnings: found.warnings,
             remark: found.remark,
             model_remark,
-            workload_verdict,
+            of_workload,
             journal,
         }
     }

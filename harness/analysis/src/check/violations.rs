@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use swelkie_checkers::excuses::Scope;
+use swelkie_checkers::excuses::{self, Circumstance, Effect, Scope};
 use swelkie_checkers::{Anomaly, Validity, Verdict};
 use swelkie_engine::{FinishedRun, Violation, ViolationKind};
 use swelkie_store::report::{Cause, Reason, ViolationReport};
@@ -51,16 +51,44 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
             {
                 anomaly.class = exit.report.class();
             }
-            // Other violations happen in an instant, but this one lasts.
-            let end = match violation.kind {
-                ViolationKind::NotServing => run.milestones.end,
-                _ => violation.first_time,
-            };
-            anomaly.scope = Scope::of_node(violation.node, circumstances::until(run, end));
+            anomaly.scope = scope(run, violation);
             verdict.add_anomaly(Validity::Invalid, anomaly);
         }
     }
     verdict
+}
+
+fn scope(run: &FinishedRun, violation: &Violation) -> Scope {
+    // Other violations happen in an instant, but this one lasts.
+    let end = match violation.kind {
+        ViolationKind::NotServing => run.milestones.end,
+        _ => violation.first_time,
+    };
+    Scope::of_node(violation.node, circumstances::until(run, end))
+}
+
+/// Returns the violations to list, whether or not they fail the run: all but the lack of liveness
+/// that the table of excuses expects. An error that a node has raised is always worth showing.
+fn listed<'a>(
+    run: &'a FinishedRun,
+    circumstances: &'a [Circumstance],
+) -> impl Iterator<Item = &'a Violation> {
+    run.violations.iter().filter(move |violation| {
+        let mut anomaly = Anomaly::new(violation.kind, "");
+        anomaly.scope = scope(run, violation);
+        let effect = excuses::find(&anomaly, circumstances).map(|(effect, _)| effect);
+        !anomaly.class.is_liveness() || effect != Some(Effect::Expected)
+    })
+}
+
+/// Returns `true` if nodes have stayed behind, and a listed violation says so for each of them.
+pub(super) fn blames_all_lagging_nodes(run: &FinishedRun, circumstances: &[Circumstance]) -> bool {
+    let is_blamed = |node| {
+        let mut violations = listed(run, circumstances);
+        violations.any(|each| each.kind == ViolationKind::NotServing && each.node == node)
+    };
+    let lagging = run.workload.lagging_nodes(&run.history);
+    !lagging.is_empty() && lagging.iter().all(|each| is_blamed(each.node))
 }
 
 /// Formats a violation with the end of the node's stderr, which often shows the reason.
@@ -78,11 +106,14 @@ fn describe(violation: &Violation) -> String {
 }
 
 /// Returns the violations that did not end their node.
-pub(super) fn non_fatal(run: &FinishedRun, causes: &[Cause]) -> Vec<ViolationReport> {
+pub(super) fn non_fatal(
+    run: &FinishedRun,
+    circumstances: &[Circumstance],
+    causes: &[Cause],
+) -> Vec<ViolationReport> {
     let explains_run = |cause: &Cause| cause.reason == Some(Reason::MalformedReply);
     let quotes_reply = causes.iter().any(explains_run);
-    run.violations
-        .iter()
+    listed(run, circumstances)
         .filter(|violation| !violation.kind.is_fatal())
         .map(|violation| ViolationReport {
             kind: violation.kind,

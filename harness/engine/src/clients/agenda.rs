@@ -178,7 +178,9 @@ fn roll_call(
     // A node may have dropped its requests only because there was no leader yet. If the final state
     // is checked, no later reply makes up for a final read.
     let worked_at_once = probes.iter().all(|probe| is_success(probe, workload));
-    let deserves_recheck = !worked_at_once && workload.properties().final_state.is_none();
+    let has_final_state = workload.properties().final_state.is_some();
+    let deserves_recheck = !worked_at_once && !has_final_state;
+    let unresponsive = liveness::unresponsive_nodes(history);
 
     // The last probe is a read, if the workload has one.
     let mut each_kind = [&main.probes, unproven].concat();
@@ -188,7 +190,12 @@ fn roll_call(
     let mut trials = Vec::new();
     for &node in &main.nodes {
         let (goal, probes) = if is_silent[node] && was_read.contains(&node) {
-            (deserves_recheck.then_some(Goal::Recheck), last)
+            if has_final_state && !unresponsive.contains(&node) {
+                // The final reads were too few to tell whether the node has hung.
+                (Some(Goal::Reply), last)
+            } else {
+                (deserves_recheck.then_some(Goal::Recheck), last)
+            }
         } else if fleet.exits().iter().any(|exit| exit.node == node) {
             // A node that is restarted after its exits looks healthy while nobody asks it.
             (Some(Goal::Reply), &each_kind[..])
@@ -209,6 +216,7 @@ fn service_trials(
     cluster: &Cluster,
 ) -> Vec<Trial> {
     // A member may depend on one that is gone, and may rightly refuse once it has lost its data.
+    // The table of excuses expects that, so a trial could only make the run longer.
     let fleet = &cluster.fleet;
     if fleet.lost_members().next().is_some() {
         return Vec::new();

@@ -25,6 +25,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use swelkie_checkers::logs::LaggingNode;
 use swelkie_checkers::{CauseKind, Outcome, Phase, liveness};
 use swelkie_protocol::Time;
 use swelkie_workloads::{Invocation, Workload};
@@ -351,7 +352,7 @@ impl RecoveryPhase {
         self.end_round(now, storm_detector, operations, cluster, cx);
         let is_over = self.next_reads.is_none();
         if is_over {
-            report_lagging_nodes(operations, cluster, cx);
+            report_lagging_nodes(operations, cx);
         }
         is_over
     }
@@ -527,19 +528,13 @@ impl RecoveryPhase {
 }
 
 /// Records `not-serving` for each node that has not caught up by the end of recovery.
-fn report_lagging_nodes(operations: &Operations, cluster: &Cluster, cx: &mut Context) {
-    // As in the progress phase, a member may depend on one that is gone, or have lost its data.
-    if cluster.fleet.lost_members().next().is_some() {
-        return;
-    }
+fn report_lagging_nodes(operations: &Operations, cx: &mut Context) {
     for lagging in operations.workload().lagging_nodes(operations.history()) {
-        if !cluster.fleet.was_wiped(lagging.node) {
-            let since = Time(lagging.since);
-            cx.violations
-                .record(ViolationKind::NotServing, lagging.node, since, || {
-                    lagging.text
-                });
-        }
+        let LaggingNode {
+            node, since, text, ..
+        } = lagging;
+        cx.violations
+            .record(ViolationKind::NotServing, node, Time(since), || text);
     }
 }
 

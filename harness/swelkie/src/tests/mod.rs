@@ -3,6 +3,7 @@
 mod archive;
 mod excuses;
 mod followers;
+mod hangs;
 mod interruption;
 mod links;
 mod mutations;

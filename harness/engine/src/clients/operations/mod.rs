@@ -51,6 +51,8 @@ pub(crate) struct Operations {
     peers: PeerMonitors,
     /// `true` once replies no longer change which nodes count as responsive.
     is_liveness_fixed: bool,
+    /// The nodes that have replied since then, however late.
+    revived: BTreeSet<usize>,
 }
 
 impl Operations {
@@ -83,6 +85,7 @@ impl Operations {
             completed: [0; 3],
             peers: PeerMonitors::default(),
             is_liveness_fixed: false,
+            revived: BTreeSet::new(),
             workload: config.workload,
         }
     }
@@ -570,23 +573,26 @@ impl Operations {
         self.history.nodes[node].checked = is_checked;
     }
 
-    /// Records that `node` has ignored the progress phase, although the cluster worked.
+    /// Records that `node` has ignored the progress phase, although it had no reason to.
     pub(super) fn mark_absent(&mut self, node: usize) {
-        self.history.absentees.insert(node);
+        // The history lacks the replies since liveness was fixed, and would call the node silent.
+        if !self.revived.contains(&node) {
+            self.history.absentees.insert(node);
+        }
     }
 
     /// Records that `endpoint`, if it is a node, replied to a request that was invoked at `invoked`.
     fn mark_served(&mut self, endpoint: Endpoint, invoked: u64) {
-        if !self.is_liveness_fixed
-            && let Some(record) = self.history.nodes.get_mut(endpoint.index())
-        {
+        if self.is_liveness_fixed {
+            self.revived.insert(endpoint.index());
+        } else if let Some(record) = self.history.nodes.get_mut(endpoint.index()) {
             record.last_served = record.last_served.max(invoked);
             self.peers.forget(endpoint.index());
         }
     }
 
-    /// Records the circumstances of the nodes that ignore their clients. Later replies and
-    /// calls change nothing.
+    /// Records the circumstances of the nodes that ignore their clients. Later replies change
+    /// nothing, and a later call concerns only the nodes that have ignored the progress phase too.
     ///
     /// A node no longer responds to its peers if it has ignored them for half of `recovery_timeout`,
     /// or for the timeout of a request if that is longer.
@@ -597,16 +603,14 @@ impl Operations {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
-        if self.is_liveness_fixed {
-            return;
-        }
-        self.is_liveness_fixed = true;
+        let is_first_call = !std::mem::replace(&mut self.is_liveness_fixed, true);
 
         let fleet = &cluster.fleet;
         let timeout = (recovery_timeout / 2).max(self.timeout);
         for (node, responds_to_peers) in self.peers.silent_nodes(now, timeout) {
             let since = Time(self.history.nodes[node].last_served);
-            if fleet.is_checked(node) {
+            let is_judged_now = is_first_call || self.history.absentees.contains(&node);
+            if is_judged_now && fleet.is_checked(node) {
                 circumstances::survey_silent_node(since..=now, node, responds_to_peers, fleet, cx);
             }
         }
