@@ -89,6 +89,28 @@ pub fn unresponsive_nodes(history: &History) -> Vec<usize> {
         .collect()
 }
 
+/// Returns the nodes that fell silent before the progress phase, and are `unresponsive` if its
+/// requests count too. Only the requests to a node after `since(node)` count.
+#[must_use]
+pub fn unresponsive_since(history: &History, since: impl Fn(usize) -> Nanos) -> Vec<usize> {
+    let mut unanswered = vec![Vec::new(); history.nodes.len()];
+    for (index, request) in history.operations.iter().enumerate() {
+        if is_unanswered(history, request)
+            && !request.is_affected()
+            && request.invoked > since(request.node)
+        {
+            unanswered[request.node].push(index);
+        }
+    }
+
+    let nodes = last_requests(history);
+    history
+        .checked_nodes()
+        .filter(|&node| nodes[node].first_unanswered.is_some() && !nodes[node].has_final_read)
+        .filter(|&node| is_unresponsive(history, &unanswered[node]))
+        .collect()
+}
+
 fn last_requests(history: &History) -> Vec<LastRequests> {
     let mut nodes = vec![LastRequests::default(); history.nodes.len()];
     for (index, operation) in history.operations.iter().enumerate() {

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, WHOLE_RUN};
-use swelkie_checkers::{History, Nanos, Outcome};
+use swelkie_checkers::excuses::{self, Circumstance, CircumstanceKind, Scope, WHOLE_RUN};
+use swelkie_checkers::{Anomaly, AnomalyKind, History, Nanos, Outcome};
 use swelkie_network::LinkFault;
 use swelkie_protocol::Time;
 use swelkie_protocol::units::short_duration;
@@ -66,6 +66,14 @@ impl Circumstances {
             }
             _ => periods.push(new),
         }
+    }
+
+    /// Returns `true` if a circumstance so far would excuse that `node` is silent during `period`.
+    pub(crate) fn excuse_silence(&self, node: usize, period: RangeInclusive<Nanos>) -> bool {
+        let mut silence = Anomaly::new(AnomalyKind::Unresponsive, "");
+        silence.scope = Scope::of_node(node, period);
+        let mut all = self.periods.values();
+        all.any(|periods| excuses::find(&silence, periods).is_some())
     }
 
     /// Returns all circumstances of a run that has ended.

@@ -116,6 +116,8 @@ pub struct FinishedRun {
 pub struct Progress {
     /// The current stage.
     pub stage: Stage,
+    /// What the stage is waiting for, if that can take long, such as `n1 to reply`.
+    pub awaited: Option<String>,
     /// Time since operations began or, during startup, since the start of the run.
     pub elapsed: Time,
     /// Number of operations that completed as `ok`, `fail` and `info`.

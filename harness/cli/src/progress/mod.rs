@@ -91,7 +91,10 @@ fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
     let [ok, fail, info] = progress.operations;
 
     let mut parts = vec![
-        format!("{} {clock}", progress.stage),
+        match describe_wait(progress) {
+            Some(wait) => format!("{wait} · {clock}"),
+            None => format!("{} {clock}", progress.stage),
+        },
         format!("{ok} ok, {fail} fail, {info} indeterminate"),
         format!("{} messages", progress.messages),
         format!("{} of {nodes} nodes up", progress.up),
@@ -102,6 +105,12 @@ fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
     parts.join(" · ")
 }
 
+/// Says what a run is waiting for, if that can take long.
+fn describe_wait(progress: &Progress) -> Option<String> {
+    let awaited = progress.awaited.as_ref()?;
+    Some(format!("waiting for {awaited}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -110,6 +119,7 @@ mod tests {
     fn status_line_shows_counts_and_faults() {
         let progress = Progress {
             stage: Stage::Operating,
+            awaited: None,
             elapsed: Time(7_345_000_000),
             operations: [73, 2, 1],
             messages: 1234,
@@ -120,6 +130,14 @@ mod tests {
             status_line(&progress, 5, Duration::from_secs(20)),
             "running 7.3s of 20s · 73 ok, 2 fail, 1 indeterminate · 1234 messages · 4 of 5 nodes up · partition n0 | n1 n2; kill n3"
         );
+
+        let waiting = Progress {
+            stage: Stage::Probing,
+            awaited: Some("n1 to reply".to_owned()),
+            ..progress
+        };
+        let line = status_line(&waiting, 5, Duration::from_secs(20));
+        assert!(line.starts_with("waiting for n1 to reply · 7.3"), "{line}");
     }
 
     #[test]

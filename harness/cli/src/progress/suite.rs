@@ -11,7 +11,7 @@ use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::exact_duration;
 
 use super::forecast::Forecast;
-use super::{MAX_NAME_LENGTH, ProgressLine, opening_line, status_line};
+use super::{MAX_NAME_LENGTH, ProgressLine, describe_wait, opening_line, status_line};
 
 /// The length at which the status line is truncated.
 const MAX_STATUS_LENGTH: usize = 1000;
@@ -97,13 +97,16 @@ impl SuiteProgress {
             let names = state.active.iter().map(|run| &self.tests[run.test].name);
             parts.push(names.unique().join(", "));
         }
-        // A simulation changes too quickly to follow.
         if let [run] = state.active
             && let Some(progress) = &run.progress
-            && let spec = &self.tests[run.test].spec
-            && !spec.sim()
         {
-            parts.push(status_line(progress, spec.nodes().len(), spec.time_limit()));
+            // A simulation changes too quickly to follow, unless it waits.
+            let spec = &self.tests[run.test].spec;
+            if spec.sim() {
+                parts.extend(describe_wait(progress));
+            } else {
+                parts.push(status_line(progress, spec.nodes().len(), spec.time_limit()));
+            }
         }
         excerpt(parts.join(" · "), MAX_STATUS_LENGTH)
     }

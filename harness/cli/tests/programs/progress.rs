@@ -231,6 +231,18 @@ fn id_generator_may_wait_for_its_clock() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn silent_node_has_not_hung_until_its_clock_has_caught_up() {
+    // The recovery is so short that the node ignores only two requests until its end.
+    let run = stalling("g-set", "--out 2 60 --silent")
+        .with(|options| options.recovery = Some(Duration::from_secs(1)));
+    assert_anomaly(&run, Validity::Invalid, "unresponsive");
+
+    let step = r#"fault = [{ kind = "clock", targets = "all", ahead = "1m", at = "1s" }]"#;
+    assert_anomaly(&run.schedule(step), Validity::Unknown, "no-final-read");
+}
+
+#[test]
 #[ignore = "slow"]
 fn node_that_stays_down_or_loses_its_data_is_an_excuse() {
     let kill = |keys: &str| format!(r#"fault = [{{ kind = "kill", at = "2s", {keys} }}]"#);

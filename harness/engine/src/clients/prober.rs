@@ -110,6 +110,11 @@ impl Prober {
         self.last_success + self.timeout
     }
 
+    /// Returns `true` if the latest attempt has completed a sweep that failed.
+    pub(super) fn has_just_failed_sweep(&self) -> bool {
+        self.failed_sweeps > 0 && self.failed_attempts == 0
+    }
+
     /// Records that the current attempt has succeeded.
     pub(super) fn on_success(&mut self, now: Time) -> Step {
         self.pending.pop_front();

@@ -4,7 +4,8 @@
 //! As in TigerBeetle's VOPR, a run therefore ends with a fault-free phase in which each basic
 //! operation must succeed through at least one node, and then each member must answer. The phase is
 //! a sequence of [`Trial`]s from the [`agenda`]. Within a trial, the [`Prober`] decides what to try
-//! and when. Before a simulation gives up, it applies a steady [`Load`].
+//! and when. Before a simulation gives up, it applies a steady [`Load`]. It does not wait that long
+//! for a node that [has hung](Operations::hung_nodes).
 //!
 //! The phase must not change what the run measured, so the network statistics are taken at its
 //! start.
@@ -29,6 +30,7 @@ use crate::circumstances;
 use crate::cluster::Cluster;
 use crate::config::Config;
 use crate::context::{Context, Effect};
+use crate::messaging::Directory;
 use crate::violations::ViolationKind;
 
 /// A simulation waits for at least this many mean link latencies. On a network that is slow
@@ -111,12 +113,15 @@ impl ProgressConfig {
             return self.base_timeout;
         }
 
-        // A node whose clock has stepped back may wait until the clock has caught up.
-        let catch_up = cluster.nemesis.largest_clock_step().saturating_mul(2);
         let slow_network = self.latency.saturating_mul(LINK_LATENCIES);
-        let timeout = self.base_timeout.max(catch_up).max(slow_network);
+        let timeout = self.base_timeout.max(catch_up(cluster)).max(slow_network);
         timeout.min(self.max_timeout)
     }
+}
+
+/// Returns the time for which a node whose clock has stepped back may wait for it to catch up.
+fn catch_up(cluster: &Cluster) -> Duration {
+    cluster.nemesis.largest_clock_step().saturating_mul(2)
 }
 
 /// The occasion of a [`ProgressPhase`].
@@ -173,10 +178,13 @@ impl ProgressPhase {
     ) -> Option<ProgressPhase> {
         let mut nodes: Vec<usize> = cluster.fleet.up_nodes().collect();
 
-        // A node is silent if it left its last request unanswered. If all are, that is already
-        // reported, and more timeouts would only keep the user of a live run waiting.
+        // A node is silent if it left its last request unanswered. If that proves that all have
+        // hung, more timeouts would only keep the user of a live run waiting.
         let is_silent = liveness::suspects(operations.history());
-        if !config.is_simulated && nodes.iter().all(|&node| is_silent[node]) {
+        if !config.is_simulated
+            && nodes.iter().all(|&node| is_silent[node])
+            && !liveness::is_inconclusive(operations.history())
+        {
             return None;
         }
 
@@ -287,6 +295,18 @@ impl ProgressPhase {
         self.has_failed_member || self.record.stalled.iter().any(has_worked)
     }
 
+    /// Describes what the phase is waiting for, if that can take long, such as `n1 to reply`.
+    pub(crate) fn describe_wait(&self, directory: &Directory) -> Option<String> {
+        let node = directory.node_name(self.prober.node());
+        let operation = self.prober.probe().description;
+        match self.trial.goal {
+            Goal::Progress => Some(format!("{operation} to succeed")),
+            Goal::Reply => Some(format!("{node} to reply")),
+            Goal::Service => Some(format!("{node} to serve {operation}")),
+            Goal::Survey | Goal::Coverage | Goal::Recheck => None,
+        }
+    }
+
     /// Returns the time of the next attempt, or [`Time::MAX`] while the phase waits for a reply.
     pub(crate) fn next_deadline(&self) -> Time {
         match &self.status {
@@ -331,10 +351,23 @@ impl ProgressPhase {
             return true;
         }
 
+        let hung = self.hung_nodes(now, &step, operations, cluster, cx);
+        let has_final_state = operations.workload().properties().final_state.is_some();
         let can_try_load = self.config.is_simulated
             && matches!(self.trial.goal, Goal::Progress | Goal::Service)
             && !matches!(self.status, Status::UnderLoad { .. });
         match (step, self.trial.goal) {
+            // A hang is then like a crash, because no reply makes up for a final read. In other
+            // workloads, the nodes may be silent only until they have a leader.
+            (_, Goal::Progress) if has_final_state && !hung.is_empty() => {
+                for node in hung {
+                    operations.mark_absent(node);
+                }
+                return true;
+            }
+            (_, Goal::Reply | Goal::Service) if hung.contains(&self.trial.nodes[0]) => {
+                self.give_up_on_silent_member(operations);
+            }
             (Step::AttemptAt(time), goal) => {
                 // The other goals have no timeout.
                 let must_pass = matches!(goal, Goal::Progress | Goal::Service | Goal::Reply);
@@ -381,6 +414,11 @@ impl ProgressPhase {
             (Step::Done, _) | (Step::GiveUp(_), Goal::Survey | Goal::Coverage | Goal::Recheck) => {}
         }
 
+        self.start_next_trial(now, operations, cluster)
+    }
+
+    /// Starts the next trial of the agenda. Returns `true` if there is none, which ends the phase.
+    fn start_next_trial(&mut self, now: Time, operations: &Operations, cluster: &Cluster) -> bool {
         let Some(trial) = self.agenda.pop_front() else {
             return true;
         };
@@ -393,6 +431,25 @@ impl ProgressPhase {
         self.first_attempt = operations.history().operations.len();
         self.status = Status::Waiting(now);
         false
+    }
+
+    /// Returns the nodes that have hung, if the attempts before `step` have failed through every node
+    /// of the trial.
+    fn hung_nodes(
+        &self,
+        now: Time,
+        step: &Step,
+        operations: &Operations,
+        cluster: &Cluster,
+        cx: &Context,
+    ) -> Vec<usize> {
+        let has_failed = matches!(step, Step::GiveUp(_)) || self.prober.has_just_failed_sweep();
+        let has_caught_up = now.since(self.record.start) >= catch_up(cluster);
+        if self.occasion == Occasion::End && has_failed && has_caught_up {
+            operations.hung_nodes(now, cluster, cx)
+        } else {
+            Vec::new()
+        }
     }
 
     /// Returns the next step once the current attempt or the load is over.
@@ -447,8 +504,7 @@ impl ProgressPhase {
             return;
         }
         if self.trial.goal == Goal::Reply {
-            self.agenda.retain(|trial| trial.nodes != [node]);
-            operations.mark_absent(node);
+            self.give_up_on_silent_member(operations);
             return;
         }
 
@@ -467,6 +523,13 @@ impl ProgressPhase {
                     liveness::describe_error(attempts[attempts.len() - 1]),
                 )
             });
+    }
+
+    /// Records that the member of the current trial does not reply, and asks nothing more of it.
+    fn give_up_on_silent_member(&mut self, operations: &mut Operations) {
+        let node = self.trial.nodes[0];
+        self.agenda.retain(|trial| trial.nodes != [node]);
+        operations.mark_absent(node);
     }
 
     /// Records the failure of the phase.

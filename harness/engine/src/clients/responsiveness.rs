@@ -83,21 +83,34 @@ impl Rhythm {
 
 /// A monitor for each node that has not replied to a client since a request timed out.
 #[derive(Default)]
-pub(crate) struct PeerMonitors(BTreeMap<usize, PeerMonitor>);
+pub(crate) struct PeerMonitors {
+    monitors: BTreeMap<usize, PeerMonitor>,
+    /// The time of the latest message of each endpoint, whether or not it is monitored.
+    last_sends: FxHashMap<usize, Time>,
+}
 
 impl PeerMonitors {
     /// Starts to monitor `node`, unless it is being monitored already.
     pub(super) fn watch(&mut self, node: usize) {
-        self.0.entry(node).or_default();
+        self.monitors.entry(node).or_default();
     }
 
     pub(super) fn forget(&mut self, node: usize) {
-        self.0.remove(&node);
+        self.monitors.remove(&node);
     }
 
     /// Records that a message was sent.
     pub(crate) fn on_send(&mut self, now: Time, packet: &Packet, directory: &Directory) {
-        if let Some(monitor) = self.0.get_mut(&packet.src.index())
+        // After a partition, TCP can keep a correct user of sockets waiting for minutes.
+        let is_segment = packet.payload.segment().is_some();
+        let last_send = self.last_sends.entry(packet.src.index()).or_default();
+        *last_send = if is_segment {
+            Time::MAX
+        } else {
+            now.max(*last_send)
+        };
+
+        if let Some(monitor) = self.monitors.get_mut(&packet.src.index())
             && is_between_peers(packet, directory)
         {
             let peer = packet.dest.index();
@@ -110,7 +123,7 @@ impl PeerMonitors {
 
     /// Records that a message was delivered.
     pub(crate) fn on_receive(&mut self, now: Time, packet: &Packet, directory: &Directory) {
-        if let Some(monitor) = self.0.get_mut(&packet.dest.index())
+        if let Some(monitor) = self.monitors.get_mut(&packet.dest.index())
             && is_between_peers(packet, directory)
         {
             let peer = packet.src.index();
@@ -121,10 +134,15 @@ impl PeerMonitors {
         }
     }
 
+    /// Returns the time since which `node` has sent nothing, or [`Time::MAX`] if it uses sockets.
+    pub(super) fn quiet_since(&self, node: usize) -> Time {
+        self.last_sends.get(&node).copied().unwrap_or(Time::ZERO)
+    }
+
     /// Returns the monitored nodes, each with `true` if it has responded to a peer, and has not since
     /// ignored its peers for `timeout`.
     pub(super) fn silent_nodes(&self, now: Time, timeout: Duration) -> Vec<(usize, bool)> {
-        self.0
+        self.monitors
             .iter()
             .map(|(&node, monitor)| (node, monitor.is_responsive(now, timeout)))
             .collect()

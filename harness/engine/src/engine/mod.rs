@@ -582,6 +582,7 @@ impl Engine {
         let members = fleet.membership().members();
         Progress {
             stage: self.stages.current(),
+            awaited: self.stages.describe_wait(&self.cx.directory),
             elapsed: Time(now.nanos().saturating_sub(zero.nanos())),
             operations: self.operations.completed(),
             messages: traffic.clients.messages + traffic.servers.messages,

@@ -24,7 +24,7 @@ use crate::clients::{
 use crate::config::{Config, Recovery};
 use crate::diagnostics;
 use crate::io::Output;
-use crate::messaging::Traffic;
+use crate::messaging::{Directory, Traffic};
 use crate::outcome::FinishedRun;
 use crate::stage::{EndReason, Milestones, Stage};
 use crate::storm::StormEvidence;
@@ -98,6 +98,14 @@ impl Stages {
         match self.current {
             Stage::Degraded => self.majority.as_mut()?.active_progress(),
             Stage::Probing => self.progress.as_mut(),
+            _ => None,
+        }
+    }
+
+    /// Describes what the progress phase is waiting for, while it is in progress.
+    pub(super) fn describe_wait(&self, directory: &Directory) -> Option<String> {
+        match self.current {
+            Stage::Probing => self.progress.as_ref()?.describe_wait(directory),
             _ => None,
         }
     }

@@ -47,9 +47,9 @@ impl<const UNTIL: u64, const NOISY: bool> Node for Stuck<UNTIL, NOISY> {
     }
 }
 
-/// Runs two nodes for four seconds. The `fault` affects n1 from 2 s on.
-fn run<N: Node + Default + 'static>(workload: &str, fault: &str) -> Report {
-    let schedule = format!("fault = [{{ {fault}, at = '2s' }}]");
+/// Runs two nodes for four seconds. From 2 s on, their messages are held back, which loses no element.
+fn run<N: Node + Default + 'static>(workload: &str) -> Report {
+    let schedule = "fault = [{ kind = 'hold', targets = 'n1', at = '2s' }]";
     let spec = RunSpec::builder(workload)
         .builtin("tested")
         .sim(true)
@@ -58,14 +58,11 @@ fn run<N: Node + Default + 'static>(workload: &str, fault: &str) -> Report {
         .node_count(2)
         .rate(20.0)
         .time_limit(Duration::from_secs(4))
-        .faults(swelkie_faults::parse("faults", &schedule).unwrap())
+        .faults(swelkie_faults::parse("faults", schedule).unwrap())
         .build();
     let registry = Harness::default().registry.node::<N>("tested").unwrap();
     Harness::new(registry).run(&spec).unwrap()
 }
-
-/// A fault that holds back the messages between the nodes, and so loses no element.
-const HOLD: &str = "kind = 'hold', targets = 'n1'";
 
 #[track_caller]
 fn assert_verdict(report: &Report, validity: Validity, kind: &str) {
@@ -77,8 +74,8 @@ fn assert_verdict(report: &Report, validity: Validity, kind: &str) {
 #[test]
 fn node_that_never_answers_again_is_unresponsive() {
     for report in [
-        run::<Stuck<NEVER, false>>("g-set", HOLD),
-        run::<Stuck<NEVER, true>>("g-set", HOLD),
+        run::<Stuck<NEVER, false>>("g-set"),
+        run::<Stuck<NEVER, true>>("g-set"),
     ] {
         assert_verdict(&report, Validity::Invalid, "unresponsive");
         assert!(report.violations.is_empty(), "{:?}", report.violations);
@@ -87,6 +84,21 @@ fn node_that_never_answers_again_is_unresponsive() {
 
 #[test]
 fn node_that_answers_only_after_the_recovery_lacks_a_final_read() {
-    let report = run::<Stuck<60, true>>("g-set", HOLD);
+    let report = run::<Stuck<60, true>>("g-set");
     assert_verdict(&report, Validity::Unknown, "no-final-read");
+}
+
+#[test]
+fn hung_node_is_not_waited_for() {
+    for workload in ["g-set", "echo"] {
+        let report = run::<Stuck<NEVER, false>>(workload);
+        assert_verdict(&report, Validity::Invalid, "unresponsive");
+        assert!(report.milestones.end < Time::ZERO + Duration::from_secs(40));
+    }
+}
+
+#[test]
+fn node_that_still_sends_is_waited_for() {
+    let report = run::<Stuck<60, true>>("echo");
+    assert_eq!(report.validity, Validity::Valid);
 }

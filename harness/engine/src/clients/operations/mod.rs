@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use swelkie_checkers::{
-    Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Value, canonical,
+    Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Value, canonical, liveness,
 };
 use swelkie_faults::ScheduledOperation;
 use swelkie_network::Endpoint;
@@ -571,6 +571,22 @@ impl Operations {
     /// Includes a node in the checks of the final state, or excludes it.
     pub(crate) fn set_checked(&mut self, node: usize, is_checked: bool) {
         self.history.nodes[node].checked = is_checked;
+    }
+
+    /// Returns the nodes that have hung: they have ignored enough requests to be `unresponsive`, have
+    /// sent nothing since the first of those, and have no excuse.
+    pub(super) fn hung_nodes(&self, now: Time, cluster: &Cluster, cx: &Context) -> Vec<usize> {
+        let quiet_since = |node| self.peers.quiet_since(node).nanos();
+        let mut nodes = liveness::unresponsive_since(&self.history, quiet_since);
+        nodes.retain(|&node| {
+            let silence = self.history.nodes[node].last_served..=now.nanos();
+            // These two circumstances may be recorded only at the end of the run.
+            let is_excused = cluster.fleet.has_adapter(node)
+                || cluster.fleet.is_damaged(node)
+                || cx.circumstances.excuse_silence(node, silence);
+            !is_excused && !self.revived.contains(&node)
+        });
+        nodes
     }
 
     /// Records that `node` has ignored the progress phase, although it had no reason to.
