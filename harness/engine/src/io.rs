@@ -148,6 +148,8 @@ pub enum ProcessInput {
     /// A simulated process has stored data that would survive a restart. The driver checks this for
     /// all processes whenever one restarts, and after the run has finished.
     DataStored,
+    /// A simulated process has spent most of the run so far in a busy-wait. This is only displayed.
+    BusyWaiting,
     /// The process is doing something that would never terminate, which ends the run. The text is a
     /// verb phrase whose subject is the process.
     Runaway(String),

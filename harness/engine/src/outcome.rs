@@ -128,4 +128,6 @@ pub struct Progress {
     pub up: usize,
     /// Summaries of the active faults.
     pub faults: Vec<String>,
+    /// A simulated process that has been busy-waiting for most of the run, if there is one.
+    pub busy_waiter: Option<NodeId>,
 }

@@ -48,6 +48,17 @@ pub struct LoggedPanic {
     pub crash: Option<Crash>,
 }
 
+/// The messages that a simulated node has left in its stdin at the end of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnreadInput {
+    /// The number of messages.
+    pub count: u64,
+    /// A time from which the node has read nothing, although input was waiting.
+    pub since: Time,
+    /// An excerpt of the last line that the node has read in full, escaped for display.
+    pub last_line: String,
+}
+
 /// The protocol violations of a run.
 #[derive(Clone, Debug, Default)]
 pub struct ViolationLog {

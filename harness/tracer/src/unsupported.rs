@@ -88,6 +88,12 @@ impl Tracer {
     pub fn closed_streams(&self, _: usize) -> ClosedStreams {
         match self.0 {}
     }
+    pub fn unread_input(&self, _: usize) -> Option<u64> {
+        match self.0 {}
+    }
+    pub fn busy_wait_time(&self, _: usize) -> u64 {
+        match self.0 {}
+    }
     pub fn take_peak_load(&mut self, _: usize) -> crate::Load {
         match self.0 {}
     }

@@ -160,7 +160,8 @@ fn describe(
     anomaly
 }
 
-/// Adds the faults on `node`, its first panic and its stacks to the anomaly that reports its stall.
+/// Adds the faults on `node`, its first panic, its unread input and its stacks to the anomaly that
+/// reports its stall.
 fn add_stall_evidence(
     run: &FinishedRun,
     journal: &JournalAnalysis,
@@ -179,9 +180,16 @@ fn add_stall_evidence(
         );
         anomaly.crash = panic.crash.clone().map(Box::new);
     }
-    if anomaly.kind == AnomalyKind::Unresponsive
-        && let Some(stacks) = journal.stacks.get(&node)
+    if anomaly.kind != AnomalyKind::Unresponsive {
+        return;
+    }
+
+    if let Some(input) = journal.unread_input.get(&node)
+        && let Some(lines) = stalls::describe_unread_input(anomaly, input, run.milestones.end)
     {
+        let _ = write!(anomaly.text, "\n{lines}");
+    }
+    if let Some(stacks) = journal.stacks.get(&node) {
         let heading = "\nIts stacks at the end of the run, innermost call first:";
         stderr::append(&mut anomaly.text, heading, stacks);
     }

@@ -45,7 +45,7 @@ use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::coverage::Source;
 use swelkie_checkers::{Validity, Verdict, excuses};
-use swelkie_engine::{EndReason, FinishedRun, LoggedPanic};
+use swelkie_engine::{EndReason, FinishedRun, LoggedPanic, UnreadInput};
 use swelkie_store::ExitStatus;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 use swelkie_store::report::{Cause, LinkReport, ValueSource, ViolationReport, WorkloadVerdict};
@@ -140,6 +140,8 @@ pub struct JournalAnalysis {
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
+    /// The input that unresponsive nodes have left unread, by node index.
+    pub unread_input: BTreeMap<usize, UnreadInput>,
     /// Warnings from the analysis.
     pub warnings: Vec<Warning>,
 }

@@ -1,11 +1,12 @@
-//! Lists the faults around the time at which a node stopped replying.
+//! Lists the faults around the time at which a node stopped replying, and the input that it left.
 //!
 //! The list does not blame a fault. A node can stall long after the fault that confused it, or
 //! during one that has nothing to do with it.
 
 use swelkie_checkers::{Anomaly, AnomalyKind, History, liveness};
-use swelkie_engine::FaultRecord;
+use swelkie_engine::{FaultRecord, UnreadInput};
 use swelkie_protocol::Time;
+use swelkie_protocol::text::counted;
 
 use crate::faults::format_faults;
 
@@ -58,5 +59,24 @@ pub(super) fn describe_faults(
     Some(format!(
         "The last earlier fault: {}",
         format_faults(&[last])
+    ))
+}
+
+/// Says that the node of `anomaly` has stopped reading its `input`, if that holds for most of its
+/// silence until the `end` of the run. Otherwise it may only be slow, or its input may be recent.
+pub(super) fn describe_unread_input(
+    anomaly: &Anomaly,
+    input: &UnreadInput,
+    end: Time,
+) -> Option<String> {
+    let silence = end.since(Time(anomaly.time?));
+    if end.since(input.since) < silence / 2 {
+        return None;
+    }
+    Some(format!(
+        "It had stopped reading its stdin by {}, and left {} unread. The last line that it read:\n  {}",
+        input.since,
+        counted(input.count, "message", "messages"),
+        input.last_line,
     ))
 }

@@ -27,6 +27,7 @@ pub(crate) struct RunProgress {
     signals: Signals,
     nodes: usize,
     limit: Duration,
+    busy_wait_note: BusyWaitNote,
 }
 
 impl RunProgress {
@@ -39,6 +40,7 @@ impl RunProgress {
             signals,
             nodes: spec.nodes().len(),
             limit: spec.time_limit(),
+            busy_wait_note: BusyWaitNote::default(),
         }
     }
 
@@ -50,6 +52,7 @@ impl RunProgress {
 
 impl Watcher for RunProgress {
     fn progress(&mut self, progress: &Progress) {
+        self.busy_wait_note.update(progress, &self.line);
         self.line
             .set_status(|| status_line(progress, self.nodes, self.limit));
     }
@@ -60,6 +63,26 @@ impl Watcher for RunProgress {
 
     fn line(&mut self, now: Time, line: &str) {
         self.line.print(&format!("{now}  {line}"));
+    }
+}
+
+/// The note that a node is busy-waiting. One command prints it at most once.
+#[derive(Default)]
+struct BusyWaitNote {
+    is_printed: bool,
+}
+
+impl BusyWaitNote {
+    fn update(&mut self, progress: &Progress, line: &ProgressLine) {
+        if let Some(name) = &progress.busy_waiter
+            && !self.is_printed
+        {
+            self.is_printed = true;
+            line.info(&format!(
+                "note: {name} is busy-waiting, which slows down the simulation\n\
+                 help: block instead of polling in a loop, as with `recv_timeout` instead of `try_recv`"
+            ));
+        }
     }
 }
 
@@ -125,6 +148,7 @@ mod tests {
             messages: 1234,
             up: 4,
             faults: vec!["partition n0 | n1 n2".to_owned(), "kill n3".to_owned()],
+            busy_waiter: None,
         };
         assert_eq!(
             status_line(&progress, 5, Duration::from_secs(20)),

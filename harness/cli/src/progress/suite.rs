@@ -11,7 +11,9 @@ use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::exact_duration;
 
 use super::forecast::Forecast;
-use super::{MAX_NAME_LENGTH, ProgressLine, describe_wait, opening_line, status_line};
+use super::{
+    BusyWaitNote, MAX_NAME_LENGTH, ProgressLine, describe_wait, opening_line, status_line,
+};
 
 /// The length at which the status line is truncated.
 const MAX_STATUS_LENGTH: usize = 1000;
@@ -31,6 +33,7 @@ pub(crate) struct SuiteProgress {
     total: Option<u64>,
     tests: Vec<TestCase>,
     forecast: Forecast,
+    busy_wait_note: BusyWaitNote,
 }
 
 impl SuiteProgress {
@@ -45,6 +48,7 @@ impl SuiteProgress {
             total: tests.iter().map(TestCase::len).sum(),
             tests: tests.to_vec(),
             forecast,
+            busy_wait_note: BusyWaitNote::default(),
         }
     }
 
@@ -125,6 +129,10 @@ impl Watcher for SuiteProgress {
     }
 
     fn on_progress(&mut self, state: &SuiteState) {
+        for progress in state.active.iter().filter_map(|run| run.progress.as_ref()) {
+            self.busy_wait_note.update(progress, &self.line);
+        }
+
         let active = state.active.iter().map(|run| {
             let elapsed = run.progress.as_ref().map(|progress| progress.elapsed);
             (

@@ -343,7 +343,7 @@ fn bad_replies_state_what_was_expected() {
 /// Returns the description of an unresponsive node without its stacks, which only Linux provides.
 fn stall_description(report: &Report) -> String {
     let text = description(report, "unresponsive");
-    text.split("\nIts stacks").next().unwrap().to_owned()
+    text.lines().next().unwrap().to_owned()
 }
 
 /// Creates a run in which many requests can time out after the second echo.

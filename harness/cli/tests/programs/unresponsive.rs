@@ -8,7 +8,7 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, text};
+use crate::common::{Run, nodes_directory, report_json, swelkie, text};
 
 fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
     Run::script(workload, script, arguments).with(|options| {
@@ -97,6 +97,49 @@ fn traceback_of_unresponsive_node_is_quoted() {
         assert!(
             text.contains("ValueError: worker") && !text.contains('\x07'),
             "{text}"
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_that_stops_reading_is_shown_its_last_line() {
+    let evidence = |mode| {
+        let run = simulated("echo", "polling_echo.py", &[mode]).nodes(1);
+        let mut report = assert_verdict(&run, Validity::Invalid, &["unresponsive"]);
+        report.anomalies.remove(0).text
+    };
+
+    // The first line is `init`, and the client's requests are numbered from 1.
+    let deaf = evidence("deaf");
+    let mut lines = deaf
+        .lines()
+        .skip_while(|line| !line.contains("stopped reading its stdin"));
+    let last_line: serde_json::Value = serde_json::from_str(lines.nth(1).expect(&deaf)).unwrap();
+    assert_eq!(last_line["body"]["msg_id"], 2, "{deaf}");
+
+    let ignores = evidence("ignores");
+    assert!(!ignores.contains("stopped reading"), "{ignores}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn busy_waiting_is_noted_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = nodes_directory().join("polling_echo.py");
+    // The note comes with the progress, so the runs that poll must take some real time.
+    for (mode, expected) in [("polls", 1), ("clock", 1), ("blocks", 0)] {
+        let command = format!(
+            "test -w echo --sim --node-count 2 --time-limit 10 --seed 1 --no-report --bin {} -- {mode}",
+            node.display()
+        );
+        let output = swelkie(directory.path(), &Vec::from_iter(command.split(' ')));
+        let stderr = text(&output.stderr);
+        assert!(output.status.success(), "{mode}: {stderr}");
+        assert_eq!(
+            stderr.matches("busy-waiting").count(),
+            expected,
+            "{mode}: {stderr}"
         );
     }
 }

@@ -29,6 +29,7 @@ pub(super) struct Driver<'a> {
     /// The number of loop iterations since virtual time last advanced.
     pub(super) steps: u64,
     pub(super) tcp_watch: TcpWatch,
+    pub(super) has_reported_busy_wait: bool,
     /// The warning about the first file that a power failure could not affect.
     pub(super) outside_file_warning: Option<String>,
     /// The first error that occurred while writing a log.
@@ -84,6 +85,7 @@ impl<'a> Driver<'a> {
             now: Time::ZERO,
             steps: 0,
             tcp_watch: TcpWatch::default(),
+            has_reported_busy_wait: false,
             outside_file_warning: None,
             log_error: None,
         })
@@ -221,6 +223,7 @@ impl<'a> Driver<'a> {
         process.woken = false;
         let halt = self.run_process(&process)?;
         self.check_load(&process);
+        self.check_busy_wait(&process);
 
         let exit = self.tracer.exit_status(tracer_index).map(to_engine_exit);
         if exit.is_some() {

@@ -18,6 +18,8 @@ use crate::sim::describe_full_network;
 const MAX_STEPS_PER_INSTANT: u64 = 1_000_000;
 /// The virtual time for which a loopback TCP connection may wait for real time.
 const MAX_TCP_STALL: Duration = Duration::from_millis(100);
+/// The virtual time for which a process may busy-wait unnoticed, as some do while they start.
+const MIN_BUSY_WAIT: Duration = Duration::from_millis(500);
 
 /// The state of the periodic inspection of TCP connections.
 #[derive(Default)]
@@ -90,6 +92,16 @@ impl Driver<'_> {
                 process.id,
                 ProcessInput::NeverIdle { is_throttled },
             ));
+        }
+    }
+
+    /// Reports the first process that has been busy-waiting for more than half of the run so far.
+    pub(super) fn check_busy_wait(&mut self, process: &TracedProcess) {
+        let waited = Duration::from_nanos(self.tracer.busy_wait_time(process.tracer_index));
+        let is_most = waited > MIN_BUSY_WAIT.max(self.now.since(Time::ZERO) / 2);
+        if is_most && !self.has_reported_busy_wait {
+            self.has_reported_busy_wait = true;
+            self.report(Input::Process(process.id, ProcessInput::BusyWaiting));
         }
     }
 

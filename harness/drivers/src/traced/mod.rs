@@ -14,6 +14,7 @@
 
 mod driver;
 mod host;
+mod input;
 mod limits;
 mod node;
 mod output;
@@ -24,7 +25,7 @@ mod stacks;
 
 use std::collections::BTreeMap;
 
-use swelkie_engine::{Engine, LoggedPanic};
+use swelkie_engine::{Engine, LoggedPanic, UnreadInput};
 use swelkie_protocol::NodeId;
 use swelkie_store::report::VirtualTime;
 use swelkie_store::report::Warning;
@@ -57,6 +58,8 @@ pub struct TracedReport {
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
+    /// The input that unresponsive nodes have left unread, by node index.
+    pub unread_input: BTreeMap<usize, UnreadInput>,
 }
 
 /// Returns `true` if this platform can simulate programs, which only Linux on x86-64 and aarch64

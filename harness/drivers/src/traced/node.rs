@@ -4,6 +4,7 @@ use swelkie_engine::IncarnationId;
 use swelkie_protocol::{Rng, Seed, Time};
 use swelkie_tracer::ClosedStreams;
 
+use super::input::InputLog;
 use crate::programs::{LineReader, NodeFiles};
 
 /// The state of a node across all of its incarnations.
@@ -62,6 +63,7 @@ pub(super) struct TracedProcess {
     pub(super) id: IncarnationId,
     /// The index that the tracer has assigned to this incarnation.
     pub(super) tracer_index: usize,
+    pub(super) input: InputLog,
     pub(super) lines: LineReader,
     pub(super) incomplete_line: IncompleteLine,
     /// The closed streams that were last reported to the engine.
@@ -79,6 +81,7 @@ impl TracedProcess {
         TracedProcess {
             id,
             tracer_index,
+            input: InputLog::default(),
             lines: LineReader::new(line_limit),
             incomplete_line: IncompleteLine::None,
             reported_closed: ClosedStreams::default(),

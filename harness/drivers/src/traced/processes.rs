@@ -160,7 +160,11 @@ impl Driver<'_> {
 
         let mut line = Vec::new();
         push_line(&mut line, id, src, dest, body);
-        self.tracer.write_stdin(process.tracer_index, &line);
+        let index = process.tracer_index;
+        self.tracer.write_stdin(index, &line);
+        process
+            .input
+            .push(self.now, &line, || self.tracer.unread_input(index));
         process.woken = true;
 
         if self.engine.directory().is_client(src.as_str()) {

@@ -28,6 +28,7 @@ impl Driver<'_> {
         self.report_nodes_with_data();
         let shared_state = self.shared_state();
 
+        let unread_input = self.collect_unread_input();
         let stacks = self.collect_stacks();
         self.stop_nodes();
         self.remove_volatile_files(None);
@@ -50,6 +51,7 @@ impl Driver<'_> {
             shared_state,
             panics,
             stacks,
+            unread_input,
         })
     }
 

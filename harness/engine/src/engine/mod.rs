@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use swelkie_checkers::node_assertions::{LineKind, NodeAssertions, Origin};
 use swelkie_faults::Participants;
 use swelkie_network::NetworkSettings;
-use swelkie_protocol::Time;
+use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::topology::Topology;
 
 use crate::circumstances::{self, Circumstances};
@@ -60,6 +60,8 @@ pub struct Engine {
     topology: Option<Topology>,
     suspensions: Vec<Suspension>,
     downtimes: Vec<Downtime>,
+    /// The first process that was reported to be busy-waiting.
+    busy_waiter: Option<NodeId>,
     events: EventCount,
     max_events: Option<u64>,
     /// `None` unless the run ends at a violation.
@@ -111,6 +113,7 @@ impl Engine {
             topology,
             suspensions: Vec::new(),
             downtimes: Vec::new(),
+            busy_waiter: None,
             events: EventCount::default(),
             max_events,
             safety_checks,
@@ -178,6 +181,10 @@ impl Engine {
                 fleet.on_thread_death(now, node, id.incarnation, report);
             }
             (ProcessInput::DataStored, Some(node)) => self.cluster.fleet.note_stored_data(node),
+            (ProcessInput::BusyWaiting, _) => {
+                let name = self.cx.directory.process_name(id.process);
+                self.busy_waiter.get_or_insert_with(|| name.clone());
+            }
             _ => {}
         }
     }
@@ -203,6 +210,7 @@ impl Engine {
             | ProcessInput::AssertionsLost(_)
             | ProcessInput::ThreadDied(_)
             | ProcessInput::DiskCall(_)
+            | ProcessInput::BusyWaiting
             | ProcessInput::DataStored => true,
             _ => false,
         }
@@ -588,6 +596,7 @@ impl Engine {
             messages: traffic.clients.messages + traffic.servers.messages,
             up: members.filter(|&node| fleet.is_up(node)).count(),
             faults: faults.map(|fault| fault.summary.clone()).collect(),
+            busy_waiter: self.busy_waiter.clone(),
         }
     }
 }

@@ -9,7 +9,9 @@ use swelkie_drivers::programs::{self, Hooks, NodeSettings, ProgramSettings};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_drivers::trace::Trace;
 use swelkie_drivers::{live, traced};
-use swelkie_engine::{Config, Engine, EventCount, FinishedRun, Input, LoggedPanic, ProcessKind};
+use swelkie_engine::{
+    Config, Engine, EventCount, FinishedRun, Input, LoggedPanic, ProcessKind, UnreadInput,
+};
 use swelkie_nodes::registry::ParsedSpec;
 use swelkie_spec::UsageError;
 use swelkie_store::report::{MergedTrace, VirtualTime};
@@ -29,6 +31,8 @@ pub(super) struct Execution {
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
+    /// The input that unresponsive nodes have left unread, by node index.
+    pub unread_input: BTreeMap<usize, UnreadInput>,
     pub virtual_time: Option<VirtualTime>,
     pub trace: Option<MergedTrace>,
     pub trace_warning: Option<Warning>,
@@ -43,6 +47,7 @@ struct DriverReport {
     virtual_time: Option<VirtualTime>,
     panics: Vec<Option<LoggedPanic>>,
     stacks: BTreeMap<usize, String>,
+    unread_input: BTreeMap<usize, UnreadInput>,
     warnings: Vec<Warning>,
     circumstances: Vec<Circumstance>,
 }
@@ -75,6 +80,7 @@ pub(super) fn execute(
         outcome: engine.into_outcome(),
         panics: driver.panics,
         stacks: driver.stacks,
+        unread_input: driver.unread_input,
         virtual_time: driver.virtual_time,
         trace: None,
         trace_warning: None,
@@ -222,6 +228,7 @@ fn drive_processes(
         driver.virtual_time = Some(report.time);
         driver.panics = report.panics;
         driver.stacks = report.stacks;
+        driver.unread_input = report.unread_input;
         driver.warnings = report.warnings;
         if let Some(text) = report.shared_state {
             let shared = Circumstance::new(CircumstanceKind::SharedHost, WHOLE_RUN, text);

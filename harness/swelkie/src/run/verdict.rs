@@ -35,6 +35,7 @@ pub(super) fn check(
 ) -> CheckResult {
     let panics = std::mem::take(&mut execution.panics);
     let stacks = std::mem::take(&mut execution.stacks);
+    let unread_input = std::mem::take(&mut execution.unread_input);
     let outcome = &execution.outcome;
 
     let mut own_checks = OwnChecks::default();
@@ -67,6 +68,7 @@ pub(super) fn check(
             JournalAnalysis {
                 panics,
                 stacks,
+                unread_input,
                 ..analysis
             }
         })

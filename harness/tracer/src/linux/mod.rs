@@ -268,6 +268,12 @@ impl Tracer {
         self.nodes[node].pipes.queue_stdin(bytes);
     }
 
+    /// Returns the number of bytes that a node has yet to read from its stdin, unless that is closed.
+    #[must_use]
+    pub fn unread_input(&self, node: usize) -> Option<u64> {
+        self.nodes[node].pipes.unread_input()
+    }
+
     /// Records a client request of `bytes` bytes. The request may cause work on any node, so all
     /// nodes may do more work before they are throttled.
     pub fn record_request(&mut self, bytes: usize) {
@@ -317,6 +323,12 @@ impl Tracer {
     /// Returns the highest load that a node has reached since the previous call.
     pub fn take_peak_load(&mut self, node: usize) -> Load {
         std::mem::replace(&mut self.nodes[node].clock.peak_load, Load::Normal)
+    }
+
+    /// Returns the virtual nanoseconds that a node has spent polling memory, a file or the clock.
+    #[must_use]
+    pub fn busy_wait_time(&self, node: usize) -> u64 {
+        self.nodes[node].busy_wait_time
     }
 
     /// Returns the exit status of a node's main process, or `None` if it is still running.

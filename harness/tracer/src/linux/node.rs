@@ -41,6 +41,8 @@ pub(crate) struct VirtualHost {
     pub(crate) stopped: BTreeMap<Tid, Vec<ThreadId>>,
     /// The number of consecutive system calls that have achieved nothing.
     pub(crate) idle_count: u64,
+    /// The virtual nanoseconds that have passed in spin loops and in series of such calls.
+    pub(crate) busy_wait_time: u64,
     pub(crate) streak: Option<Streak>,
     /// `true` if a blocked thread may have a pending signal.
     pub(crate) signal_pending: bool,
@@ -111,6 +113,7 @@ impl VirtualHost {
             checked_loops: BTreeSet::new(),
             stopped: BTreeMap::new(),
             idle_count: 0,
+            busy_wait_time: 0,
             streak: None,
             signal_pending: false,
             python_fatal_error: None,

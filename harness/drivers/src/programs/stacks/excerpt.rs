@@ -22,7 +22,7 @@ use crate::programs::regex;
 use crate::programs::traces::{self, Frame, Language, Trace};
 
 /// The number of distinct stacks that are shown.
-const MAX_STACKS: usize = 3;
+const MAX_STACKS: usize = 5;
 /// The number of frames that are shown of each stack.
 const MAX_FRAMES: usize = 4;
 /// The number of characters that are shown of a function's name or a line of source code.
@@ -81,6 +81,17 @@ impl Group<'_> {
         texts.any(|text| lock.is_match(text))
     }
 
+    /// Returns `true` if the threads seem to wait for input, or to belong to a dependency of the node.
+    /// This only affects their rank.
+    fn is_bystander(&self) -> bool {
+        let input = regex!(r"(?i:stdin|\.(scan|decode|accept|read(line|string|bytes)?)\b)");
+        let mut texts = self.thread.waits_in.iter().chain(&self.source);
+        let dependency = regex!(r"/pkg/mod/|/vendor/|-packages/");
+        let mut frames = self.thread.frames.iter();
+        texts.any(|text| input.is_match(text))
+            || frames.all(|frame| dependency.is_match(frame.path))
+    }
+
     fn write(&self, out: &mut String) {
         let _ = writeln!(out, "{}:", counted(self.count, "thread", "threads"));
         if let Some(function) = &self.thread.waits_in {
@@ -105,22 +116,22 @@ impl Group<'_> {
 /// Returns the most telling stacks in `dumps`: first those that wait for a lock, and then the most
 /// common ones. Returns `None` if no thread is executing the node's own code.
 pub(super) fn excerpt<'a>(dumps: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let display_order = |group: &Group| Reverse((group.mentions_lock(), group.count));
     let mut groups = group(dumps);
-    if groups.is_empty() {
-        return None;
-    }
-    groups.sort_by_key(|group| Reverse((group.mentions_lock(), group.count)));
+    groups.sort_by_key(display_order);
+
+    // The first group shows where requests pile up. What they all wait for is usually a single
+    // thread, so the other places go to the rarest stacks.
+    let (_, others) = groups.split_first_mut()?;
+    others.sort_by_key(|group| (group.is_bystander(), group.count));
+    let omitted = groups.split_off(groups.len().min(MAX_STACKS));
+    groups.sort_by_key(display_order);
 
     let mut out = String::new();
-    for group in groups.iter().take(MAX_STACKS) {
+    for group in &groups {
         group.write(&mut out);
     }
-
-    let omitted: u64 = groups
-        .iter()
-        .skip(MAX_STACKS)
-        .map(|group| group.count)
-        .sum();
+    let omitted: u64 = omitted.iter().map(|group| group.count).sum();
     if omitted > 0 {
         let _ = writeln!(out, "{}", counted(omitted, "other thread", "other threads"));
     }
@@ -190,6 +201,32 @@ mod tests {
             "1 thread:\n  sync.(*Mutex).Lock\n  main.(*server).read at node.go:22\n\
              2 threads:\n  time.Sleep\n  main.gossip at node.go:9\n"
         );
+    }
+
+    #[test]
+    fn single_goroutine_is_not_hidden_by_those_that_wait_for_it() {
+        let goroutine = |callee: &str, function: &str, directory: &str| {
+            format!(
+                "goroutine 7 [waiting]:\n{callee}()\n\t/go/src/runtime/proc.go:1\n\
+                 {function}()\n\t{directory}/node.go:9 +0x1\n\n"
+            )
+        };
+        let mut dump = goroutine("runtime.chansend1", "main.worker", "/missing");
+        for index in 0..MAX_STACKS {
+            let handler = format!("main.handle{index}");
+            dump += &goroutine("sync.(*Mutex).Lock", &handler, "/missing").repeat(10 + index);
+            dump += &goroutine(
+                "bufio.(*Scanner).Scan",
+                &format!("main.a{index}"),
+                "/missing",
+            );
+            dump += &goroutine("time.Sleep", &format!("a.tick{index}"), "/go/pkg/mod/a");
+        }
+
+        let text = excerpt_of(&dump);
+        assert!(text.starts_with("14 threads:"), "{text}");
+        assert!(text.contains("main.worker"), "{text}");
+        assert!(!text.contains("Scan") && !text.contains("tick"), "{text}");
     }
 
     #[test]

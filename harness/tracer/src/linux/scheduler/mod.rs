@@ -87,10 +87,13 @@ impl Tracer {
         let host = &mut self.nodes[node];
         let was_blocked = host.ready.is_empty();
         if is_spinning {
+            let parked_at = host.clock.now();
             host.clock.catch_up_spinning(now, was_blocked);
+            host.busy_wait_time += host.clock.now() - parked_at;
         } else {
             host.clock.catch_up(now, was_blocked);
         }
+        let start = host.clock.now();
         host.pipes.set_time(now);
         if was_blocked {
             host.streak = None;
@@ -105,13 +108,17 @@ impl Tracer {
 
         loop {
             self.wake_signaled(node);
-            let host = &self.nodes[node];
+            let host = &mut self.nodes[node];
             if host.ready.is_empty() {
                 let may_have_work = self.wake_blocked(node);
                 if !may_have_work {
                     return ControlFlow::Continue(());
                 }
             } else if host.clock.is_ahead() {
+                // A node that only polls the clock gets here too, because the vDSO then yields.
+                if host.idle_count > 0 {
+                    host.busy_wait_time += host.clock.now().saturating_sub(start);
+                }
                 // The ready threads stay queued until the run time catches up with the node.
                 return ControlFlow::Continue(());
             } else {

@@ -135,6 +135,13 @@ impl Pipes {
         self.stdin_queue.extend(bytes);
     }
 
+    /// Returns the number of bytes of input that the node has yet to read, or `None` once either
+    /// side has closed stdin.
+    pub(crate) fn unread_input(&self) -> Option<u64> {
+        let stdin = self.stdin.as_ref().filter(|_| !self.closed.stdin)?;
+        Some((self.stdin_queue.len() + unread_bytes(stdin)) as u64)
+    }
+
     /// Writes queued input until the pipe is full. Returns `true` if any input was consumed.
     pub(crate) fn flush_stdin(&mut self) -> bool {
         let Some(stdin) = &mut self.stdin else {
