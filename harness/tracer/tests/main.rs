@@ -13,7 +13,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use nix::sys::personality::{self, Persona};
-use rustix::process::{Pid, PidfdFlags, pidfd_open};
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 use swelkie_tracer::{Exit, Halt, Nondeterminism, Stream, Tracee, Tracer};
 
 /// Compiles the program `name` in `tests/programs` into `out_dir`.
@@ -277,6 +277,45 @@ fn signal_before_the_first_instruction_is_delivered() {
 
     assert_eq!(tracer.run(node, 0, 0, &mut || true).halt, Halt::Idle);
     assert_eq!(tracer.exit_status(node), Some(Exit::Signal(libc::SIGTERM)));
+}
+
+#[test]
+fn changes_to_stdin_are_seen_after_a_wait_for_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let program = compile("stdin.c", directory.path());
+    let mut tracer = Tracer::new().unwrap();
+    let node = tracer.attach(spawn(&program)).unwrap();
+
+    let mut now = 0;
+    while let Some(wakeup) = tracer.next_wakeup(node) {
+        now = wakeup.max(now);
+        assert_eq!(tracer.run(node, now, now, &mut || true).halt, Halt::Idle);
+    }
+
+    tracer.write_stdin(node, b"x");
+    assert_eq!(tracer.run(node, now, now, &mut || true).halt, Halt::Idle);
+    assert!(tracer.closed_streams(node).stdin);
+    assert_eq!(tracer.exit_status(node), None);
+}
+
+#[test]
+fn idle_node_that_the_host_kills_is_noticed_at_a_tick() {
+    const MAX_POLLS: u32 = 10_000;
+
+    let mut tracer = Tracer::new().unwrap();
+    let node = tracer.attach(spawn(Path::new("/bin/cat"))).unwrap();
+    assert_eq!(tracer.run(node, 0, 0, &mut || true).halt, Halt::Idle);
+
+    let pid = Pid::from_raw(tracer.processes(node)[0]).unwrap();
+    kill_process(pid, Signal::KILL).unwrap();
+    for _ in 0..MAX_POLLS {
+        tracer.poll_tick();
+        if tracer.exit_status(node).is_some() {
+            break;
+        }
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    assert_eq!(tracer.exit_status(node), Some(Exit::Signal(libc::SIGKILL)));
 }
 
 #[test]

@@ -115,10 +115,15 @@ impl<'a> Driver<'a> {
 
     /// Runs the first runnable node, or else handles a deadline, or else advances the time.
     fn step(&mut self) -> Result<(), Error> {
-        if let Some(process_id) =
-            ProcessId::all(self.nodes.len()).find(|&process_id| self.is_runnable(process_id))
-        {
-            return self.run_node(process_id);
+        let mut earliest_wakeup = None;
+        for process_id in ProcessId::all(self.nodes.len()) {
+            let Some(wakeup) = self.next_wakeup(process_id) else {
+                continue;
+            };
+            if wakeup <= self.now {
+                return self.run_node(process_id);
+            }
+            earliest_wakeup = earlier(earliest_wakeup, Some(wakeup));
         }
 
         let deadline = self.engine.next_deadline();
@@ -127,12 +132,8 @@ impl<'a> Driver<'a> {
             return Ok(());
         }
 
-        let wakeups =
-            ProcessId::all(self.nodes.len()).filter_map(|process_id| self.next_wakeup(process_id));
-        let next = wakeups
-            .chain(deadline)
-            .min()
-            .expect("an unfinished run has a pending deadline");
+        let next =
+            earlier(earliest_wakeup, deadline).expect("an unfinished run has a pending deadline");
         if !self.attend_to_sockets(next) {
             self.advance_to(next);
         }
@@ -169,38 +170,21 @@ impl<'a> Driver<'a> {
         (self.hooks.tick)(self.engine, self.now).map_err(Error::from_tick)
     }
 
-    fn is_runnable(&self, process_id: ProcessId) -> bool {
-        self.is_woken(process_id)
-            || self
-                .next_wakeup(process_id)
-                .is_some_and(|next| next <= self.now)
-    }
-
-    fn is_woken(&self, process_id: ProcessId) -> bool {
-        self.nodes[process_id]
-            .active_process()
-            .is_some_and(|process| process.woken)
-    }
-
-    /// Returns the time at which a node next needs to run if it receives no input.
+    /// Returns the time at which a node next needs to run if it receives no further input.
     fn next_wakeup(&self, process_id: ProcessId) -> Option<Time> {
         let process = self.nodes[process_id].active_process()?;
+        if process.woken {
+            return Some(self.now);
+        }
         let wakeup = self.tracer.next_wakeup(process.tracer_index).map(Time);
-        [wakeup, process.incomplete_line_deadline()]
-            .into_iter()
-            .flatten()
-            .min()
+        earlier(wakeup, process.incomplete_line_deadline())
     }
 
     /// Returns the time up to which `process` can run before any other event is due.
     fn run_horizon(&mut self, process: &TracedProcess) -> Time {
         let deadline = self.engine.next_deadline();
-        let others = ProcessId::all(self.nodes.len()).filter(|&other| other != process.id.process);
-        if others.clone().any(|other| self.is_woken(other)) {
-            return self.now;
-        }
-
-        let next_event = others
+        let next_event = ProcessId::all(self.nodes.len())
+            .filter(|&other| other != process.id.process)
             .filter_map(|other| self.next_wakeup(other))
             .chain(deadline)
             .chain(process.incomplete_line_deadline())
@@ -275,6 +259,14 @@ impl<'a> Driver<'a> {
 
         self.advance_to(Time(stop.time));
         Ok(stop.halt)
+    }
+}
+
+/// Returns the earlier of two times, where `None` means never.
+fn earlier(first: Option<Time>, second: Option<Time>) -> Option<Time> {
+    match (first, second) {
+        (Some(first), Some(second)) => Some(first.min(second)),
+        _ => first.or(second),
     }
 }
 

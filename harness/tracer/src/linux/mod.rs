@@ -192,17 +192,16 @@ impl Tracer {
     /// Moves the start of a node to the run time `start_ns`, unless its program has begun to run.
     pub fn postpone_start(&mut self, node: usize, start_ns: u64) {
         let start = self.nodes[node].clock.deadline_at(start_ns);
-        let waiting = self.threads.iter().find(|(_, thread)| {
-            let is_at_exec = matches!(
-                thread.state,
-                ThreadState::Waiting(Wait::Retry(Resume::Event(StopReason::Exec)), _)
-            );
-            thread.node == node && is_at_exec
-        });
-        if let Some((id, _)) = waiting
+        let waiting = self
+            .threads
+            .blocked(node)
+            .find(|blocked| matches!(blocked.wait, Wait::Retry(Resume::Event(StopReason::Exec))))
+            .map(|blocked| blocked.id);
+        if let Some(id) = waiting
             && let ThreadState::Waiting(_, deadline) = &mut self.threads[id].state
         {
             *deadline = start;
+            self.nodes[node].next_deadline.take();
         }
     }
 
@@ -259,6 +258,11 @@ impl Tracer {
         let has_ticked = self.watchdog.take_tick();
         if has_ticked {
             self.faulting.set(false);
+
+            // The scheduler waits only for the running thread, but the host can kill any other.
+            while let Some((tid, event)) = sys::try_wait() {
+                self.handle_background_stop(tid, event);
+            }
         }
         has_ticked
     }
@@ -393,6 +397,7 @@ impl Tracer {
         self.reap_exiting(node);
 
         let host = &mut self.nodes[node];
+        host.next_deadline.take();
         host.pipes.drain();
         if let Some(network) = &mut host.network {
             network.close_all();
@@ -409,12 +414,21 @@ impl Tracer {
     /// Returns the time at which a node next becomes runnable, or `None` if it only waits for
     /// input.
     #[must_use]
+    #[inline]
     pub fn next_wakeup(&self, node: usize) -> Option<u64> {
         let host = &self.nodes[node];
         if !host.ready.is_empty() {
             return Some(host.clock.current_run_time());
         }
 
+        let deadline = *host.next_deadline.get_or_init(|| self.find_deadline(node));
+        debug_assert_eq!(deadline, self.find_deadline(node));
+        deadline
+    }
+
+    /// Returns the run time of a node's earliest timeout or timer.
+    fn find_deadline(&self, node: usize) -> Option<u64> {
+        let host = &self.nodes[node];
         let is_spinning = self.has_spinning_thread(node);
         self.threads
             .blocked(node)
@@ -428,7 +442,9 @@ impl Tracer {
     /// nanoseconds, and all clocks run fast by `drift_ppm` parts per million. Both may be
     /// negative, but `drift_ppm` must be greater than -1,000,000.
     pub fn set_clock(&mut self, node: usize, now: u64, offset_ns: i128, drift_ppm: i64) {
-        self.nodes[node].clock.set_skew(now, offset_ns, drift_ppm);
+        let host = &mut self.nodes[node];
+        host.clock.set_skew(now, offset_ns, drift_ppm);
+        host.next_deadline.take();
     }
 
     /// Sets the `phases` of the calls that change or sync a node's data directory at which

@@ -1,5 +1,6 @@
 //! The per-node state of the tracer: clock, timers, pipes and run queue.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 
@@ -31,6 +32,9 @@ pub(crate) struct VirtualHost {
 
     /// The run queue.
     pub(crate) ready: VecDeque<ThreadId>,
+    /// The run time of the earliest timeout or timer. A driver asks every node for it at every step,
+    /// so it is kept until the node runs, its clock is set or one of its threads exits.
+    pub(crate) next_deadline: OnceCell<Option<u64>>,
     /// `true` if no thread may overtake the first one in the run queue.
     pub(crate) is_next_fixed: bool,
     /// Threads that are parked in a spin loop.
@@ -108,6 +112,7 @@ impl VirtualHost {
             random: tracee.random,
 
             ready: VecDeque::new(),
+            next_deadline: OnceCell::new(),
             is_next_fixed: false,
             spinning: Vec::new(),
             checked_loops: BTreeSet::new(),

@@ -82,6 +82,14 @@ impl Call {
         matches!(self.number(), libc::SYS_write | libc::SYS_writev)
     }
 
+    /// Returns `true` if the call can fill a pipe without being a variant of `write`.
+    pub(crate) fn is_splice(&self) -> bool {
+        matches!(
+            self.identify(),
+            Some(Syscall::splice | Syscall::tee | Syscall::vmsplice | Syscall::sendfile)
+        )
+    }
+
     /// Returns the file whose descriptor is the first argument, as it was when this method was first
     /// called. No thread can replace the descriptor while the tracer handles one stop.
     pub(crate) fn first_file(&self) -> Option<&Metadata> {

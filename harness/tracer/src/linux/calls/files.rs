@@ -58,8 +58,10 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
         Probe::Duplicates(duplicates) => duplicates.first(),
         Probe::Stdin { .. } | Probe::Unavailable => None,
     };
+    let is_stdin = matches!(files.probe, Probe::Stdin { .. });
     let failing_modes = libc::O_NONBLOCK | libc::O_WRONLY;
-    let fails_at_once = match duplicate {
+    let kept = is_stdin.then(|| tracer.stdin_duplicate(call)).flatten();
+    let fails_at_once = match duplicate.or(kept) {
         Some(duplicate) => sys::has_flag(duplicate, failing_modes),
         None => call.fd_has_flag(fd, failing_modes),
     };
@@ -70,7 +72,7 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
 
     // Most waits are those of a `read` on a pipe, which has no further way to be invalid.
     let reads_pipe = call.number() == libc::SYS_read
-        && (matches!(files.probe, Probe::Stdin { .. })
+        && (is_stdin
             || call
                 .first_file()
                 .is_some_and(|file| file.file_type().is_fifo()));

@@ -16,6 +16,7 @@ use crate::system::calls::call::Call;
 use crate::system::kernel::inject::Injector;
 use crate::system::kernel::sys;
 use crate::system::scheduler::thread::{CallAction, Interest, ReadinessBuffers, Wait};
+use crate::system::stdio::pipes::StandardPipe;
 
 /// Returns `true` if a file can be full or empty.
 fn is_channel(file: &Metadata) -> bool {
@@ -34,6 +35,9 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call, buffers: &Buffers) -> Call
     let Some(file) = call.first_file().filter(|file| is_channel(file)) else {
         return disk::delay(tracer, call);
     };
+
+    let pipes = &mut tracer.nodes[call.node].pipes;
+    pipes.may_write_stdin |= pipes.identify(file) == Some(StandardPipe::Input);
 
     // A writable pipe or socket has room for at least `PIPE_BUF` bytes.
     let fd = call.int_argument(0);

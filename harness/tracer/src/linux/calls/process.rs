@@ -212,7 +212,7 @@ fn replace_argument(call: &Call, index: usize, value: u64, then: Continuation) -
 pub(super) fn exit(tracer: &mut Tracer, call: &Call) -> CallAction {
     let has_other_threads = tracer
         .threads
-        .values()
+        .of_node(call.node)
         .any(|thread| thread.process == call.process && thread.tid != call.tid);
     if call.tid == call.process && has_other_threads {
         CallAction::ExitLeader

@@ -136,6 +136,25 @@ pub(crate) fn wait() -> WaitStatus {
     }
 }
 
+/// Like [`wait`], but reports other tracees than `tid` only at a tick. This takes constant time since
+/// Linux 5.14, whereas [`wait`] makes the kernel inspect every tracee.
+pub(crate) fn wait_expecting(tid: Tid) -> WaitStatus {
+    match waitpid(tid, libc::__WALL) {
+        Some((_, event)) => WaitStatus::Event(tid, event),
+        None if Errno::last() == Errno::EINTR => match try_wait() {
+            Some((other, event)) => WaitStatus::Event(other, event),
+            None => WaitStatus::Tick,
+        },
+        // The thread has taken over the PID of its process in `execve`.
+        None => wait(),
+    }
+}
+
+/// Returns a change of state that any tracee has already made.
+pub(crate) fn try_wait() -> Option<(Tid, StopReason)> {
+    waitpid(-1, libc::__WALL | libc::__WNOTHREAD | libc::WNOHANG)
+}
+
 /// Waits for the tracee `tid` to change state, ignoring watchdog ticks.
 pub(crate) fn wait_for_thread(tid: Tid) -> StopReason {
     loop {

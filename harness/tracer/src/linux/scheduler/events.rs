@@ -86,6 +86,7 @@ impl Tracer {
         if let Some(log) = &mut node.syscall_log {
             log.push(call.describe());
         }
+        node.pipes.may_write_stdin |= call.is_splice();
         node.try_libstdcxx_patch(call.process, call.tid);
         node.refusals.observe_call(&call, &node.pipes);
 
@@ -298,8 +299,8 @@ impl Tracer {
             self.process_mut(child).limits = self.processes[&process].limits;
             self.nodes[node].refusals.observe_start(child);
             if arguments.has_flag(libc::CLONE_FILES) {
-                self.process_mut(process).standard_fds.is_shared = true;
-                self.process_mut(child).standard_fds.is_shared = true;
+                self.process_mut(process).standard_fds.share();
+                self.process_mut(child).standard_fds.share();
             }
             child
         };
@@ -399,13 +400,18 @@ impl Tracer {
         if let Some(debugger) = &mut self.debugger {
             debugger.observe_exec(&self.threads, id, old_space);
         }
-        self.drop_unused_spaces();
+        self.drop_space_if_unused(node, old_space);
         self.continue_thread(id)
     }
 
-    fn drop_unused_spaces(&mut self) {
-        self.spaces
-            .retain(|&space, _| self.threads.values().any(|thread| thread.space == space));
+    fn drop_space_if_unused(&mut self, node: usize, space: u64) {
+        if !self
+            .threads
+            .of_node(node)
+            .any(|thread| thread.space == space)
+        {
+            self.spaces.remove(&space);
+        }
     }
 
     /// Handles a signal that is about to be delivered. A fault of an emulated instruction is hidden
@@ -529,6 +535,7 @@ impl Tracer {
             self.wake_joiner(id);
         }
         let thread = self.threads.remove(id);
+        self.nodes[thread.node].next_deadline.take();
         self.futexes.remove(id);
         self.wake_robust_futexes(thread.node);
         self.nodes[thread.node].refusals.observe_thread_exit(id);
@@ -543,7 +550,7 @@ impl Tracer {
                 debugger.observe_exit(&self.threads, &thread, exit);
             }
         }
-        self.drop_unused_spaces();
+        self.drop_space_if_unused(thread.node, thread.space);
     }
 
     fn handle_process_exit(&mut self, process: Tid, node: usize, exit: Exit) {

@@ -3,6 +3,7 @@
 //! Mutexes, condition variables and the parking of goroutines are all built on futex(2).
 
 use std::collections::VecDeque;
+use std::hash::Hash;
 
 use rustc_hash::FxHashMap;
 
@@ -28,16 +29,20 @@ pub(crate) const MATCH_ANY: u32 = u32::MAX;
 pub(crate) struct Futexes<T> {
     /// The waiters of each futex with their bitsets. No queue is empty.
     queues: FxHashMap<FutexKey, VecDeque<(T, u32)>>,
+    /// The futex on which each waiter waits.
+    keys: FxHashMap<T, FutexKey>,
 }
 
-impl<T: Copy + PartialEq> Futexes<T> {
+impl<T: Copy + Eq + Hash> Futexes<T> {
     pub(crate) fn new() -> Futexes<T> {
         Futexes {
             queues: FxHashMap::default(),
+            keys: FxHashMap::default(),
         }
     }
 
     pub(crate) fn wait(&mut self, key: FutexKey, thread: T, mask: u32) {
+        self.keys.insert(thread, key);
         self.queues
             .entry(key)
             .or_default()
@@ -54,6 +59,7 @@ impl<T: Copy + PartialEq> Futexes<T> {
         queue.retain(|&(thread, bitset)| {
             let matches = woken.len() < count && bitset & mask != 0;
             if matches {
+                self.keys.remove(&thread);
                 woken.push(thread);
             }
             !matches
@@ -74,12 +80,16 @@ impl<T: Copy + PartialEq> Futexes<T> {
         moved.len()
     }
 
-    /// Removes a thread from all queues.
+    /// Removes a thread from its queue, if it is waiting.
     pub(crate) fn remove(&mut self, thread: T) {
-        self.queues.retain(|_, queue| {
-            queue.retain(|&(waiter, _)| waiter != thread);
-            !queue.is_empty()
-        });
+        let Some(key) = self.keys.remove(&thread) else {
+            return;
+        };
+        let queue = self.queues.get_mut(&key).expect("the waiter is queued");
+        queue.retain(|&(waiter, _)| waiter != thread);
+        if queue.is_empty() {
+            self.queues.remove(&key);
+        }
     }
 }
 
@@ -119,5 +129,6 @@ mod tests {
         futexes.remove(1);
         assert_eq!(futexes.wake(B, 9, MATCH_ANY), [9, 2]);
         assert_eq!(futexes.wake(A, 9, MATCH_ANY), [3]);
+        assert!(futexes.keys.is_empty());
     }
 }

@@ -85,6 +85,7 @@ impl Tracer {
 
         let is_spinning = self.has_spinning_thread(node);
         let host = &mut self.nodes[node];
+        host.next_deadline.take();
         let was_blocked = host.ready.is_empty();
         if is_spinning {
             let parked_at = host.clock.now();
@@ -249,8 +250,20 @@ impl Tracer {
     ) -> ControlFlow<Halt> {
         let mut tid = self.threads[id].tid;
         let mut observation = Observation::default();
+        // The exit of a leader and an `execve` are reported only after the exits of all other threads.
+        let mut may_be_dying = false;
         loop {
-            let flow = match sys::wait() {
+            let status = if may_be_dying || self.threads.get(id).is_none_or(Thread::is_exiting) {
+                sys::wait()
+            } else {
+                sys::wait_expecting(tid)
+            };
+            may_be_dying = matches!(
+                status,
+                WaitStatus::Event(_, StopReason::Signal(_) | StopReason::Exited(_))
+            );
+
+            let flow = match status {
                 WaitStatus::Event(stopped, event) if stopped == tid => {
                     self.handle_running_stop(id, event, &mut observation, keep_running)?
                 }
@@ -366,7 +379,7 @@ impl Tracer {
     }
 
     /// Handles a ptrace stop of a thread other than the running one.
-    fn handle_background_stop(&mut self, tid: Tid, event: StopReason) {
+    pub(crate) fn handle_background_stop(&mut self, tid: Tid, event: StopReason) {
         let Some(id) = self.threads.find(|thread| thread.tid == tid) else {
             // A new thread whose `clone` event has not been reported yet.
             self.early_children.insert(tid);
@@ -453,7 +466,7 @@ impl Tracer {
     fn blocked_call(&mut self, id: ThreadId) -> Call {
         // What the tracer has read about the call is still valid, unless other threads have run.
         let thread = &self.threads[id];
-        if self.threads.of_node(thread.node).count() == 1 {
+        if self.threads.count(thread.node) == 1 {
             // A thread that has exited since may have closed the socket.
             Call {
                 socket: OnceCell::new(),
@@ -585,7 +598,7 @@ impl Tracer {
 
     /// Returns `true` if a node has a second thread or an armed timer, which could end a spin loop.
     fn has_concurrency(&self, node: usize) -> bool {
-        self.threads.of_node(node).count() > 1 || !self.nodes[node].timers.is_empty()
+        self.threads.count(node) > 1 || !self.nodes[node].timers.is_empty()
     }
 
     /// Copies the node's clock to the page from which the thread reads it.

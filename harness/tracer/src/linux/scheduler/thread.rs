@@ -8,12 +8,13 @@
 //! ```
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 use std::ops::{Index, IndexMut};
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
+use rustc_hash::FxHashMap;
 use rustix::event::PollFlags;
 
 use crate::system::arch::{self, Registers};
@@ -169,10 +170,11 @@ impl Thread {
 /// The threads of all nodes, in creation order. Indexing panics for a thread that has exited.
 #[derive(Default)]
 pub(crate) struct Threads {
-    by_id: BTreeMap<ThreadId, Thread>,
-    /// The threads of each node, in the order of `by_id`. A driver asks every node for its next
-    /// wakeup at every step, which must not visit the threads of all other nodes.
-    by_node: Vec<BTreeSet<ThreadId>>,
+    /// Each stop looks threads up many times, so this is not an ordered map.
+    by_id: FxHashMap<ThreadId, Box<Thread>>,
+    ids: BTreeSet<ThreadId>,
+    /// The threads of each node, in the order of `ids`.
+    by_node: Vec<Vec<ThreadId>>,
 }
 
 /// A thread in the state [`ThreadState::Waiting`].
@@ -185,53 +187,68 @@ pub(crate) struct BlockedThread<'a> {
 
 impl Threads {
     pub(crate) fn get(&self, id: ThreadId) -> Option<&Thread> {
-        self.by_id.get(&id)
+        self.by_id.get(&id).map(Box::as_ref)
     }
 
     pub(crate) fn get_mut(&mut self, id: ThreadId) -> Option<&mut Thread> {
-        self.by_id.get_mut(&id)
+        self.by_id.get_mut(&id).map(Box::as_mut)
     }
 
+    /// Adds a thread, whose `id` must exceed all earlier ones.
     pub(crate) fn insert(&mut self, id: ThreadId, thread: Thread) {
         if self.by_node.len() <= thread.node {
-            self.by_node.resize_with(thread.node + 1, BTreeSet::new);
+            self.by_node.resize_with(thread.node + 1, Vec::new);
         }
-        self.by_node[thread.node].insert(id);
-        self.by_id.insert(id, thread);
+        self.by_node[thread.node].push(id);
+        self.ids.insert(id);
+        self.by_id.insert(id, Box::new(thread));
     }
 
     pub(crate) fn remove(&mut self, id: ThreadId) -> Thread {
         let thread = self.by_id.remove(&id).expect("the thread is traced");
-        self.by_node[thread.node].remove(&id);
-        thread
+        self.ids.remove(&id);
+        self.by_node[thread.node].retain(|&other| other != id);
+        *thread
     }
 
     pub(crate) fn retain(&mut self, keep: impl Fn(ThreadId, &Thread) -> bool) {
-        self.by_id.retain(|&id, thread| keep(id, thread));
-        for ids in &mut self.by_node {
-            ids.retain(|id| self.by_id.contains_key(id));
+        let removed: Vec<ThreadId> = self
+            .iter()
+            .filter(|&(id, thread)| !keep(id, thread))
+            .map(|(id, _)| id)
+            .collect();
+        for id in removed {
+            self.remove(id);
         }
     }
 
     pub(crate) fn find(&self, matches: impl Fn(&Thread) -> bool) -> Option<ThreadId> {
-        let (&id, _) = self.by_id.iter().find(|(_, thread)| matches(thread))?;
+        let (id, _) = self.iter().find(|(_, thread)| matches(thread))?;
         Some(id)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (ThreadId, &Thread)> {
-        self.by_id.iter().map(|(&id, thread)| (id, thread))
+        self.ids.iter().map(|&id| (id, &self[id]))
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &Thread> {
-        self.by_id.values()
+        self.ids.iter().map(|&id| &self[id])
     }
 
-    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut Thread> {
-        self.by_id.values_mut()
+    pub(crate) fn update_all(&mut self, update: impl Fn(&mut Thread)) {
+        for id in &self.ids {
+            update(self.by_id.get_mut(id).expect("the thread is traced"));
+        }
     }
 
-    fn ids_of_node(&self, node: usize) -> impl Iterator<Item = ThreadId> {
-        self.by_node.get(node).into_iter().flatten().copied()
+    /// Returns the number of threads of a node.
+    pub(crate) fn count(&self, node: usize) -> usize {
+        self.by_node.get(node).map_or(0, Vec::len)
+    }
+
+    pub(crate) fn ids_of_node(&self, node: usize) -> impl Iterator<Item = ThreadId> {
+        let ids = self.by_node.get(node).map_or(&[][..], Vec::as_slice);
+        ids.iter().copied()
     }
 
     pub(crate) fn of_node(&self, node: usize) -> impl Iterator<Item = &Thread> {
@@ -256,11 +273,11 @@ impl Threads {
 
     /// Marks all threads of a process as exiting. The scheduler waits for them before it continues.
     pub(crate) fn mark_exiting(&mut self, process: Tid) {
-        for thread in self.by_id.values_mut() {
+        self.update_all(|thread| {
             if thread.process == process {
                 thread.state = ThreadState::Exiting;
             }
-        }
+        });
     }
 
     /// Returns the system call at whose entry a thread is stopped.

@@ -114,9 +114,9 @@ impl Tracer {
         let mut assigned: BTreeMap<Tid, u64> = BTreeMap::new();
         let mut recipients = Vec::new();
 
-        for (id, thread) in self.threads.iter() {
-            if thread.node != node
-                || self.nodes[node].stopped.contains_key(&thread.process)
+        for id in self.threads.ids_of_node(node) {
+            let thread = &self.threads[id];
+            if self.nodes[node].stopped.contains_key(&thread.process)
                 || !sys::has_queued_signal(thread.tid)
             {
                 continue;

@@ -357,9 +357,7 @@ impl Tracer {
 
         // The run ends with a report of the loop, so its preemptions need no warning.
         if halt.is_some() {
-            for thread in self.threads.values_mut() {
-                thread.preemptions = 0;
-            }
+            self.threads.update_all(|thread| thread.preemptions = 0);
         }
         halt
     }

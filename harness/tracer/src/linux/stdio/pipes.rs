@@ -35,6 +35,8 @@ pub(crate) struct Pipes {
     stdin_queue: VecDeque<u8>,
     /// `true` if the stdin pipe holds unread bytes. Unset if that is unknown.
     has_input: OnceCell<bool>,
+    /// `true` if the node may write to its own stdin, which it can open through procfs.
+    pub(crate) may_write_stdin: bool,
     order: OutputOrder,
     /// The number of bytes that the node has written since its pipes were last drained.
     undrained_bytes: u64,
@@ -72,6 +74,7 @@ impl Pipes {
             stderr,
             stdin_queue: VecDeque::new(),
             has_input: OnceCell::new(),
+            may_write_stdin: false,
             order: OutputOrder::default(),
             undrained_bytes: 0,
             closed: ClosedStreams::default(),
@@ -97,7 +100,10 @@ impl Pipes {
     /// Discards what is known about the contents of the pipes, because a thread of the node runs.
     /// While all of its threads are stopped, no pipe is inspected twice.
     pub(crate) fn invalidate(&mut self) {
-        self.has_input.take();
+        // An empty stdin stays empty until somebody writes to it.
+        if self.has_input.get() == Some(&true) || self.may_write_stdin {
+            self.has_input.take();
+        }
         self.stdout.is_known_empty = false;
         self.stderr.is_known_empty = false;
     }

@@ -5,11 +5,13 @@
 //! replace the descriptor.
 
 use std::cell::OnceCell;
+use std::os::fd::OwnedFd;
 
 use crate::Stream;
 use crate::system::Tracer;
 use crate::system::calls::call::{Call, ThreadId};
 use crate::system::calls::row::Syscall;
+use crate::system::kernel::duplicate::Duplicate;
 use crate::system::stdio::pipes::StandardPipe;
 
 /// The standard file descriptors.
@@ -20,11 +22,20 @@ pub(crate) const FDS: [u32; 3] = [0, 1, 2];
 pub(crate) struct StandardFds {
     /// For each one that has been inspected, the node's pipe, or `None` for another file.
     pipes: [OnceCell<Option<StandardPipe>>; FDS.len()],
+    /// A duplicate of descriptor 0, which shows its current flags. It must not outlive the original,
+    /// or the pipe would stay open.
+    stdin: OnceCell<Option<Duplicate>>,
     /// `true` if another process can close the file descriptors, so that nothing may be kept.
-    pub(crate) is_shared: bool,
+    is_shared: bool,
 }
 
 impl StandardFds {
+    /// Records that another process uses the same table of file descriptors.
+    pub(crate) fn share(&mut self) {
+        self.is_shared = true;
+        self.stdin.take();
+    }
+
     /// Forgets the file descriptors that `call` may close.
     fn observe_call(&mut self, call: &Call) {
         let first = call.argument(0) as u32;
@@ -36,6 +47,9 @@ impl StandardFds {
             _ => return,
         };
 
+        if closed.contains(&0) {
+            self.stdin.take();
+        }
         for (fd, pipe) in FDS.iter().zip(&mut self.pipes) {
             if closed.contains(fd) {
                 pipe.take();
@@ -67,6 +81,17 @@ impl Tracer {
         let pipe = self.nodes[call.node].pipes.identify(&call.fd_metadata(fd)?);
         _ = known.set(pipe);
         pipe
+    }
+
+    /// Returns a duplicate of descriptor 0, which must be open, if the tracer can keep one.
+    pub(crate) fn stdin_duplicate(&self, call: &Call) -> Option<&OwnedFd> {
+        let fds = &self.processes[&call.process].standard_fds;
+        if fds.is_shared {
+            return None;
+        }
+        fds.stdin
+            .get_or_init(|| Duplicate::of(&call.pidfd, libc::STDIN_FILENO))
+            .as_deref()
     }
 
     pub(crate) fn is_standard_pipe(&self, call: &Call, fd: i32) -> bool {
