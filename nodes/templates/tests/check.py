@@ -243,9 +243,9 @@ class TemplateTests:
             self.assertIn(expected, output)
         self.assertRegex(output, "never true +`uncovered`\n")
 
-    def test_glomers_1_to_4(self):
+    def test_glomers(self):
         # A lower rate keeps the test short. The limits of 3d and 3e need the full rate.
-        for challenge in ["1", "2", "3c", "4"]:
+        for challenge in ["1", "2", "3c", "4", "5b", "6c"]:
             with self.subTest(challenge):
                 options = "--bin ./glomers --sim --seed 1 --rate 10"
                 run(f"swelkie suite glomers/{challenge} {options}", self.project)

@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
-"""Solves Gossip Glomers 1 to 4 with the Python template."""
+"""Solves Gossip Glomers with the Python template."""
 
 import uuid
 
-from runtime import KV, Node
+from runtime import KV, Node, RPCError
 
 node = Node()
 kv = KV(node, "seq-kv")
+logs = KV(node, "lin-kv")
+committed = {}  # key -> offset
+registers = {}
 values = set()
 unacknowledged = {}  # neighbor -> values that the neighbor may lack
 is_broadcast = False  # Only the broadcast workload sends a topology.
@@ -76,6 +79,63 @@ async def read(request):
     # Writing a new value brings this node's view of seq-kv up to date.
     await kv.write("barrier", str(uuid.uuid4()))
     return {"value": await kv.read("total", default=0)}
+
+
+@node.on("send")
+async def send(request):
+    key = request.body["key"]
+    while True:
+        log = await logs.read(key, default=[])
+        if await logs.cas(key, log, log + [request.body["msg"]]):
+            return {"offset": len(log)}
+
+
+@node.on("poll")
+async def poll(request):
+    messages = {}
+    for key, start in request.body["offsets"].items():
+        messages[key] = list(enumerate(await logs.read(key, default=[])))[start:]
+    return {"msgs": messages}
+
+
+@node.on("commit_offsets")
+async def commit_offsets(request):
+    committed.update(request.body["offsets"])
+
+
+@node.on("list_committed_offsets")
+async def list_committed_offsets(request):
+    return {"offsets": {key: committed[key] for key in request.body["keys"] if key in committed}}
+
+
+def execute(txn):
+    results = []
+    for kind, key, value in txn:
+        if kind == "w":
+            registers[key] = value
+        results.append([kind, key, registers.get(key)])
+    return results
+
+
+@node.on("txn")
+async def txn(request):
+    results = execute(request.body["txn"])
+    for peer in node.peers:
+        node.spawn(replicate(peer, results))
+    return {"txn": results}
+
+
+async def replicate(peer, txn):
+    while True:
+        try:
+            return await node.rpc(peer, {"type": "replicate", "txn": txn})
+        except RPCError:
+            pass  # The peer is unreachable. Try again.
+
+
+@node.on("replicate")
+async def apply_replicated(request):
+    execute(request.body["txn"])
 
 
 node.run()

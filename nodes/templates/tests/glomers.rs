@@ -1,4 +1,4 @@
-//! Solves Gossip Glomers 1 to 4 with the Rust template.
+//! Solves Gossip Glomers with the Rust template.
 
 mod runtime;
 
@@ -18,7 +18,12 @@ struct State {
     values: BTreeSet<u64>,
     /// The values that each neighbor may lack.
     unacknowledged: BTreeMap<String, BTreeSet<u64>>,
+    committed: BTreeMap<String, u64>,
+    registers: BTreeMap<u64, u64>,
 }
+
+/// The kind, key and value of each operation.
+type Txn = Vec<(char, u64, Option<u64>)>;
 
 async fn handle(node: Node, request: Message) -> Result<Value> {
     let body = &request.body;
@@ -35,6 +40,12 @@ async fn handle(node: Node, request: Message) -> Result<Value> {
         "gossip" => learn(node, from_value(body["values"].clone())?, &request.src),
         "add" => add(node, from_value(body["delta"].clone())?).await?,
         "read" => return read(node).await,
+        "send" => return send(node, from_value(body["key"].clone())?, &body["msg"]).await,
+        "poll" => return poll(node, from_value(body["offsets"].clone())?).await,
+        "commit_offsets" => commit(node, from_value(body["offsets"].clone())?),
+        "list_committed_offsets" => return Ok(list(node, from_value(body["keys"].clone())?)),
+        "txn" => return Ok(transact(node, from_value(body["txn"].clone())?)),
+        "replicate" => execute(node, &mut from_value(body["txn"].clone())?),
         other => return Err(Error::not_supported(other)),
     }
     Ok(json!({}))
@@ -115,6 +126,69 @@ async fn read(node: Node) -> Result<Value> {
     // Writing a new value brings this node's view of seq-kv up to date.
     node.kv("seq-kv").write("barrier", new_id(node)).await?;
     Ok(json!({"value": read_total(node).await?}))
+}
+
+async fn read_log(node: Node, key: &str) -> Result<Vec<Value>> {
+    let log = node.kv("lin-kv").read(key).await?;
+    Ok(from_value(log.unwrap_or(json!([])))?)
+}
+
+async fn send(node: Node, key: String, message: &Value) -> Result<Value> {
+    loop {
+        let log = read_log(node, &key).await?;
+        let offset = log.len();
+        let mut extended = log.clone();
+        extended.push(message.clone());
+        if node.kv("lin-kv").cas(&key, log, extended).await? {
+            return Ok(json!({"offset": offset}));
+        }
+    }
+}
+
+async fn poll(node: Node, offsets: BTreeMap<String, usize>) -> Result<Value> {
+    let mut messages = BTreeMap::new();
+    for (key, start) in offsets {
+        let log = read_log(node, &key).await?;
+        messages.insert(key, Vec::from_iter(log.into_iter().enumerate().skip(start)));
+    }
+    Ok(json!({"msgs": messages}))
+}
+
+fn commit(node: Node, offsets: BTreeMap<String, u64>) {
+    node.state().committed.extend(offsets);
+}
+
+fn list(node: Node, keys: Vec<String>) -> Value {
+    let state = node.state();
+    let offsets: BTreeMap<_, _> = keys
+        .iter()
+        .filter_map(|key| state.committed.get_key_value(key))
+        .collect();
+    json!({"offsets": offsets})
+}
+
+fn execute(node: Node, txn: &mut Txn) {
+    let mut state = node.state();
+    for (kind, key, value) in txn {
+        if *kind == 'w' {
+            state.registers.extend(value.map(|value| (*key, value)));
+        }
+        *value = state.registers.get(key).copied();
+    }
+}
+
+fn transact(node: Node, mut txn: Txn) -> Value {
+    execute(node, &mut txn);
+    for peer in &node.peers {
+        let request = json!({"type": "replicate", "txn": txn});
+        tokio::spawn(replicate(node, peer, request));
+    }
+    json!({"txn": txn})
+}
+
+async fn replicate(node: Node, peer: &str, request: Value) {
+    let timeout = Duration::from_secs(1);
+    while node.rpc(peer, request.clone(), timeout).await.is_err() {}
 }
 
 #[tokio::main(flavor = "current_thread")]
