@@ -1,6 +1,6 @@
 //! Progress output on stderr for runs and suites.
 
-mod forecast;
+mod completion;
 mod line;
 mod suite;
 

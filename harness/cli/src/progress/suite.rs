@@ -1,4 +1,4 @@
-//! The progress of a suite or a sweep. A terminal shows a bar, an estimate and the running tests,
+//! The progress of a suite or a sweep. A terminal shows a bar and the running tests,
 //! with the failed runs above them. A log of a suite gets one line per finished run.
 
 use std::time::Duration;
@@ -10,7 +10,7 @@ use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::exact_duration;
 
-use super::forecast::Forecast;
+use super::completion::Completion;
 use super::{
     BusyWaitNote, MAX_NAME_LENGTH, ProgressLine, describe_wait, opening_line, status_line,
 };
@@ -32,14 +32,14 @@ pub(crate) struct SuiteProgress {
     /// The total number of runs, or `None` if it is limited only by time.
     total: Option<u64>,
     tests: Vec<TestCase>,
-    forecast: Forecast,
+    completion: Completion,
     busy_wait_note: BusyWaitNote,
 }
 
 impl SuiteProgress {
     fn new(line: ProgressLine, listed: ListedRuns, tests: &[TestCase]) -> SuiteProgress {
-        let forecast = Forecast::new(tests);
-        if forecast.has_end() {
+        let completion = Completion::new(tests);
+        if completion.has_end() {
             line.add_bar();
         }
         SuiteProgress {
@@ -47,7 +47,7 @@ impl SuiteProgress {
             listed,
             total: tests.iter().map(TestCase::len).sum(),
             tests: tests.to_vec(),
-            forecast,
+            completion,
             busy_wait_note: BusyWaitNote::default(),
         }
     }
@@ -85,7 +85,7 @@ impl SuiteProgress {
         self.line.clear();
     }
 
-    /// Formats a status such as `2 of 6 runs · about 40 s left · 3c partitions, 3d efficient`.
+    /// Formats a status such as `2 of 6 runs · 3c partitions, 3d efficient`.
     fn format_status(&self, state: &SuiteState) -> String {
         let mut parts = match self.total {
             Some(1) => Vec::new(),
@@ -95,7 +95,6 @@ impl SuiteProgress {
         if state.failed > 0 {
             parts.push(format!("{} failed", state.failed));
         }
-        parts.extend(self.forecast.time_left().map(format_time_left));
 
         if !state.active.is_empty() {
             let names = state.active.iter().map(|run| &self.tests[run.test].name);
@@ -118,7 +117,6 @@ impl SuiteProgress {
 
 impl Watcher for SuiteProgress {
     fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
-        self.forecast.finish(run.test, run.summary().is_some());
         if run.failed() || self.listed == ListedRuns::All {
             self.line.info(&format_run_line(test, run));
         }
@@ -140,17 +138,11 @@ impl Watcher for SuiteProgress {
                 Duration::from_nanos(elapsed.map_or(0, Time::nanos)),
             )
         });
-        self.forecast.update(self.line.elapsed(), active);
-        self.line.set_fraction(self.forecast.fraction());
+        let fraction = self
+            .completion
+            .fraction(self.line.elapsed(), state.done, active);
+        self.line.set_fraction(fraction);
         self.line.set_status(|| self.format_status(state));
-    }
-}
-
-/// Formats an estimate coarsely, such as `about 40 s left`, because it is one.
-fn format_time_left(time: Duration) -> String {
-    match time.as_secs() {
-        seconds @ ..90 => format!("about {} s left", (seconds + 1).next_multiple_of(5)),
-        seconds => format!("about {} min left", seconds.saturating_add(30) / 60),
     }
 }
 
