@@ -321,10 +321,14 @@ impl AnomalyKind {
     }
 
     /// Returns `true` if the kind violates safety, but later operations can still refute it. A poll
-    /// may return a write that earlier polls have passed over.
+    /// may return a write that earlier polls have passed over, and an append that the latest read
+    /// lacks may only be late.
     #[must_use]
     pub fn is_provisional(&self) -> bool {
-        matches!(self, Self::LostWrite)
+        matches!(
+            self,
+            Self::LostWrite | Self::LostAppend | Self::PartialCommit
+        )
     }
 
     /// Returns `true` if the kind can be traced to a lost update in a service. The anomalies of

@@ -117,6 +117,12 @@ impl Anomaly {
         self.omitted.unwrap_or(1)
     }
 
+    /// Returns `true` if the anomaly is a violation of safety that no later event can refute.
+    #[must_use]
+    pub fn is_irrefutable(&self) -> bool {
+        self.class == Class::Safety && !self.inconclusive && !self.kind.is_provisional()
+    }
+
     /// Sets the class, if it does not follow from the anomaly's kind.
     #[must_use]
     pub fn with_class(mut self, class: Class) -> Anomaly {
@@ -280,6 +286,12 @@ pub struct Verdict {
     /// An additional observation about the history, as a phrase for the report's headline.
     #[serde(skip)]
     pub remark: Option<String>,
+    /// The kind of anomaly that a metric counts, by the name of the metric.
+    #[serde(skip)]
+    pub counted_kinds: BTreeMap<String, AnomalyKind>,
+    /// `true` if a search used up its budget, which makes the check expensive to repeat.
+    #[serde(skip)]
+    pub is_out_of_budget: bool,
 }
 
 impl Verdict {
@@ -295,6 +307,8 @@ impl Verdict {
             metrics: Metrics::default(),
             stale_reads: BTreeMap::new(),
             remark: None,
+            counted_kinds: BTreeMap::new(),
+            is_out_of_budget: false,
         }
     }
 
@@ -340,9 +354,10 @@ impl Verdict {
 
     /// Adds a placeholder for `omitted` unlisted violations like the last one.
     ///
-    /// `metric` names the metric that counts all anomalies of that kind. Does nothing if `omitted`
-    /// is zero.
+    /// `metric` names the metric that counts all anomalies of that kind. Adds no placeholder if
+    /// `omitted` is zero.
     pub(crate) fn add_omitted(&mut self, kind: AnomalyKind, omitted: usize, metric: &str) {
+        self.counted_kinds.insert(metric.to_owned(), kind.clone());
         if omitted == 0 {
             return;
         }
@@ -381,7 +396,39 @@ impl Verdict {
         self.metrics.0.extend(other.metrics.0);
         self.stale_reads.extend(other.stale_reads);
         self.remark = self.remark.or(other.remark);
+        self.counted_kinds.extend(other.counted_kinds);
+        self.is_out_of_budget |= other.is_out_of_budget;
         self
+    }
+
+    /// Returns a verdict with only the violations that `is_proved` selects, and the metrics that
+    /// count them. It is unknown if there are none.
+    ///
+    /// This suits a history that was cut short, whose other metrics would call a value lost that is
+    /// still on its way.
+    #[must_use]
+    pub fn reduce_to(mut self, is_proved: impl Fn(&Anomaly) -> bool) -> Verdict {
+        self.anomalies
+            .retain(|each| !each.inconclusive && is_proved(each));
+        if self.anomalies.is_empty() {
+            return Verdict {
+                validity: Validity::Unknown,
+                ..Verdict::valid()
+            };
+        }
+
+        let is_reported = |kind: &AnomalyKind| self.anomalies.iter().any(|each| each.kind == *kind);
+        self.metrics
+            .0
+            .retain(|name, _| self.counted_kinds.get(name).is_some_and(is_reported));
+        Verdict {
+            validity: Validity::Invalid,
+            anomalies: self.anomalies,
+            metrics: self.metrics,
+            remark: self.remark,
+            counted_kinds: self.counted_kinds,
+            ..Verdict::valid()
+        }
     }
 }
 

@@ -73,6 +73,7 @@ pub(super) fn check_with_budget(history: &History, initial: &str, budget: u64) -
         "lin-kv.invalid-key-count",
         |violation| evidence::violation(history, &accesses, &violation),
     );
+    verdict.is_out_of_budget = undecided.count > 0;
     for &UndecidedKey { entries, before } in undecided.listed(history.max_examples()) {
         let anomaly = evidence::undecided(history, &accesses, entries, before);
         verdict.add_anomaly(Validity::Unknown, anomaly);

@@ -109,6 +109,7 @@ fn check_with_budget(
     if has_remote_read(history, &log, &analysis.versions) {
         verdict.metrics.count(REPLICATED, 1);
     }
+    verdict.is_out_of_budget = !open_models.incomplete.is_empty();
 
     if verdict.validity != Validity::Invalid {
         warn_if_incomplete(&open_models.incomplete, &mut verdict);

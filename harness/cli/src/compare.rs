@@ -187,7 +187,9 @@ impl CompareArguments {
             .sweep_seeds(seed)
             .unwrap_or(Seeds::List(vec![seed]));
 
-        let base_spec = flags.or(&scoreboard_defaults());
+        let mut base_spec = flags.or(&scoreboard_defaults());
+        // Every node is measured over the same load, even if it fails.
+        base_spec.run_to_end = Some(true);
         let contenders = self.contenders(&base_spec, &harness.registry);
         if contenders.is_empty() {
             bail_usage!(

@@ -256,6 +256,7 @@ impl<'a> Runner<'a> {
         let mut watcher = LiveReport {
             progress: &mut progress,
             reporter: &mut self.reporter,
+            report_skipped: self.report_skipped,
         };
         let runs = suite::run_suite(&self.suite.tests, &limits, &mut watcher);
         progress.clear();
@@ -405,6 +406,8 @@ fn write_page_path(out: &mut SummaryWriter, label: &str, page: Option<&Path>) {
 struct LiveReport<'a> {
     progress: &'a mut SuiteProgress,
     reporter: &'a mut Reporter,
+    /// See [`Runner::report_skipped`].
+    report_skipped: bool,
 }
 
 impl Watcher for LiveReport<'_> {
@@ -412,6 +415,7 @@ impl Watcher for LiveReport<'_> {
         self.progress.on_run_finished(test, run);
         if self.reporter.needs_all_cases()
             && let Some(case) = suite::ci_case(test, run)
+            && (self.report_skipped || case.status() != ci::Status::Skipped)
         {
             self.reporter.add(case);
         }

@@ -1,10 +1,12 @@
 //! Signal handling. The first SIGINT or SIGTERM interrupts the runs in progress, so that partial
-//! results can be reported. A later one terminates the process.
+//! results can be reported. A later one terminates the process, and so does the end of the [`GRACE`].
 
-use std::io;
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::time::Instant;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::{flag, low_level};
@@ -13,6 +15,13 @@ use swelkie::ExitStatus;
 /// The milliseconds after the first signal within which another one counts as the same. For example,
 /// `timeout` signals both its child and the child's process group.
 const DUPLICATE_MILLIS: u64 = 200;
+
+/// The time that a command gets to finish after a signal. With [`NOTE_TIMEOUT`] and the exit itself,
+/// the process is gone within two seconds.
+const GRACE: Duration = Duration::from_millis(1700);
+
+/// The time for which an exit waits for its note to be written.
+const NOTE_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Restores the default action of SIGINT.
 ///
@@ -42,6 +51,7 @@ impl Signals {
             number: Arc::default(),
         };
         let first_signal = Arc::new(FirstSignal::new());
+        let (alarm, bell) = UnixStream::pair()?;
 
         for signal in [SIGINT, SIGTERM] {
             let first_signal = Arc::clone(&first_signal);
@@ -52,7 +62,13 @@ impl Signals {
             }?;
             flag::register(signal, Arc::clone(&signals.is_received))?;
             flag::register_usize(signal, Arc::clone(&signals.number), signal as usize)?;
+            low_level::pipe::register(signal, bell.try_clone()?)?;
         }
+
+        let number = Arc::clone(&signals.number);
+        thread::Builder::new()
+            .name("signals".to_owned())
+            .spawn(move || exit_after_grace(alarm, &number))?;
         Ok(signals)
     }
 
@@ -71,6 +87,29 @@ impl Signals {
         let signal = i32::try_from(self.number.load(Ordering::Relaxed)).ok()?;
         (signal != 0).then_some(signal)
     }
+}
+
+/// Waits until a signal handler writes to `alarm`, and ends the process after the [`GRACE`].
+///
+/// Checking, storing and rendering a large history do not poll for signals. They are safe to abandon,
+/// because the journal is on disk, and the supervisor stops the nodes however this process ends.
+fn exit_after_grace(mut alarm: UnixStream, number: &AtomicUsize) {
+    if alarm.read_exact(&mut [0]).is_err() {
+        return;
+    }
+    thread::sleep(GRACE);
+
+    // Stderr may be locked, or a full pipe, so this thread must not write to it.
+    let _ = thread::Builder::new().spawn(|| {
+        let _ = writeln!(
+            io::stderr(),
+            "\ninterrupted before the results were complete"
+        );
+    });
+    thread::sleep(NOTE_TIMEOUT);
+
+    let status = ExitStatus::interrupted(number.load(Ordering::Relaxed) as i32);
+    low_level::exit(status.code().into());
 }
 
 /// The arrival time of the first signal.

@@ -87,7 +87,10 @@ pub struct EngineOptions {
     /// only a suspicion, which a run without the limit must confirm. See
     /// [`FinishedRun::was_hasty`](crate::FinishedRun::was_hasty).
     pub max_progress_wait: Duration,
+    /// `true` to stop the load, or else to skip the progress phase, after a violation of safety.
+    pub stops_early: bool,
     /// `true` to end a run that has violated safety, instead of waiting for its nodes to recover.
+    /// Searches set this, because they need only one reason for which a run has failed.
     pub ends_at_violation: bool,
     /// `true` to send most requests to the nodes that did not refuse their last one.
     pub sticky_clients: bool,
@@ -149,6 +152,7 @@ impl Default for EngineOptions {
             max_operations: 10_000_000,
             max_events: None,
             max_progress_wait: Duration::MAX,
+            stops_early: false,
             ends_at_violation: false,
             sticky_clients: false,
             wipe: false,

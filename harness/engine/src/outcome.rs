@@ -61,6 +61,8 @@ pub struct FinishedRun {
     pub majority: Option<MajorityRecord>,
     /// The record of the progress phase, if the run had one.
     pub progress: Option<ProgressRecord>,
+    /// `true` if the run had no progress phase, because it had violated safety.
+    pub has_skipped_progress: bool,
     /// The reason why Maelstrom might not have seen the nodes converge, if there is one.
     pub late_convergence: Option<LateConvergence>,
     /// The network statistics, up to the progress phase.

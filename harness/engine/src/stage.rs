@@ -78,8 +78,8 @@ pub enum EndReason {
     },
     /// The run exceeded its [limit](crate::EngineOptions::max_events) of events.
     EventLimit,
-    /// The run had violated safety, and was [not to wait](crate::EngineOptions::ends_at_violation)
-    /// for its nodes.
+    /// The run had violated safety, and was to [stop its load](crate::EngineOptions::stops_early),
+    /// or [not to wait](crate::EngineOptions::ends_at_violation) for its nodes.
     SafetyViolated,
     /// A client program or an adapter crashed, broke the protocol or missed a deadline.
     ClientFailed {

@@ -357,12 +357,20 @@ impl RunSpec {
         self.checker_timeout.unwrap_or(Duration::from_secs(60))
     }
 
+    /// Returns `true` if the run continues after a violation of safety. The user's checker examines
+    /// only complete runs.
+    #[must_use]
+    pub fn run_to_end(&self) -> bool {
+        self.run_to_end == Some(true) || self.checker.is_some()
+    }
+
     /// Returns the options that are passed to the engine unchanged.
     #[must_use]
     pub fn engine_options(&self) -> EngineOptions {
         let default = EngineOptions::default();
         EngineOptions {
             majority_phase: self.availability().contains(&Availability::Majority),
+            stops_early: !self.run_to_end(),
             sticky_clients: self.sticky_clients == Some(true),
             wipe: self.wipe == Some(true),
             spares: self.spares.unwrap_or(0),

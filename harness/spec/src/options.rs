@@ -385,6 +385,9 @@ options! {
     /// Wait for all of --recovery, then read once, as Maelstrom does; errors are retried
     RecoveryFixed("recovery-fixed") => recovery_fixed: bool = SWITCH;
 
+    /// Finish the test even after a violation of safety, instead of stopping early
+    RunToEnd("run-to-end") => run_to_end: bool = SWITCH;
+
     /// Store runs in this directory
     #[default = "store"]
     Store("store") => store: PathBuf = PATH;

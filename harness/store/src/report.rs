@@ -311,8 +311,8 @@ pub struct RunInfo {
     /// See [`swelkie_engine::FinishedRun::was_hasty`]. A search stores no such run.
     #[serde(skip)]
     pub was_hasty: bool,
-    /// `true` if a search ended the run because it had violated safety. The reproduce command
-    /// repeats the run up to there, and continues.
+    /// `true` if the run was stopped early, because it had violated safety. If a search has stopped
+    /// it after the load, the reproduce command repeats the run up to there, and continues.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ended_at_violation: bool,
     /// The run's directory, or `None` if the run was not stored.

@@ -58,6 +58,7 @@ impl Observations {
         metrics::set(run, &mut found.metrics);
 
         let mut untested = Vec::from_iter(no_survivor(run));
+        untested.extend(stopped_early(run));
         untested.extend(nothing_checked(run, own_checks, &found.metrics));
 
         let mut model_remark = None;
@@ -71,10 +72,11 @@ impl Observations {
 
         // The user may limit the metrics of propagation too, so the journal comes before the limits.
         let journal = analyze(&found);
-        if let Some(propagation) = &journal.propagation {
-            propagation.set_metrics(&run.history, run.workload.name(), &mut found.metrics);
-        }
-        if has_started {
+        let is_measured = has_started && run.end_reason != EndReason::SafetyViolated;
+        if is_measured {
+            if let Some(propagation) = &journal.propagation {
+                propagation.set_metrics(&run.history, run.workload.name(), &mut found.metrics);
+            }
             for assertion in &requirements.assertions {
                 if let Err((validity, anomaly)) = limits::check(run, assertion, &found, &journal) {
                     found.add_anomaly(validity, anomaly);
@@ -128,6 +130,14 @@ fn no_survivor(run: &FinishedRun) -> Option<Anomaly> {
     }
     let text = "no node was left to serve after the faults";
     Some(Anomaly::new(AnomalyKind::NoProgress, text))
+}
+
+/// Returns a gap if a violation has cut the run short. That violation hides the gap, which only
+/// ensures that such a run is never valid.
+fn stopped_early(run: &FinishedRun) -> Option<Anomaly> {
+    let is_stopped = run.end_reason == EndReason::SafetyViolated || run.has_skipped_progress;
+    let text = "the run stopped early, at a violation that the final check has not confirmed";
+    is_stopped.then(|| Anomaly::new(AnomalyKind::Interrupted, text))
 }
 
 /// Returns a gap if neither the workload, nor the nodes, nor the user have checked anything.

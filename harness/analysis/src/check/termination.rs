@@ -12,8 +12,11 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
     let end = run.milestones.end;
     let mut verdict = Verdict::valid();
     match &run.end_reason {
-        // A failed start is reported as a violation.
-        EndReason::Complete | EndReason::SpawnFailed { .. } | EndReason::StartFailed { .. } => {}
+        // A failed start is reported as a violation, and a violation of safety by its checker.
+        EndReason::Complete
+        | EndReason::SpawnFailed { .. }
+        | EndReason::StartFailed { .. }
+        | EndReason::SafetyViolated => {}
         EndReason::Interrupted { .. } => verdict.add_anomaly(Validity::Unknown, interruption(run)),
         // The crashes are anomalies of their own, which decide whether the nodes are to blame.
         EndReason::AllCrashed => {
@@ -42,11 +45,6 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
         }
         EndReason::EventLimit => {
             let text = format!("the run reached its limit of events at {end}");
-            let anomaly = Anomaly::new(AnomalyKind::Interrupted, text);
-            verdict.add_anomaly(Validity::Unknown, anomaly);
-        }
-        EndReason::SafetyViolated => {
-            let text = format!("the search ended the run at {end}, because it had already failed");
             let anomaly = Anomaly::new(AnomalyKind::Interrupted, text);
             verdict.add_anomaly(Validity::Unknown, anomaly);
         }

@@ -41,21 +41,20 @@ pub(super) fn of_run(
         .filter(|fault| !unfired.contains(&fault.index) && fault.origin != Origin::MajorityPhase)
         .collect();
 
-    let mut warnings: Vec<Warning> = [
-        ineffective_link_faults(run, &faults, requirements),
-        ineffective_disk_errors(&faults),
-        ineffective_requests(run),
-        unstarted_faults(&faults),
-        harness_stalls(&run.suspensions),
-        requirements
-            .live_latency
-            .and_then(|latency| distorted_latency(run, latency)),
-        truncated_journal(run),
-        pending_operations(run),
-    ]
-    .into_iter()
-    .flatten()
-    .collect();
+    let mut warnings = Vec::new();
+    // A run that stopped at a violation did not need its other faults.
+    if run.end_reason != EndReason::SafetyViolated {
+        warnings.extend(ineffective_link_faults(run, &faults, requirements));
+        warnings.extend(ineffective_disk_errors(&faults));
+        warnings.extend(ineffective_requests(run));
+        warnings.extend(unstarted_faults(&faults));
+    }
+    warnings.extend(harness_stalls(&run.suspensions));
+    if let Some(latency) = requirements.live_latency {
+        warnings.extend(distorted_latency(run, latency));
+    }
+    warnings.extend(truncated_journal(run));
+    warnings.extend(pending_operations(run));
 
     // A run that ended early had no chance to test recovery, and an invalid run has found a bug
     // regardless.

@@ -19,11 +19,17 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     if let Some(record) = &run.progress {
         checked = with_revealed(checked, &record.revealed);
     }
+    checked = without_unproved(run, checked);
     end_with_recovery(run, &mut checked);
     let own_count = checked.anomalies.len();
 
-    let mut counted = availability::check(&run.history, &requirements.availability)
-        .merge(check_coverage(run, requirements.operation_source));
+    let mut counted = availability::check(&run.history, &requirements.availability);
+    if run.end_reason == EndReason::SafetyViolated {
+        counted.anomalies.clear();
+    } else if !run.has_skipped_progress {
+        // The probes may be the first operations of their kind to succeed.
+        counted = counted.merge(check_coverage(run, requirements.operation_source));
+    }
     end_with_recovery(run, &mut counted);
 
     let mut verdict = checked.merge(counted);
@@ -36,6 +42,34 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     }
     verdict.metrics.0.extend(stats::metrics(&run.history).0);
     WorkloadCheck { verdict, own_count }
+}
+
+/// Removes from the checker's `verdict` what the part of the run that did not happen might refute.
+fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
+    let has_final_reads = run.milestones.settled.is_some();
+    if run.end_reason == EndReason::SafetyViolated {
+        // Only a search stops after final reads, and it names the losses that they have shown.
+        return verdict.reduce_to(|anomaly| {
+            anomaly.is_irrefutable() || (has_final_reads && anomaly.class == Class::Safety)
+        });
+    }
+
+    // Whatever else has ended the run, the table of excuses deals with values that may be late.
+    if ended_before_recovery(run) {
+        for anomaly in &mut verdict.anomalies {
+            if anomaly.kind.is_provisional() {
+                anomaly.class = Class::Convergence;
+            }
+        }
+    }
+
+    // Unless its final reads are needed, a silent node has until the end of the progress phase.
+    if run.has_skipped_progress && run.workload.properties().final_state.is_none() {
+        verdict
+            .anomalies
+            .retain(|each| each.class != Class::Silence);
+    }
+    verdict
 }
 
 /// Confines the anomalies of a checker to the operations and the recovery. Whatever happened in the

@@ -80,6 +80,7 @@ fn audit_spec(arguments: &TestArguments) -> RunSpec {
     let mut spec = arguments.flags.spec.clone();
     spec.sim = Some(true);
     spec.no_report = Some(true);
+    spec.run_to_end = Some(true);
     spec.seed.get_or_insert(Seed(1));
     if spec.client.is_none() {
         spec.workload.get_or_insert_with(|| "echo".to_owned());

@@ -132,6 +132,7 @@ fn help(key: Key) -> Help {
         Key::Recovery => Help::long(VERDICT).number("TIME"),
         Key::Agreement => Help::long(VERDICT).number("TIME"),
         Key::RecoveryFixed => Help::long(VERDICT),
+        Key::RunToEnd => Help::long(VERDICT),
         Key::Store => Help::long(OUTPUT).value("DIR"),
         Key::NoStore => Help::long(OUTPUT),
         Key::NoReport => Help::long(OUTPUT),

@@ -91,6 +91,7 @@ impl NodeProgram {
             recovery: Some(WAIT_TIME),
             // Most runs lose values, and would be read again and again.
             recovery_fixed: Some(true),
+            run_to_end: Some(true),
             seed: Some(seed),
             ..self.with_value(value)
         };

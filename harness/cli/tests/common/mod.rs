@@ -108,6 +108,8 @@ impl Run {
         options.time_limit = Some(Duration::from_secs(20));
         // Few tests need the HTML report, and rendering it dominates a short debug run.
         options.no_report = Some(true);
+        // Most tests of buggy nodes expect a kind of anomaly, which another one must not hide.
+        options.run_to_end = Some(true);
         // Few tests depend on what nodes do after they have converged.
         options.agreement = options.has_final_reads().then_some(Duration::ZERO);
         Run {

@@ -40,7 +40,7 @@ RUNS = {
     "hostile_messages.py": ["--bin", str(NODES / "hostile_messages.py"), *LIVE, "--seed", "5", "--nemesis", "partition,duplicate"],
     "journal full": [*SIM, "--seed", "6", "--nemesis", "partition", "--journal-limit", "20KiB"],
     "without messages": [*SIM, "--seed", "7", "--no-messages", "--nemesis", "partition"],
-    "transactions": ["-w", "txn-list-append", "--builtin", "broken-lost-update", "--sim", "--time-limit", "5", "--latency", "100", "--seed", "1"],
+    "transactions": ["-w", "txn-list-append", "--builtin", "broken-lost-update", "--sim", "--run-to-end", "--time-limit", "5", "--latency", "100", "--seed", "1"],
     "kafka": ["-w", "kafka", "--builtin", "kafka", "--sim", "--time-limit", "5", "--seed", "1"],
     "odd_ids.py": ["-w", "unique-ids", "--bin", str(NODES / "odd_ids.py"), "--node-count", "1", "--time-limit", "1", "--rate", "50", "--seed", "1"],
     "truncated": [*SIM, "--seed", "8", "--nemesis", "kill,partition", "--nemesis-interval", "2s"],

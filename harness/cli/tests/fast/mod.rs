@@ -5,6 +5,7 @@ mod command_line;
 mod corners;
 mod counterexamples;
 mod coverage;
+mod early_stop;
 mod histories;
 mod inputs;
 mod limits;

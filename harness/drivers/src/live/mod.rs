@@ -70,6 +70,10 @@ pub trait Core {
     fn unresponsive_nodes(&self) -> Vec<usize> {
         Vec::new()
     }
+    /// Returns `true` if the core has finished because it was interrupted.
+    fn was_interrupted(&self) -> bool {
+        false
+    }
 }
 
 impl Core for Engine {
@@ -99,6 +103,10 @@ impl Core for Engine {
 
     fn unresponsive_nodes(&self) -> Vec<usize> {
         Engine::unresponsive_nodes(self)
+    }
+
+    fn was_interrupted(&self) -> bool {
+        Engine::was_interrupted(self)
     }
 }
 

@@ -23,6 +23,8 @@ use crate::{linux, platform};
 
 /// The maximum length of one wait, in shutdown timeouts.
 const MAX_TIMEOUTS: u32 = 5;
+/// The maximum length of one wait after an interrupt, which leaves the time to report the results.
+const INTERRUPTED_TIMEOUT: Duration = Duration::from_millis(400);
 /// The interval at which process groups are probed. Only a main process's exit causes an event.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -93,6 +95,11 @@ impl<C: Core> Driver<'_, C> {
     /// Waits until all nodes have exited, or a timeout has passed without a sign that any will.
     async fn let_exit(&mut self, watches: &mut [ExitWatch]) -> Result<(), Error> {
         let timeout = self.settings.shutdown_timeout;
+        if self.core.was_interrupted() {
+            let deadline = self.clock.now() + timeout.min(INTERRUPTED_TIMEOUT);
+            return self.wait_for_exits(watches, deadline).await;
+        }
+
         for _ in 0..MAX_TIMEOUTS {
             let start = self.clock.now();
             self.wait_for_exits(watches, start + timeout).await?;

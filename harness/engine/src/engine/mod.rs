@@ -3,7 +3,7 @@
 //! The engine only connects its parts. [`routing`] carries messages between them, [`segments`] does
 //! the same for sockets, [`disk`] passes on the events of simulated disks, and [`stages`] decides
 //! which part runs the clients. [`majority`] is the stage that also injects faults. [`safety`]
-//! ends a run of a search that has already failed.
+//! ends a run that has already failed.
 
 mod disk;
 mod events;
@@ -64,8 +64,7 @@ pub struct Engine {
     busy_waiter: Option<NodeId>,
     events: EventCount,
     max_events: Option<u64>,
-    /// `None` unless the run ends at a violation.
-    safety_checks: Option<SafetyChecks>,
+    safety_checks: SafetyChecks,
     outputs: VecDeque<Output>,
 }
 
@@ -93,7 +92,7 @@ impl Engine {
         let stages = Stages::new(&config);
         let max_events = config.options.max_events;
         let topology = config.topology.take();
-        let safety_checks = config.options.ends_at_violation.then(SafetyChecks::default);
+        let safety_checks = SafetyChecks::new(&config);
         let programs = config
             .client_programs
             .then(|| ClientPrograms::new(program_count, config.recovery));

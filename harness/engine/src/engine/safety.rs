@@ -1,63 +1,148 @@
-//! Ends a run that waits for its nodes although it has violated safety, which no wait can repair.
+//! Ends a run that has violated safety, which nothing that follows can repair.
 //!
-//! Checking the history is expensive, so a run that does not wait is not checked. The first check
-//! follows the second round of final reads that has failed. Further checks follow whenever the length
-//! of the run has doubled.
+//! Checking the history is expensive, so it happens only at a few points:
+//!
+//! - A run that [stops early](crate::EngineOptions::stops_early) is checked early in its load, and
+//!   before a majority phase or a progress phase. After a later violation it still has its recovery,
+//!   whose final reads tell a loss from a stale read.
+//! - A run that [does not wait](crate::EngineOptions::ends_at_violation) is checked after the second
+//!   round of final reads that has failed, and then whenever its length has doubled.
+//!
+//! A check sets no timer, and follows the first event after it is due. Up to its end, a run is
+//! therefore the same with and without checks.
 
-use swelkie_checkers::{Anomaly, Class, Validity};
+use std::time::Duration;
+
+use swelkie_checkers::{Anomaly, AnomalyKind, Verdict};
 use swelkie_protocol::Time;
 
 use super::Engine;
+use crate::config::Config;
 use crate::stage::{EndReason, Stage};
 
-/// The checks of safety that a run has had.
-#[derive(Default)]
+/// The time into the load of the first check, which covers the replies to its first second.
+const FIRST_CHECK: Duration = Duration::from_millis(1250);
+/// The factor between the times of consecutive checks of the load.
+const CHECK_GROWTH: u32 = 4;
+/// The load is checked up to the time limit divided by this number. These checks together then
+/// cover less than half as many operations as the check of the whole history.
+const LAST_CHECK_DIVISOR: u32 = 3;
+/// The length of the longest history that a live run checks before its end. The nodes keep running
+/// during a check, but get no messages.
+const MAX_LIVE_OPERATIONS: usize = 10_000;
+
+/// The state of the checks of safety.
 pub(super) struct SafetyChecks {
-    latest: Time,
+    /// `true` while the load is checked, and so is the history before a progress phase.
+    stops_early: bool,
+    max_operations: usize,
+    /// The time into the load at which the next check is due.
+    next_in_load: Duration,
+    last_in_load: Duration,
+
+    checks_waits: bool,
+    /// The time of the latest check during a wait.
+    latest_in_wait: Time,
     has_checked_round: bool,
+}
+
+impl SafetyChecks {
+    pub(super) fn new(config: &Config) -> SafetyChecks {
+        SafetyChecks {
+            stops_early: config.options.stops_early,
+            max_operations: if config.simulated {
+                usize::MAX
+            } else {
+                MAX_LIVE_OPERATIONS
+            },
+            next_in_load: FIRST_CHECK,
+            last_in_load: config.time_limit / LAST_CHECK_DIVISOR,
+            checks_waits: config.options.ends_at_violation,
+            latest_in_wait: Time::ZERO,
+            has_checked_round: false,
+        }
+    }
 }
 
 impl Engine {
     /// Ends the run if a check is due, and finds a violation.
     pub(super) fn end_if_unsafe(&mut self, now: Time) {
-        let Some(checks) = &mut self.safety_checks else {
-            return;
+        let should_end = match self.stages.current() {
+            Stage::Operating => self.check_load(now),
+            Stage::Degraded | Stage::Recovering | Stage::Probing => self.check_wait(now),
+            Stage::Starting | Stage::Draining | Stage::Stabilizing | Stage::Finished => false,
         };
-        let may_wait = matches!(
-            self.stages.current(),
-            Stage::Degraded | Stage::Recovering | Stage::Probing
-        );
-        // A history can be checked only if all of its operations have completed.
-        if !may_wait || !self.operations.slots().is_idle() {
-            return;
-        }
-
-        let milestones = self.stages.milestones();
-        let start_of_wait = milestones.settled.unwrap_or(milestones.limit);
-        let has_doubled = now.nanos() / 2 > checks.latest.max(start_of_wait).nanos();
-
-        let recovery = self.stages.active_recovery();
-        let has_failed_round = recovery.is_some_and(|recovery| recovery.awaits_convergence());
-        if !has_doubled && (checks.has_checked_round || !has_failed_round) {
-            return;
-        }
-
-        checks.latest = now;
-        checks.has_checked_round |= has_failed_round;
-        if self.has_violated_safety() {
+        if should_end {
             self.finish(now, EndReason::SafetyViolated);
         }
     }
 
-    fn has_violated_safety(&self) -> bool {
-        let history = self.operations.history();
-        let anomalies = self.operations.workload().check(history).anomalies;
-
-        // The verdict would include such an anomaly, although the rest of the run might refute it.
-        if anomalies.iter().any(|each| each.kind.is_provisional()) {
+    /// Returns `true` if a check of the load is due, and finds a violation.
+    fn check_load(&mut self, now: Time) -> bool {
+        let checks = &mut self.safety_checks;
+        let elapsed = now.since(self.stages.milestones().zero.unwrap_or(now));
+        if elapsed < checks.next_in_load || checks.next_in_load > checks.last_in_load {
             return false;
         }
-        let is_violation = |each: &Anomaly| each.class == Class::Safety && !each.inconclusive;
-        anomalies.iter().any(is_violation) || self.assertions.check().validity == Validity::Invalid
+
+        while checks.next_in_load <= elapsed {
+            checks.next_in_load *= CHECK_GROWTH;
+        }
+        self.should_stop_early(now)
+    }
+
+    /// Checks the history of a run that stops early. Returns `true` if it has violated safety.
+    ///
+    /// Every checker takes a pending operation for an indeterminate one.
+    pub(super) fn should_stop_early(&mut self, now: Time) -> bool {
+        let checks = &mut self.safety_checks;
+        let history = self.operations.history();
+        if !checks.stops_early || history.operations.len() > checks.max_operations {
+            return false;
+        }
+
+        let verdict = self.operations.workload().check(history);
+        // Each longer history would use up the budget again.
+        checks.stops_early = !verdict.is_out_of_budget;
+        self.is_unsafe(now, &verdict)
+    }
+
+    /// Returns `true` if a check of a run that waits for its nodes is due, and finds a violation.
+    fn check_wait(&mut self, now: Time) -> bool {
+        let checks = &mut self.safety_checks;
+        // The final reads are evidence only once all of them have completed.
+        if !checks.checks_waits || !self.operations.slots().is_idle() {
+            return false;
+        }
+
+        let milestones = self.stages.milestones();
+        let start_of_wait = milestones.settled.unwrap_or(milestones.limit);
+        let has_doubled = now.nanos() / 2 > checks.latest_in_wait.max(start_of_wait).nanos();
+
+        let recovery = self.stages.active_recovery();
+        let has_failed_round = recovery.is_some_and(|recovery| recovery.awaits_convergence());
+        if !has_doubled && (checks.has_checked_round || !has_failed_round) {
+            return false;
+        }
+        checks.latest_in_wait = now;
+        checks.has_checked_round |= has_failed_round;
+
+        // A search is also after lost writes, which only the rest of the wait can confirm.
+        let verdict = self.operations.workload().check(self.operations.history());
+        let mut anomalies = verdict.anomalies.iter();
+        !anomalies.any(|each| each.kind == AnomalyKind::LostWrite) && self.is_unsafe(now, &verdict)
+    }
+
+    /// Returns `true` if the workload's `verdict` or an assertion shows a violation of safety.
+    fn is_unsafe(&self, now: Time, verdict: &Verdict) -> bool {
+        // An assertion that fails at the last instant of a run counts as one about the final state,
+        // which an early end excuses.
+        let is_earlier = |failure: &Anomaly| failure.time.is_some_and(|time| time < now.nanos());
+        let failures = self.assertions.check().anomalies;
+
+        verdict.anomalies.iter().any(Anomaly::is_irrefutable)
+            || failures
+                .iter()
+                .any(|each| each.is_irrefutable() && is_earlier(each))
     }
 }

@@ -7,7 +7,8 @@
 //! With a majority phase, `Degraded` comes between the time limit and the final heal. `Stabilizing`
 //! comes last if a supervised node has exited only recently.
 //!
-//! Any stage can also end the run directly, for example if every node has crashed.
+//! Any stage can also end the run directly, for example if every node has crashed, or after a
+//! violation of [`safety`](super::safety).
 
 use std::time::Duration;
 
@@ -48,6 +49,7 @@ pub(super) struct Stages {
     /// `None` until recovery starts, and if it has nothing to do.
     recovery: Option<RecoveryPhase>,
     progress: Option<ProgressPhase>,
+    has_skipped_progress: bool,
     /// The network statistics at the start of the progress phase, which must not change them.
     measured: Option<NetworkSnapshot>,
 }
@@ -73,6 +75,7 @@ impl Stages {
             majority: None,
             recovery: None,
             progress: None,
+            has_skipped_progress: false,
             measured: None,
         }
     }
@@ -296,6 +299,11 @@ impl Engine {
 
     /// Heals all nodes, or only a majority if the run has a majority phase.
     fn end_main_phase(&mut self, now: Time) {
+        if self.stages.has_majority_phase && self.should_stop_early(now) {
+            self.finish(now, EndReason::SafetyViolated);
+            return;
+        }
+
         self.cluster.fleet.end_main_phase(now);
         if self.stages.has_majority_phase {
             self.stages.enter(now, Stage::Degraded);
@@ -415,6 +423,12 @@ impl Engine {
             return;
         }
 
+        if self.should_stop_early(now) {
+            self.stages.has_skipped_progress = true;
+            self.complete(now);
+            return;
+        }
+
         self.stages.progress = ProgressPhase::start(
             now,
             self.stages.progress_config,
@@ -528,6 +542,12 @@ impl Engine {
         liveness::unresponsive_nodes(self.operations.history())
     }
 
+    /// Returns `true` if the run has ended because it was interrupted.
+    #[must_use]
+    pub fn was_interrupted(&self) -> bool {
+        matches!(self.stages.end_reason, Some(EndReason::Interrupted { .. }))
+    }
+
     /// Consumes the engine and returns its records. An unfinished run counts as interrupted.
     #[must_use]
     pub fn into_outcome(self) -> FinishedRun {
@@ -569,6 +589,7 @@ impl Engine {
             history,
             majority,
             progress,
+            has_skipped_progress: stages.has_skipped_progress,
             late_convergence: recovery.late_convergence,
             traffic: measured.traffic,
             violations: cx.violations,

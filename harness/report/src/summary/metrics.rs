@@ -62,7 +62,7 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
 /// Returns the lines about assertions, errors, traffic, propagation, recovery and harness lateness.
 pub(crate) fn facts(report: &Report) -> Vec<Fact> {
     let metrics = &report.metrics;
-    let mut facts = Vec::new();
+    let mut facts = Vec::from_iter(early_stop(report));
     add_assertions(&mut facts, report);
     add_errors(&mut facts, metrics);
     add_network(&mut facts, report);
@@ -77,7 +77,7 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
 /// Returns the lines of a brief summary. Performance matters only if the run is valid.
 pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
     let metrics = &report.metrics;
-    let mut facts = Vec::new();
+    let mut facts = Vec::from_iter(early_stop(report));
     add_outcomes(&mut facts, report);
     add_assertions(&mut facts, report);
 
@@ -100,6 +100,20 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
     add_fault_counts(&mut facts, &report.faults);
     add_exits(&mut facts, metrics);
     facts
+}
+
+/// Returns the line that says that a violation has cut the run short, if one has.
+fn early_stop(report: &Report) -> Option<Fact> {
+    if !report.run.ended_at_violation {
+        return None;
+    }
+    // A search stops waiting for the nodes even with the option.
+    let text = if report.spec.run_to_end() {
+        "early, because the run had failed"
+    } else {
+        "early, because the run had failed (--run-to-end continues)"
+    };
+    Some(("stopped", text.to_owned()))
 }
 
 /// Adds the number of operations with each outcome, such as `98 ok, 6 fail (node-down 6)`.

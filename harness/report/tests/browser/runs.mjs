@@ -27,7 +27,7 @@ export const RUNS = {
   // A value is lost because a partition drops it and gossip is not retried.
   lost: { status: 1, args: [...flood, "--time-limit", "10", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1"] },
   // Values are lost because nodes keep them only in memory and are killed.
-  killed: { status: 1, args: ["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--latency", "50", "--time-limit", "10", "--nemesis", "kill", "--nemesis-interval", "2", "--seed", "1"] },
+  killed: { status: 1, args: ["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--run-to-end", "--latency", "50", "--time-limit", "10", "--nemesis", "kill", "--nemesis-interval", "2", "--seed", "1"] },
   // Values take longer to cross 25 nodes than a limit allows.
   slow: { status: 1, args: [...flood, "--node-count", "25", "--rate", "20", "--time-limit", "1", "--assert", "broadcast.propagation.time-to-all.max < 550ms", "--seed", "1"] },
   // The nodes miss two limits, of which the first is on their messages.
@@ -47,9 +47,9 @@ export const RUNS = {
   // Many kinds of faults at once.
   allFaults: { status: 0, args: [...retry, "--latency", "100", "--time-limit", "20", "--nemesis", "partition,one-way,hold,loss,duplicate,reorder,latency,slow,bandwidth,kill,stop,pause,restart", "--nemesis-interval", "2", "--seed", "1"] },
   // A deposed leader in the minority partition answers reads.
-  staleReads: { status: 1, args: ["-w", "lin-kv", "--builtin", "broken-raft-stale-reads", "--sim", "--latency", "10", "--rate", "100", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "2", "--no-messages"] },
+  staleReads: { status: 1, args: ["-w", "lin-kv", "--builtin", "broken-raft-stale-reads", "--sim", "--run-to-end", "--latency", "10", "--rate", "100", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "2", "--no-messages"] },
   // Transactions overwrite each other, which causes cycles and other anomalies.
-  lostUpdates: { status: 1, args: ["-w", "txn-list-append", "--builtin", "broken-lost-update", "--sim", "--latency", "10", "--rate", "100", "--time-limit", "5", "--seed", "1"] },
+  lostUpdates: { status: 1, args: ["-w", "txn-list-append", "--builtin", "broken-lost-update", "--sim", "--run-to-end", "--latency", "10", "--rate", "100", "--time-limit", "5", "--seed", "1"] },
   // Nodes that log lose a value. There is no latency, so the times of an exchange coincide.
   logged: { status: 1, args: [...logging, "--time-limit", "5", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1"] },
   // About 100,000 log lines.

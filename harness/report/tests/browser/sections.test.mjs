@@ -174,7 +174,7 @@ test("a missed limit counts from the start of each value", async () => {
 });
 
 test("lag chart agrees with the lag metrics", async () => {
-  const args = "-w kafka --builtin broken-kafka-reuses-offsets --sim --latency 20 --rate 50 --time-limit 4 --seed 1".split(" ");
+  const args = "-w kafka --builtin broken-kafka-reuses-offsets --sim --run-to-end --latency 20 --rate 50 --time-limit 4 --seed 1".split(" ");
   const { operations: { sends, lags, f, fIndex }, report: { metrics } } = await load(reportPath(runWith(args, { status: 1 })));
   const finite = lags.filter(Number.isFinite);
   assert.ok(sends.every((index) => f[fIndex[index]] === "send") && metrics["kafka.unseen"] > 0);

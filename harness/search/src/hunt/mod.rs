@@ -117,6 +117,8 @@ impl Hunt {
         }
         let mut spec = spec.clone();
         spec.sim.get_or_insert(true);
+        // A stale read must not stop the load, and thereby hide a later loss.
+        spec.run_to_end = Some(true);
 
         // The node is not profiled yet, so only the fault-free run can be drawn.
         let swarm = Swarm {

@@ -42,6 +42,7 @@ impl Recording {
         };
         let spec = RunSpec {
             checker: None,
+            run_to_end: Some(trial.run_to_end()),
             store: Some(store.path().to_owned()),
             keep: Some(Keep::All),
             no_report: Some(true),

@@ -174,9 +174,9 @@ impl<'a> RunFiles<'a> {
                 .clone_from(&report.run.last_logs);
         }
 
+        let needs_html = report.run.report.is_some();
         let errors = &mut report.run.render_errors;
         if has_records {
-            let needs_html = !self.resolved.spec.no_report();
             *errors = timed("rendering", || render::after_run(&archive, needs_html));
         }
         if needs_maelstrom_files {

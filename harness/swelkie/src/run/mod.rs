@@ -31,6 +31,10 @@ use self::files::RunFiles;
 use crate::harness::Harness;
 use crate::plan::{Plan, Resolved};
 
+/// The size of the largest run whose HTML report is rendered after an interrupt. For a larger one,
+/// the summary would not be printed in time, and `swelkie report` can still render it.
+const MAX_HURRIED_EVENTS: u64 = 50_000;
+
 /// Plans and executes a run. Blocks the calling thread, which may belong to a tokio runtime.
 ///
 /// # Errors
@@ -82,6 +86,9 @@ impl Plan {
         ));
         files.close(&mut report, &schedule, &mut execution.store_warnings)?;
         record_execution(&mut report, &resolved, execution);
+        if report.run.events.total > MAX_HURRIED_EVENTS && watcher.stop().is_some() {
+            report.run.report = None;
+        }
         files.publish(&mut report, stopwatch);
 
         debug!(events = report.run.events.total, "cost of the run");

@@ -129,8 +129,11 @@ impl TestCase {
     /// Returns the specification of the run with `seed`.
     #[must_use]
     pub fn spec_with_seed(&self, seed: u64) -> RunSpec {
+        // Another violation must not stop the run before the expected one has occurred.
+        let expects_kind = !self.expect.kinds.is_empty();
         RunSpec {
             seed: Some(Seed(seed)),
+            run_to_end: self.spec.run_to_end.or(expects_kind.then_some(true)),
             ..self.spec.clone()
         }
     }

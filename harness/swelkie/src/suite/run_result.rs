@@ -274,6 +274,10 @@ fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
 /// Returns the values in `report` of the metrics that `test` tracks, without those that are too
 /// coarse for their limit.
 fn tracked_values(report: &Report, test: &TestCase) -> BTreeMap<String, Metric> {
+    // The limits are about a whole test.
+    if report.run.ended_at_violation {
+        return BTreeMap::new();
+    }
     tracked_metrics(&test.spec)
         .into_iter()
         .filter_map(|tracked| {

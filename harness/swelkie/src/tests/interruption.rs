@@ -16,6 +16,7 @@ use crate::RunSpec;
 fn run_interrupted(workload: &str, node: &str, after_ms: u64, assertions: &[&str]) -> CheckResult {
     let mut options = RunSpec::builder(workload).builtin(node).build();
     options.sim = Some(true);
+    options.run_to_end = Some(true);
     options.time_limit = Some(Duration::from_secs(10));
     options.latency = Some(Duration::from_millis(100));
     options.assert = Some(assertions.iter().map(|&text| text.to_owned()).collect());

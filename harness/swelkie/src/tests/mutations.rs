@@ -13,7 +13,7 @@ use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, check_run
 use swelkie_checkers::transactions::Model;
 use swelkie_checkers::{AnomalyKind, Validity, Verdict};
 use swelkie_drivers::sim::{Limits, Simulation};
-use swelkie_engine::Engine;
+use swelkie_engine::{Engine, FinishedRun};
 use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{Message, NodeId, Time};
 use swelkie_workloads::registry;
@@ -30,7 +30,7 @@ const OUTAGE: Range<Duration> = Duration::from_millis(1500)..Duration::from_mill
 
 /// The defects, in the order of the columns of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Defect {
+pub(super) enum Defect {
     DropsWrite,
     RepeatsWrite,
     AppliesFailedWrite,
@@ -42,7 +42,7 @@ enum Defect {
     HasStuckReplica,
 }
 
-const DEFECTS: [Defect; 7] = [
+pub(super) const DEFECTS: [Defect; 7] = [
     Defect::DropsWrite,
     Defect::RepeatsWrite,
     Defect::AppliesFailedWrite,
@@ -299,8 +299,10 @@ impl Node for Mutant {
         let primary = cx.members()[0].clone();
 
         if let Some(id) = fields.remove("in_reply_to") {
-            let request = self.forwarded.remove(&id.as_u64().unwrap()).unwrap();
-            cx.reply(&request, &body);
+            // A node that was killed has forgotten its requests.
+            if let Some(request) = self.forwarded.remove(&id.as_u64().unwrap()) {
+                cx.reply(&request, &body);
+            }
         } else if *cx.id() == primary || self.defect == Some(Defect::NeverReplicates) {
             let reply = self.serve(&message.src, &body, cx);
             cx.reply(message, &reply);
@@ -312,15 +314,15 @@ impl Node for Mutant {
 }
 
 /// A row of the table in the guide.
-struct Row {
-    workload: String,
+pub(super) struct Row {
+    pub workload: String,
     /// The option that follows the name of the workload, or an empty string.
-    option: String,
+    pub option: String,
     /// For each of [`DEFECTS`], `true` if the workload must catch it.
     catches: Vec<bool>,
 }
 
-fn guide_rows() -> Vec<Row> {
+pub(super) fn guide_rows() -> Vec<Row> {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../guide/results.md");
     let guide = std::fs::read_to_string(path).unwrap();
     let lines = guide
@@ -353,7 +355,7 @@ fn verdict(row: &Row, defect: Option<Defect>, seed: u64) -> Verdict {
 }
 
 /// Simulates three nodes. A restart would excuse a few losses, so only two cases have one.
-fn run(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> CheckResult {
+pub(super) fn spec(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> RunSpec {
     let mut spec = RunSpec::builder(workload)
         .builtin("echo")
         .sim(true)
@@ -363,6 +365,7 @@ fn run(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> Check
         .rate(60.0)
         .time_limit(Duration::from_secs(3))
         .build();
+    spec.run_to_end = Some(true);
     spec.latency = Some(Duration::from_millis(2));
     spec.rpc_timeout = Some(Duration::from_millis(100));
     spec.recovery = Some(Duration::from_secs(1));
@@ -392,8 +395,16 @@ fn run(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> Check
         "--duplicates forbid" => spec.duplicates = Some(Duplicates::Forbid),
         other => panic!("unexpected option {other}"),
     }
+    spec
+}
 
-    let plan = Plan::new(&spec).unwrap();
+fn run(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> CheckResult {
+    simulate(&spec(workload, option, defect, seed), defect).1
+}
+
+pub(super) fn simulate(spec: &RunSpec, defect: Option<Defect>) -> (FinishedRun, CheckResult) {
+    let workload = spec.workload();
+    let plan = Plan::new(spec).unwrap();
     let names = plan.config.node_names();
     let mut engine = Engine::new(plan.config);
     let mut make_node = |_| Box::new(Mutant::new(workload, defect)) as Box<dyn Node>;
@@ -401,12 +412,13 @@ fn run(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> Check
     Simulation::new(&mut engine, &mut make_node, spec.seed(), &names, limits).run(&mut |_, _| {});
 
     let outcome = engine.into_outcome();
-    check_run(
+    let result = check_run(
         &outcome,
         &plan.resolved.requirements,
         &OwnChecks::default(),
         |_| JournalAnalysis::default(),
-    )
+    );
+    (outcome, result)
 }
 
 /// Returns the kinds of the anomalies, of the non-fatal violations and of the warnings.

@@ -1,0 +1,90 @@
+//! Tests of the commands around a run that stops at a violation, and of the end after a signal.
+
+use std::process::Stdio;
+
+use crate::common::{command, eventually, swelkie, text};
+
+const FAILING: &str = "test -w unique-ids --builtin broken-id-reuse --sim --node-count 1 --rate 20 \
+                       --time-limit 6 --seed 1 --no-report";
+
+fn stdout(directory: &tempfile::TempDir, line: &str, status: i32) -> String {
+    let arguments: Vec<&str> = line.split_whitespace().collect();
+    let output = swelkie(directory.path(), &arguments);
+    let stdout = text(&output.stdout);
+    let stderr = text(&output.stderr);
+    assert_eq!(
+        output.status.code(),
+        Some(status),
+        "{line}\n{stdout}{stderr}"
+    );
+    stdout
+}
+
+#[test]
+fn stopped_run_says_so_and_can_be_replayed_and_shrunk() {
+    let directory = tempfile::tempdir().unwrap();
+    let summary = stdout(&directory, FAILING, 1);
+    assert!(summary.contains("--run-to-end continues"), "{summary}");
+    assert!(!summary.contains("interrupted"), "{summary}");
+
+    assert!(stdout(&directory, "replay", 0).starts_with("Identical:"));
+    assert!(stdout(&directory, "shrink", 1).contains("duplicate-id"));
+
+    let summary = stdout(&directory, &format!("{FAILING} --run-to-end"), 1);
+    assert!(!summary.contains("stopped"), "{summary}");
+}
+
+#[test]
+fn suite_stops_a_run_unless_it_expects_a_kind() {
+    let directory = tempfile::tempdir().unwrap();
+    let run_suite = |expectation: &str| {
+        let suite = format!(
+            "[[test]]
+             name = 'ids'
+             workload = 'unique-ids'
+             builtin = 'broken-id-reuse'
+             sim = true
+             node-count = 1
+             rate = 20
+             time-limit = 6
+             seeds = [1]
+             assert = ['ops.count > 100']
+             {expectation}"
+        );
+        std::fs::write(directory.path().join("suite.toml"), suite).unwrap();
+        stdout(&directory, "suite suite.toml --no-report", 1)
+    };
+
+    let stopped = run_suite("");
+    assert!(stopped.contains("not measured"), "{stopped}");
+    assert!(!stopped.contains("not met"), "{stopped}");
+
+    let whole = run_suite("expect = { validity = 'invalid', kind = 'lost' }");
+    assert!(whole.contains(" --run-to-end"), "{whole}");
+    assert!(!whole.contains("not measured"), "{whole}");
+}
+
+#[test]
+fn signal_ends_a_command_that_does_not_poll_for_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let line = "test -w echo --builtin echo --sim --time-limit 1000000 --log-net-send --no-report";
+    let arguments: Vec<&str> = line.split_whitespace().collect();
+
+    // Nothing reads the pipe, so the run blocks for good once the pipe is full.
+    let mut child = command(directory.path(), &arguments)
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let stderr = child.stderr.take().unwrap();
+    eventually("the pipe is almost full", || {
+        rustix::io::ioctl_fionread(&stderr).unwrap() > 8000
+    });
+
+    // SAFETY: kill(2) takes integers and accesses no memory.
+    unsafe { libc::kill(child.id().cast_signed(), libc::SIGTERM) };
+    eventually("the command has ended", || {
+        child.try_wait().unwrap().is_some()
+    });
+    assert_eq!(child.wait().unwrap().code(), Some(143));
+}
