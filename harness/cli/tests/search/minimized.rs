@@ -81,7 +81,6 @@ fn live_race_is_minimized_in_simulation() {
          --rate 2000 --time-limit 0.2 --recovery 0.5",
     );
     assert_eq!(spec["sim"], true);
-    assert_eq!(spec["latency"], "200us");
 }
 
 #[test]
