@@ -38,8 +38,8 @@
 //! last read. So if the last read of a checked node omits a known value, there are also
 //! `arrived-latency.*` and `arrived-latency.<class>.*`: the stable latencies of the other values.
 //!
-//! A latency is only as exact as reads are frequent, and is 0 without any. `read-gap` is the median
-//! time between the successful reads of the main phase. See [`Resolution`].
+//! A latency is only as exact as reads are frequent, and is 0 without any. `read-gap` is the
+//! [`Resolution`] of the successful reads of the main phase.
 
 mod resolution;
 

@@ -10,7 +10,8 @@ use crate::history::{History, Nanos, Outcome, Phase};
 use crate::metrics::{Metric, Metrics};
 use crate::set::Rules;
 
-/// The median time between the successful reads under load, on any nodes. Displayed as a clause.
+/// The median time between the successful reads under load, on any nodes, or their median duration
+/// if that is longer. Displayed as a clause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Resolution {
     /// `None` if fewer than two reads succeeded.
@@ -41,7 +42,7 @@ impl fmt::Display for Resolution {
         match self.gap {
             Some(gap) => {
                 let gap = short_duration(Duration::from_nanos(gap));
-                write!(f, "successful reads were typically {gap} apart")
+                write!(f, "reads were too rare or slow to notice less than {gap}")
             }
             None => f.write_str("fewer than two reads succeeded under load"),
         }
@@ -70,6 +71,12 @@ pub(crate) fn measure_read_gap(history: &History, rules: &Rules, metrics: &mut M
         return;
     }
 
+    // A read counts from its invocation, so a node could hide its delay by answering late.
+    let durations = successes
+        .iter()
+        .filter_map(|&index| Some(reads[index].completed?.saturating_sub(reads[index].invoked)))
+        .collect();
+
     // The first and the last attempt bound the gaps before and after all successes.
     let bounds = [0].into_iter().chain(successes).chain([reads.len() - 1]);
     let mut gaps = Vec::new();
@@ -78,9 +85,14 @@ pub(crate) fn measure_read_gap(history: &History, rules: &Rules, metrics: &mut M
         gaps.extend(std::iter::repeat_n(gap, end - start));
     }
 
-    gaps.sort_unstable();
-    let median = gaps[(gaps.len() - 1) / 2];
-    metrics.set(metric_name(rules.prefix), Metric::Duration(median));
+    let resolution = median(gaps).max(median(durations));
+    metrics.set(metric_name(rules.prefix), Metric::Duration(resolution));
+}
+
+/// Returns the lower median of `times`, which must not be empty.
+fn median(mut times: Vec<Nanos>) -> Nanos {
+    times.sort_unstable();
+    times[(times.len() - 1) / 2]
 }
 
 #[cfg(test)]
@@ -90,11 +102,15 @@ mod tests {
 
     /// Returns the gap of a history with a read every 10 ms, which succeeds at each `+`.
     fn gap(reads: &str) -> Option<Nanos> {
+        gap_with_duration(reads, 1)
+    }
+
+    fn gap_with_duration(reads: &str, duration_ms: u64) -> Option<Nanos> {
         let mut builder = HistoryBuilder::new(2);
         for (index, outcome) in reads.chars().enumerate() {
             let span = if outcome == '+' { ok } else { fail };
             let time = 10 * index as u64;
-            builder.read(index % 2, Phase::Main, span(time, time + 1), &[]);
+            builder.read(index % 2, Phase::Main, span(time, time + duration_ms), &[]);
         }
         builder.read(0, Phase::Final, ok(1000, 1001), &[]);
 
@@ -112,6 +128,11 @@ mod tests {
         for reads in ["", "----", "-+--"] {
             assert_eq!(gap(reads), None, "{reads}");
         }
+    }
+
+    #[test]
+    fn slow_reads_resolve_no_less_than_their_duration() {
+        assert_eq!(gap_with_duration("+++++", 300), Some(ms(300)));
     }
 
     #[test]

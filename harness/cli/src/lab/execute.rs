@@ -26,7 +26,7 @@ use super::{ExperimentFlags, RunFlags, program};
 use crate::error::{bail_usage, usage_error};
 use crate::{Signals, cores, print, terminal};
 
-/// The status of an interrupted experiment, whichever signal arrived.
+/// The status of an interrupted experiment, until [`run_all`] looks up which signal arrived.
 const INTERRUPTED: ExitStatus = ExitStatus::Interrupted {
     signal: libc::SIGINT as u8,
 };
@@ -57,10 +57,11 @@ pub(crate) fn run_all(
         let start = Instant::now();
         let (status, results) = run_experiment(&mut experiment, flags, harness, signals.flag())?;
         summary_rows.push(summary_row(experiment.name, &results, start.elapsed()));
-        worst = worst.max(status);
         if status == INTERRUPTED {
+            worst = signals.exit_status().unwrap_or(status);
             break;
         }
+        worst = worst.max(status);
     }
 
     if has_several && !flags.common.quiet {

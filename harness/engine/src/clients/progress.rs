@@ -352,14 +352,12 @@ impl ProgressPhase {
         }
 
         let hung = self.hung_nodes(now, &step, operations, cluster, cx);
-        let has_final_state = operations.workload().properties().final_state.is_some();
         let can_try_load = self.config.is_simulated
             && matches!(self.trial.goal, Goal::Progress | Goal::Service)
             && !matches!(self.status, Status::UnderLoad { .. });
         match (step, self.trial.goal) {
-            // A hang is then like a crash, because no reply makes up for a final read. In other
-            // workloads, the nodes may be silent only until they have a leader.
-            (_, Goal::Progress) if has_final_state && !hung.is_empty() => {
+            // A hang is then like a crash.
+            (_, Goal::Progress) if !hung.is_empty() => {
                 for node in hung {
                     operations.mark_absent(node);
                 }
@@ -443,6 +441,12 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &Context,
     ) -> Vec<usize> {
+        // No reply makes up for a final read. Without final reads, a node that has only been blocked
+        // for long can still make the run valid, so it gets the whole wait.
+        if operations.workload().properties().final_state.is_none() {
+            return Vec::new();
+        }
+
         let has_failed = matches!(step, Step::GiveUp(_)) || self.prober.has_just_failed_sweep();
         let has_caught_up = now.since(self.record.start) >= catch_up(cluster);
         if self.occasion == Occasion::End && has_failed && has_caught_up {

@@ -225,9 +225,9 @@ fn stable_latency_is_shown_only_as_far_as_reads_measured_it() {
     for (gap, expected) in [
         (
             100,
-            "stable after  402 ms max; no median, because successful reads",
+            "stable after  402 ms max; no median, because reads were",
         ),
-        (500, "stable after  not measured, because successful reads"),
+        (500, "stable after  not measured, because reads were"),
     ] {
         let mut report = valid();
         report

@@ -90,15 +90,16 @@ fn node_that_answers_only_after_the_recovery_lacks_a_final_read() {
 
 #[test]
 fn hung_node_is_not_waited_for() {
-    for workload in ["g-set", "echo"] {
-        let report = run::<Stuck<NEVER, false>>(workload);
-        assert_verdict(&report, Validity::Invalid, "unresponsive");
-        assert!(report.milestones.end < Time::ZERO + Duration::from_secs(40));
-    }
+    let report = run::<Stuck<NEVER, false>>("g-set");
+    assert_verdict(&report, Validity::Invalid, "unresponsive");
+    assert!(report.milestones.end < Time::ZERO + Duration::from_secs(40));
 }
 
 #[test]
-fn node_that_still_sends_is_waited_for() {
-    let report = run::<Stuck<60, true>>("echo");
-    assert_eq!(report.validity, Validity::Valid);
+fn node_is_waited_for_while_the_run_can_still_be_valid() {
+    assert_eq!(run::<Stuck<60, true>>("echo").validity, Validity::Valid);
+    assert_eq!(run::<Stuck<60, false>>("echo").validity, Validity::Valid);
+
+    let report = run::<Stuck<NEVER, false>>("echo");
+    assert_verdict(&report, Validity::Invalid, "unresponsive");
 }
