@@ -212,7 +212,7 @@ fn resumes_after_interrupt() {
 
     let arguments = ["lab", "long.toml", "--shard", "1/1", "--out", "out"];
     let cells = directory.path().join("out/long/shard-1-of-1/cells.jsonl");
-    for signal in [Signal::INT, Signal::TERM] {
+    for (signal, code) in [(Signal::INT, 130), (Signal::TERM, 143)] {
         let mut command = command(directory.path(), &arguments);
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let before = fs::read(&cells).unwrap_or_default();
@@ -220,7 +220,7 @@ fn resumes_after_interrupt() {
         wait_for_cell(&cells, &before, &mut child);
         kill_process(Pid::from_child(&child), signal).expect("send the signal");
         let output = child.wait_with_output().expect("wait for the process");
-        assert_eq!(status(&output), 130, "{}", combined_output(&output));
+        assert_eq!(status(&output), code, "{}", combined_output(&output));
         let saved = fs::read(&cells).expect("read cells.jsonl");
         assert!(saved.starts_with(&before) && expected[0].starts_with(&saved));
         assert!(!saved.is_empty() && saved.len() < expected[0].len());
