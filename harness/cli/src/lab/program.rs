@@ -192,7 +192,8 @@ fn measure(report: &Report) -> Option<ProgramRun> {
     (acknowledged > 0).then(|| ProgramRun {
         reached_all: Proportion {
             successes: acknowledged - lost.as_f64() as u64,
-            trials: acknowledged,
+            // Otherwise a node could reach any target by refusing most values.
+            trials: VALUES_PER_RUN,
         },
         messages: metrics.count_of("net.servers.msgs"),
         is_cut_off: metrics.count_of("net.in-flight-at-end") > 0,

@@ -153,6 +153,17 @@ fn program_has_a_threshold() {
 
 #[test]
 #[ignore = "slow"]
+fn values_that_a_program_refuses_do_not_reach_all_nodes() {
+    let project = Project::new();
+    project.write("picky.py", include_str!("../nodes/picky.py"));
+    let search =
+        project.run("lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% -- picky.py {k}");
+
+    assert!(search.stdout.contains("no k was found"), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn program_that_crashes_ends_the_search() {
     let project = Project::new();
     project.write_script("node", "echo \"fanout $FANOUT\" >&2; exit 3");

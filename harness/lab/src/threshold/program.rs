@@ -51,7 +51,7 @@ pub trait Program: fmt::Debug + fmt::Display + Send + Sync {
 /// The measurements of one run of a [`Program`].
 #[derive(Clone, Copy, Debug)]
 pub struct ProgramRun {
-    /// The acknowledged values that reached all nodes. At least one value was acknowledged.
+    /// The values that were acknowledged and reached all nodes, out of all that were broadcast.
     pub reached_all: Proportion,
     /// The number of messages between nodes.
     pub messages: u64,
