@@ -60,6 +60,32 @@ fn timeline_of_a_failed_run_leads_up_to_the_anomaly() {
 }
 
 #[test]
+fn timeline_shows_all_of_a_few_operations() {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    // Only the second value is lost, and the final reads make the run too long to show whole.
+    let schedule = "
+        operation = [
+            { at = '1s', node = 'n0', f = 'broadcast', value = '11' },
+            { at = '2s', node = 'n0', f = 'broadcast', value = '22' },
+            { at = '4s', node = 'n0', f = 'broadcast', value = '33' },
+        ]
+        fault = [{ kind = 'partition', targets = 'n0', at = '1.5s', for = '1s' }]";
+    std::fs::write(directory.join("few.toml"), schedule).unwrap();
+    let flags = "test -w broadcast --builtin flood --sim --time-limit 5 --recovery 60 --seed 1 \
+                 --faults few.toml";
+    swelkie(directory, &Vec::from_iter(flags.split(' ')));
+
+    assert!(timeline(directory, "").len() < timeline(directory, "--all").len());
+    let excerpt = stdout(directory, &["show", "--timeline"]);
+    for value in [11, 22, 33] {
+        let operation = format!("on n0: broadcast {value}");
+        assert_eq!(excerpt.matches(&operation).count(), 2, "{excerpt}");
+    }
+    assert!(excerpt.contains(r#""message":11"#), "{excerpt}");
+}
+
+#[test]
 fn timeline_has_one_entry_per_message_with_all_of_its_outcomes() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();

@@ -68,6 +68,8 @@ pub(super) struct Digest {
     pub topic: Topic,
     /// The anomalies of which the entry is evidence.
     pub evidence: FocusSet,
+    /// `true` for an event of a [featured](Focus::featured) operation.
+    pub is_featured: bool,
     /// For a message, the sequence number and the time of its last delivery.
     pub delivery: Option<(usize, Time)>,
     /// `true` for a message of which the network made a copy.
@@ -152,6 +154,7 @@ impl Reader<'_> {
             topic: Topic::default(),
             evidence: self.select(|focus| focus.is_evidence(entry)),
             changes: Changes::default(),
+            is_featured: false,
             delivery: None,
             is_duplicated: false,
             further_calls: Vec::new(),
@@ -166,6 +169,8 @@ impl Reader<'_> {
                     EventType::Invoke => Class::Invocation,
                     EventType::Ok | EventType::Fail | EventType::Info => Class::Completion,
                 };
+                let mut foci = self.foci.iter();
+                digest.is_featured = foci.any(|focus| focus.featured.contains(&operation.op));
                 digest.places = [hash(&operation.node); 2];
                 digest.shape = hash((digest.places, operation.kind.as_str(), &operation.f));
                 digest.topic = self.topic(&format!("{} {}", operation.f, operation.value));

@@ -122,6 +122,7 @@ impl Selector<'_> {
             .unwrap_or(0);
         let mut anchors = nearest(&evidence, &[anomaly], MAX_ANCHORS);
         anchors.push(anomaly);
+        anchors.extend(self.positions(|digest| digest.is_featured));
         anchors.sort_unstable();
 
         let (related, other_keys) = self.related();
@@ -256,6 +257,12 @@ impl Selector<'_> {
         digest.topic.subjects & self.bit != 0
     }
 
+    /// Returns `true` if only the traffic of one value matters. Values mostly spread independently,
+    /// but there is room to show how a few of them interfere.
+    fn ignores_other_values(&self) -> bool {
+        matches!(self.focus.subject, Subject::Value(_)) && self.focus.featured.is_empty()
+    }
+
     /// Returns `true` if other entries tell the same story better.
     fn is_redundant(&self, digest: &Digest) -> bool {
         match digest.class {
@@ -302,8 +309,8 @@ impl Selector<'_> {
                     if !may_repeat || shown.insert((digest.places, digest.shape)) {
                         related.push(position);
                     }
-                } else if follows_value && digest.class != Class::Log {
-                    // Values spread independently, so the rest of the traffic explains nothing.
+                } else if self.ignores_other_values() && digest.class != Class::Log {
+                    // The rest of the traffic explains nothing.
                 } else if digest.topic.has_key || is_operation {
                     other_keys.push(position);
                 } else if counts[&(digest.places, digest.shape)] < MIN_ROUTINE
@@ -373,7 +380,6 @@ impl Selector<'_> {
     /// `late`. If there are too many, drops those about other keys, and keeps those that arrive
     /// nearest to one of `anchors`.
     fn disturbed(&self, late: Duration, anchors: &[usize]) -> Vec<Vec<usize>> {
-        let follows_value = matches!(self.focus.subject, Subject::Value(_));
         let mut runs: Vec<Vec<usize>> = Vec::new();
         // The run of each series whose latest message was disturbed.
         let mut open: FxHashMap<_, usize> = FxHashMap::default();
@@ -382,7 +388,9 @@ impl Selector<'_> {
             let Some((_, delivered)) = digest.delivery else {
                 continue;
             };
-            if self.is_redundant(digest) || (follows_value && !self.has_subject(digest)) {
+            if self.is_redundant(digest)
+                || (self.ignores_other_values() && !self.has_subject(digest))
+            {
                 continue;
             }
 

@@ -13,6 +13,9 @@ use swelkie_store::timeline::{Activity, EventKind, ProcessEvent};
 use super::entries::Entry;
 use super::subject::Subject;
 
+/// The number of operations before the recovery up to which a timeline shows all of them.
+const MAX_FEATURED: usize = 20;
+
 /// An anomaly, with the part of the run that it concerns.
 pub(super) struct Focus<'a> {
     pub anomaly: &'a Anomaly,
@@ -21,8 +24,10 @@ pub(super) struct Focus<'a> {
     pub nodes: BTreeSet<String>,
     /// The time of the anomaly.
     pub time: Time,
-    /// The time of the last piece of evidence.
+    /// The time of the last piece of evidence, or of the last featured operation.
     pub end: Time,
+    /// The operations that are shown whatever they are about.
+    pub featured: BTreeSet<usize>,
     /// The faults of the run.
     pub faults: &'a [FaultRecord],
     /// The reports of the node assertion that failed, if that is the anomaly.
@@ -56,8 +61,23 @@ impl<'a> Focus<'a> {
             nodes,
             time,
             end: operations_end.map_or(time, |end| end.max(time)),
+            featured: BTreeSet::new(),
             faults: &report.faults,
             reports,
+        }
+    }
+
+    /// Features the operations before the recovery, if there are few. A minimized run needs each of
+    /// them to fail, even those on other keys or values.
+    pub(super) fn feature_few_operations(&mut self, history: &Operations) {
+        let mut operations: Vec<&StoredOperation> = history.all.iter().collect();
+        operations.retain(|operation| !operation.recovery && !operation.progress);
+        if operations.len() > MAX_FEATURED {
+            return;
+        }
+        for operation in operations {
+            self.featured.insert(operation.op);
+            self.end = self.end.max(end_time(operation));
         }
     }
 

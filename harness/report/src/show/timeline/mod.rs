@@ -98,7 +98,9 @@ pub fn write_default(out: &mut dyn Write, archive: &Archive, format: Format) -> 
     let Some(anomaly) = first_anomaly(&archive.report) else {
         return write(out, archive, &everything, format);
     };
-    let focus = Focus::new(&archive.report, &archive.operations()?, anomaly);
+    let operations = archive.operations()?;
+    let mut focus = Focus::new(&archive.report, &operations, anomaly);
+    focus.feature_few_operations(&operations);
     let mut printer = Printer::new(out, archive, format);
 
     let first_entries: Vec<Entry> = Entries::read(archive, &everything)?
@@ -188,13 +190,14 @@ fn write_excerpt(printer: &mut Printer, archive: &Archive, excerpt: &Excerpt) ->
 }
 
 fn write_heading(out: &mut SummaryWriter, focus: &Focus) {
-    let subject = match focus.subject.name() {
-        Some(name) => format!(", following {name}"),
-        None => String::new(),
+    let selection = if !focus.featured.is_empty() {
+        "All operations before the recovery, and other events".to_owned()
+    } else if let Some(name) = focus.subject.name() {
+        format!("Events before the first anomaly, following {name}")
+    } else {
+        "Events before the first anomaly".to_owned()
     };
-    let heading = format!(
-        "Events before the first anomaly{subject}, without routine ones (`>` marks evidence):"
-    );
+    let heading = format!("{selection}, without routine ones (`>` marks evidence):");
     out.wrapped(&heading, 0);
 }
 
