@@ -331,6 +331,15 @@ impl AnomalyKind {
         )
     }
 
+    /// Returns `true` if the kind means that acknowledged data is gone.
+    #[must_use]
+    pub fn is_loss(&self) -> bool {
+        matches!(
+            self,
+            Self::Lost | Self::LostWrite | Self::LostAppend | Self::PartialCommit
+        )
+    }
+
     /// Returns `true` if the kind can be traced to a lost update in a service. The anomalies of
     /// registers are excluded, because their clients overwrite values on purpose.
     #[must_use]

@@ -94,7 +94,8 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
         Err(ShrinkError::Run(error)) => return Err(error.into()),
         Err(error) => return Err(usage_error(error)),
     };
-    print(&format!("{shrunk}\n\n"))?;
+    // The minimized run may lead with another cause, such as a loss that an early stop had hidden.
+    print(&format!("{}: {shrunk}\n\n", safe(&shrunk.cause)))?;
     let regression_command = regression_command(harness, &shrunk.regression_test);
     if let Some(status) = signals.exit_status() {
         print(&format!(

@@ -34,6 +34,10 @@ may assume that links keep their order, as with TCP, pass --fifo";
 /// The note on a finding that may be harmless.
 const NEEDS_STRICT: &str = "this may be harmless, so it fails a single run only with --strict";
 
+/// The note on a finding whose smaller run may not be a failure.
+const UNCONFIRMED: &str = "the confirmation of the smaller run was cut short, so its nodes may only \
+be slow; the original run, under `related`, failed after the full wait";
+
 /// The faults that are suggested for a node that stores nothing.
 const WITHOUT_CRASHES: [FaultKind; 6] = [
     FaultKind::Partition,
@@ -165,12 +169,19 @@ fn describe_finding(
     spec: &RunSpec,
     harness: &Harness,
 ) -> HuntFinding {
-    let shrink_command = match &finding.report.run.directory {
-        Some(run) if !finding.is_minimized => {
-            Some(format!("{} shrink {}", quote(&harness.program), quote(run)))
-        }
+    let program = quote(&harness.program);
+    let original = finding.symptoms.get(finding.cause());
+    let shrink_command = match finding.report.run.directory.as_ref().or(original) {
+        Some(run) if !finding.is_minimized => Some(format!("{program} shrink {}", quote(run))),
         _ => None,
     };
+
+    let mut related: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (key, run) in &finding.symptoms {
+        let command = format!("{program} show {}", quote(run));
+        related.entry(command).or_default().push(key.clone());
+    }
+
     HuntFinding {
         key: finding.cause().to_owned(),
         found_after: finding.found_after,
@@ -185,12 +196,12 @@ fn describe_finding(
             .reproduction
             .map(|repeated| (repeated.failed, repeated.runs)),
         notes: notes(finding, coverage, spec),
+        related,
         report: finding.report.clone(),
     }
 }
 
-/// Returns the remarks on a finding: the role of its hazard and of reordering, and the causes
-/// merged into it.
+/// Returns the remarks on a finding, such as the role of its hazard and of reordering.
 fn notes(finding: &Finding, coverage: &Coverage, spec: &RunSpec) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(hazard) = finding.hazard()
@@ -227,14 +238,8 @@ fn notes(finding: &Finding, coverage: &Coverage, spec: &RunSpec) -> Vec<String> 
     if finding.needs_reordering {
         notes.push(NEEDS_REORDERING.to_owned());
     }
-    if !finding.symptoms.is_empty() {
-        let symptoms = finding.symptoms.iter().join(", ");
-        let relation = if finding.is_crash() {
-            "found with this crash, from which they may follow"
-        } else {
-            "related anomalies, not reported separately"
-        };
-        notes.push(format!("{relation}: {symptoms}"));
+    if !finding.is_confirmed {
+        notes.push(UNCONFIRMED.to_owned());
     }
     notes
 }
@@ -302,6 +307,7 @@ fn finding_json(finding: &Finding, text: &HuntFinding) -> Value {
         "run": {
             "found_after_s": finding.found_after.as_secs_f64(),
             "directory": finding.report.run.directory,
+            "related": finding.symptoms,
         },
     })
 }

@@ -16,6 +16,7 @@ fn shrinks_to_one_fault_on_two_nodes() {
     let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let stdout = text(&run.stdout);
     assert_eq!(run.status.code(), Some(1), "{stdout}");
+    assert!(stdout.contains("\nlost/not-retried: "), "{stdout}");
     let (_, minimized) = stdout.split_once(" → loss 100% n").expect(&stdout);
 
     // The printed command reproduces the minimized run without further arguments.

@@ -92,6 +92,25 @@ fn explained_and_unexplained_runs_are_one_finding() {
 }
 
 #[test]
+fn each_related_anomaly_has_a_stored_run() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "-w txn-list-append --builtin broken-lost-update --node-count 2 --time-limit 1 \
+                 --rate 100 --latency 10 --fail-fast";
+    let results = hunt(directory.path(), flags);
+    assert_eq!(causes(&results), ["overwritten"]);
+
+    let related = only_finding(&results)["run"]["related"]
+        .as_object()
+        .unwrap();
+    assert!(!related.is_empty());
+    for (key, run) in related {
+        let run = swelkie::Archive::open(&directory.path().join(run.as_str().unwrap())).unwrap();
+        let mut causes = run.report.invalidating_causes();
+        assert!(causes.any(|cause| cause.matches(key)), "{key}");
+    }
+}
+
+#[test]
 fn fail_fast_ends_the_search_at_the_same_run_with_any_jobs() {
     let directory = tempfile::tempdir().unwrap();
     for jobs in [1, 4] {
@@ -158,7 +177,7 @@ fn permanent_failure_hides_no_safety_violation() {
     write_checker(directory.path(), "echo rejected; exit 1");
     for (flags, expected) in [
         ("--assert ops.count<0", ["lost/not-retried", "assertion"]),
-        ("--checker ./check", ["rejected", "lost/not-retried"]),
+        ("--checker ./check", ["lost/not-retried", "rejected"]),
     ] {
         let flags = format!(
             "-w broadcast --builtin flood --nemesis partition --node-count 2 --stress-count 1 {flags}"

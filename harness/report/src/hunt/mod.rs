@@ -3,6 +3,7 @@
 
 mod page;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use swelkie_protocol::text::grouped;
@@ -52,6 +53,8 @@ pub struct HuntFinding {
     pub reproduced: Option<(usize, usize)>,
     /// Sentences about the failure that no single run shows, such as the faults that it needs.
     pub notes: Vec<String>,
+    /// The keys of the causes that were merged into this one, by the command that shows their run.
+    pub related: BTreeMap<String, Vec<String>>,
     /// The report of the minimized run.
     pub report: Report,
 }
@@ -157,6 +160,10 @@ impl HuntFinding {
         out.fact_unwrapped("regression", &safe(&self.regression_command));
         if let Some(file) = &self.report.run.report {
             out.fact_unwrapped("report", &safe(&file.display().to_string()));
+        }
+        for (command, keys) in &self.related {
+            out.fact("related", &safe(&keys.join(", ")));
+            out.fact_unwrapped("", &safe(command));
         }
     }
 }

@@ -160,6 +160,10 @@ impl HuntFinding {
             facts.push(Fact::command("timeline", &command));
         }
         facts.push(Fact::command("regression", &self.regression_command));
+        for (command, keys) in &self.related {
+            facts.push(Fact::new("related", keys.join(", ")));
+            facts.push(Fact::command("show", command));
+        }
         facts
     }
 }

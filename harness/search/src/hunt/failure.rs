@@ -2,7 +2,8 @@
 //!
 //! A bug that shows in every run must not hide a rare one. Each safety violation is therefore
 //! reported whatever else went wrong in its run. It is merged only with another description of the
-//! same anomaly, or with a failure of the same runs, and the finding then still names it.
+//! same anomaly, or with a failure of the same runs, and the finding then still names it. Lost data
+//! is merged only with other lost data.
 
 use std::time::Duration;
 
@@ -47,6 +48,8 @@ pub(super) struct Failure {
     pub rank: usize,
     /// `true` if the cause was proved, and is not only a kind of anomaly.
     pub is_explained: bool,
+    /// `true` if acknowledged data is gone.
+    pub is_loss: bool,
     /// The hazard without which the run does not have this failure, if any.
     pub hazard: Option<Hazard>,
     /// `true` for a failure to converge, which a longer recovery might resolve.
@@ -147,7 +150,7 @@ impl Failure {
     }
 
     fn is_graver_than(&self, other: &Failure) -> bool {
-        other.is_unavailability() && !self.is_unavailability()
+        (self.is_loss && !other.is_loss) || (other.is_unavailability() && !self.is_unavailability())
     }
 
     /// Creates the failure of a kind of anomaly without a proved cause.
@@ -162,6 +165,7 @@ impl Failure {
             key: kind.to_owned(),
             rank: 0,
             is_explained: false,
+            is_loss: AnomalyKind::from(kind).is_loss(),
             hazard: None,
             may_be_late: class == Class::Convergence,
             outlasted_recovery: None,
@@ -180,6 +184,7 @@ impl Failure {
             key: cause.key.clone(),
             rank,
             is_explained: cause.text.is_some() || cause.is_node_assertion(),
+            is_loss: cause.cases.keys().any(AnomalyKind::is_loss),
             hazard: None,
             may_be_late: may_be_late(cause, report),
             outlasted_recovery: None,
@@ -317,6 +322,12 @@ pub(crate) fn is_safety_violation(report: &Report, key: &str) -> bool {
     Failure::all(report).any(|failure| failure.key == key && failure.is_proved_unsafe())
 }
 
+/// Returns `true` if a run shows the cause with this `key` only by waiting out its recovery time.
+pub(crate) fn waits_out_recovery(report: &Report, key: &str) -> bool {
+    Failure::all(report)
+        .any(|failure| failure.key == key && (failure.may_be_late || failure.is_loss))
+}
+
 /// Returns `true` if a run has a failure of its own that a longer recovery might resolve.
 pub(super) fn may_recover_later(report: &Report) -> bool {
     let mut failures = Failure::reportable(report);
@@ -369,6 +380,10 @@ impl Family {
             return Family::Kind(kind.unwrap_or_else(|| cause.key.as_str().into()));
         };
         match anomaly.counterexample.as_deref() {
+            // Unlike a cycle, a loss cannot be a stale read.
+            Some(Counterexample::Transactions(_)) if anomaly.kind.is_loss() => {
+                Family::Kind(AnomalyKind::LostAppend)
+            }
             Some(Counterexample::Transactions(_)) => Family::Transactions,
             Some(Counterexample::Register(_)) => Family::Linearizability,
             // An add that is applied twice shows in the early reads and in the final ones.

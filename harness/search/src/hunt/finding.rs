@@ -1,12 +1,11 @@
 //! The last phase of a hunt: shrinks one run for each cause, and stores the minimized run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use swelkie_spec::RunSpec;
 use swelkie_store::RunError;
 use swelkie_store::paths::slug;
 use swelkie_store::report::{Determinism, Report};
@@ -22,7 +21,7 @@ use crate::runner::{Rules, Runner};
 use crate::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
 use crate::swarm::{Stage, Swarm};
 use crate::trial::lock;
-use crate::trial::{Limit, run_parallel, run_trial};
+use crate::trial::{Evidence, Limit, run_parallel, run_trial};
 
 /// The number of times that an unreliable finding is repeated, to measure how often it reproduces.
 const REPETITIONS: usize = 5;
@@ -42,10 +41,12 @@ pub struct Finding {
     pub minimized_size: String,
     /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_minimized: bool,
+    /// See [`Shrunk::is_confirmed`].
+    pub is_confirmed: bool,
     /// The path of a self-contained suite file that repeats the minimized run.
     pub regression_test: PathBuf,
-    /// The report of the minimized run, which is stored unless the hunt has an
-    /// [error](HuntOutcome::error). It has the reproduce command.
+    /// The report of the minimized run, with the reproduce command. The run is stored unless the
+    /// hunt has an [error](HuntOutcome::error), or the run is an unconfirmed stall.
     #[serde(with = "swelkie_store::embedded")]
     pub report: Report,
     /// The time until any run showed this cause.
@@ -54,8 +55,9 @@ pub struct Finding {
     pub needs_hazard: bool,
     /// `true` if repetitions of the minimized run showed that it does not fail with `--fifo`.
     pub needs_reordering: bool,
-    /// The keys of related causes, which are similar or occurred in the same runs.
-    pub symptoms: BTreeSet<String>,
+    /// The keys of related causes, which are similar or occurred in the same runs, each with a stored
+    /// run that shows it. If the minimized run is not confirmed, its own cause is listed too.
+    pub symptoms: BTreeMap<String, PathBuf>,
     /// How often the run failed again. `None` for a simulation that repeats itself, or if the
     /// repetitions were canceled.
     pub reproduction: Option<Reproduction>,
@@ -72,12 +74,6 @@ impl Finding {
     #[must_use]
     pub fn needs_strict(&self) -> bool {
         self.failure.is_partial()
-    }
-
-    /// Returns `true` if the cause is the death of a process or of one of its threads.
-    #[must_use]
-    pub fn is_crash(&self) -> bool {
-        self.failure.is_crash()
     }
 
     /// Returns the number of runs with this cause.
@@ -160,9 +156,9 @@ impl Investigator<'_> {
         }
 
         shrunk.save(&std::env::current_dir()?, self.runner)?;
-        let report = self.store(&shrunk).unwrap_or_else(|error| {
+        let (report, symptoms) = self.store(lead, &shrunk).unwrap_or_else(|error| {
             hunt.record_error(&error);
-            self.unstored_report(&shrunk)
+            (self.unstored_report(&shrunk), BTreeMap::new())
         });
 
         let rules = Rules {
@@ -196,27 +192,69 @@ impl Investigator<'_> {
             original_size: shrunk.original.to_string(),
             minimized_size: shrunk.minimized.to_string(),
             is_minimized: shrunk.is_complete,
+            is_confirmed: shrunk.is_confirmed,
             regression_test: shrunk.regression_test,
             report,
             found_after: lead.found_after,
             needs_hazard,
             needs_reordering,
-            symptoms: lead.symptoms.clone(),
+            symptoms,
             reproduction,
         });
         Ok(())
     }
 
-    /// Stores the trial that has confirmed the minimized run, and returns its report.
-    fn store(&self, shrunk: &Shrunk) -> Result<Report, RunError> {
-        let evidence = shrunk.minimized.evidence.as_ref();
-        let evidence = evidence.expect("a confirmed failure has evidence");
+    /// Stores the minimized run, and further runs for the symptoms that it does not show. Returns its
+    /// report, and the [`Finding::symptoms`].
+    fn store(
+        &self,
+        lead: &Lead,
+        shrunk: &Shrunk,
+    ) -> Result<(Report, BTreeMap<String, PathBuf>), RunError> {
+        let mut symptoms: Vec<&Lead> = lead.symptoms.iter().collect();
+        symptoms.retain(|symptom| symptom.failure.key != lead.failure.key);
 
-        // The search finds partial failures without `--strict`, but the reproduce command does not.
-        let spec = RunSpec {
-            strict: shrunk.spec.strict,
-            ..evidence.spec.clone()
+        // Only a confirmed run can stand for others.
+        let minimized = shrunk.minimized.evidence.as_deref();
+        let confirmed = minimized.filter(|_| shrunk.is_confirmed);
+        if confirmed.is_none() {
+            symptoms.insert(0, lead);
+        }
+
+        let mut stored: Vec<Report> = Vec::new();
+        for symptom in &symptoms {
+            let mut known = stored.iter().chain(confirmed.map(|trial| &trial.report));
+            if !known.any(|report| shows_cause(report, &symptom.failure.key))
+                && let Some(evidence) = &symptom.evidence
+            {
+                stored.push(self.store_trial(evidence, &symptom.failure)?);
+            }
+        }
+
+        // The minimized run is stored last, because other commands select the latest run.
+        let report = match minimized {
+            Some(evidence) => self.store_trial(evidence, &lead.failure)?,
+            None => self.unstored_report(shrunk),
         };
+        if confirmed.is_some() {
+            stored.insert(0, report.clone());
+        }
+
+        let directories = symptoms.iter().filter_map(|symptom| {
+            let key = &symptom.failure.key;
+            let run = stored.iter().find(|report| shows_cause(report, key))?;
+            Some((key.clone(), run.run.directory.clone()?))
+        });
+        Ok((report, directories.collect()))
+    }
+
+    /// Stores a trial that shows `failure`, and returns its report.
+    fn store_trial(&self, evidence: &Evidence, failure: &Failure) -> Result<Report, RunError> {
+        // The search finds partial failures without `--strict`, but the reproduce command does not.
+        let mut spec = evidence.spec.clone();
+        if failure.is_partial() {
+            spec.strict = Some(true);
+        }
         self.runner.store(&spec, &evidence.report)
     }
 

@@ -38,8 +38,8 @@ pub(super) struct Lead {
     pub found_after: Duration,
     /// The runs with this cause.
     pub runs: BTreeSet<RunId>,
-    /// The keys of the leads that were merged into this one.
-    pub symptoms: BTreeSet<String>,
+    /// The leads that were merged into this one.
+    pub symptoms: Vec<Lead>,
 }
 
 /// A run of the search that has failed.
@@ -65,9 +65,9 @@ impl Sighting {
 /// is a symptom of the crash.
 pub(super) fn record(leads: &mut Vec<Lead>, mut failures: Vec<Failure>, sighting: &Sighting) {
     let run = sighting.run;
-    let consequences: BTreeSet<String> = Failure::split_off_consequences(&mut failures)
+    let consequences: Vec<Lead> = Failure::split_off_consequences(&mut failures)
         .into_iter()
-        .map(|failure| failure.key)
+        .map(|failure| Lead::new(failure, sighting))
         .collect();
 
     for mut failure in failures {
@@ -79,56 +79,37 @@ pub(super) fn record(leads: &mut Vec<Lead>, mut failures: Vec<Failure>, sighting
             failure.hazard = None;
         }
 
-        let symptoms = if failure.is_process_crash() {
-            consequences.clone()
-        } else {
-            BTreeSet::new()
-        };
-        record_failure(leads, failure, symptoms, sighting);
+        let mut lead = Lead::new(failure, sighting);
+        if lead.failure.is_process_crash() {
+            lead.symptoms.clone_from(&consequences);
+        }
+        add(leads, lead);
     }
 }
 
-/// Adds a `failure` of a run to the lead with the same cause, or else appends a new lead.
-fn record_failure(
-    leads: &mut Vec<Lead>,
-    failure: Failure,
-    symptoms: BTreeSet<String>,
-    sighting: &Sighting,
-) {
-    let Sighting {
-        run, ref report, ..
-    } = *sighting;
-    let signature = Signature::new(&failure.key, report);
+/// Adds a `new` lead of one run to the lead with the same cause, or else appends it.
+fn add(leads: &mut Vec<Lead>, mut new: Lead) {
     let known = leads
         .iter_mut()
-        .find(|lead| lead.failure.is_same_finding(&failure));
-    let Some(lead) = known else {
-        leads.push(Lead {
-            evidence: sighting.evidence_of(&failure),
-            signatures: BTreeSet::from([signature]),
-            failure,
-            first_run: run,
-            report: report.clone(),
-            found_after: sighting.after,
-            runs: BTreeSet::from([run]),
-            symptoms,
-        });
+        .find(|lead| lead.failure.is_same_finding(&new.failure));
+    let Some(known) = known else {
+        leads.push(new);
         return;
     };
 
-    lead.runs.insert(run);
-    lead.signatures.insert(signature);
-    lead.symptoms.extend(symptoms);
-    lead.symptoms
-        .extend([lead.failure.key.clone(), failure.key.clone()]);
     // A run that waited for the second pass can have an earlier id.
-    if run < lead.first_run {
-        lead.evidence = sighting.evidence_of(&failure);
-        lead.failure = failure;
-        lead.first_run = run;
-        lead.report = report.clone();
+    if new.first_run < known.first_run {
+        std::mem::swap(known, &mut new);
     }
-    lead.symptoms.remove(&lead.failure.key);
+    known.signatures.append(&mut new.signatures);
+
+    // A symptom needs the files of its run, which only the first run of a lead is sure to have.
+    if new.first_run == known.first_run {
+        known.absorb(new);
+    } else {
+        known.runs.append(&mut new.runs);
+        known.found_after = known.found_after.min(new.found_after);
+    }
 }
 
 /// A failure with the runs that showed it: a lead, or a finding of one shard.
@@ -136,12 +117,12 @@ pub(super) trait Group {
     fn failure(&self) -> &Failure;
     fn first_run(&self) -> RunId;
     fn runs(&self) -> &BTreeSet<RunId>;
-    /// Adds the runs of `other`, and lists its keys as symptoms.
+    /// Adds the runs of `other`, and makes it a symptom.
     fn absorb(&mut self, other: Self);
 }
 
-/// Keeps one group per bug, as far as that can be told. Returns the worst groups first, and
-/// otherwise in the order of their first runs. Expected failures come last.
+/// Keeps one group per bug, as far as that can be told. Returns lost data first, then the others
+/// by severity, and otherwise in the order of their first runs. Expected failures come last.
 pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
     // The best description of a bug comes first, so that it absorbs the others.
     groups.sort_by_key(|group| {
@@ -178,6 +159,7 @@ pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
         let failure = group.failure();
         (
             failure.is_expected(),
+            !failure.is_loss,
             failure.severity(),
             group.first_run(),
             failure.rank,
@@ -210,9 +192,23 @@ impl RunId {
 }
 
 impl Lead {
+    fn new(failure: Failure, sighting: &Sighting) -> Lead {
+        Lead {
+            evidence: sighting.evidence_of(&failure),
+            signatures: BTreeSet::from([Signature::new(&failure.key, &sighting.report)]),
+            failure,
+            first_run: sighting.run,
+            report: sighting.report.clone(),
+            found_after: sighting.after,
+            runs: BTreeSet::from([sighting.run]),
+            symptoms: Vec::new(),
+        }
+    }
+
     /// Returns the key of the cause, and then those of its symptoms.
     pub(super) fn keys(&self) -> impl Iterator<Item = &String> {
-        std::iter::once(&self.failure.key).chain(&self.symptoms)
+        let leads = std::iter::once(self).chain(&self.symptoms);
+        leads.map(|lead| &lead.failure.key)
     }
 }
 
@@ -229,12 +225,11 @@ impl Group for Lead {
         &self.runs
     }
 
-    fn absorb(&mut self, other: Lead) {
-        self.runs.extend(other.runs);
+    fn absorb(&mut self, mut other: Lead) {
+        self.runs.append(&mut other.runs);
         self.found_after = self.found_after.min(other.found_after);
-        self.symptoms.extend(other.symptoms);
-        self.symptoms.insert(other.failure.key);
-        self.symptoms.remove(&self.failure.key);
+        self.symptoms.append(&mut other.symptoms);
+        self.symptoms.push(other);
     }
 }
 
@@ -280,16 +275,22 @@ mod tests {
         ];
         assert_eq!(
             findings(&runs),
-            ["lost-write poll-skip unseen", "duplicate"]
+            ["lost-write unseen poll-skip", "duplicate"]
         );
     }
 
     #[test]
     fn failure_of_every_run_absorbs_no_rarer_one() {
         assert_eq!(
-            findings(&["duplicate", "duplicate lost"]),
-            ["duplicate", "lost"]
+            findings(&["duplicate", "duplicate unexpected"]),
+            ["duplicate", "unexpected"]
         );
+    }
+
+    #[test]
+    fn loss_is_a_finding_of_its_own() {
+        let runs = ["", "poll-skip", "poll-skip", "poll-skip lost-write"];
+        assert_eq!(findings(&runs), ["lost-write", "poll-skip"]);
     }
 
     #[test]
@@ -330,7 +331,7 @@ mod tests {
         let runs = ["", "no-progress", "crashed", "lost", "duplicate"];
         assert_eq!(
             findings(&runs),
-            ["duplicate", "lost", "crashed", "no-progress"]
+            ["lost", "duplicate", "crashed", "no-progress"]
         );
     }
 }

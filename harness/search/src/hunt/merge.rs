@@ -45,8 +45,11 @@ impl Group for Finding {
         self.runs.extend(other.runs);
         self.found_after = self.found_after.min(other.found_after);
 
-        self.symptoms.extend(other.symptoms);
-        self.symptoms.insert(other.failure.key);
-        self.symptoms.remove(&self.failure.key);
+        let mut symptoms = other.symptoms;
+        if let Some(directory) = other.report.run.directory {
+            symptoms.entry(other.failure.key).or_insert(directory);
+        }
+        symptoms.remove(&self.failure.key);
+        self.symptoms.extend(symptoms);
     }
 }

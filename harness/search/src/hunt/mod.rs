@@ -42,7 +42,7 @@ use super::swarm::{Stage, Swarm};
 use super::trial::{GRACE, Limit, SearchOptions};
 use crate::runner::Runner;
 
-pub(super) use failure::{is_safety_violation, violates_safety};
+pub(super) use failure::{is_safety_violation, violates_safety, waits_out_recovery};
 pub use finding::{Finding, Reproduction};
 pub use hazard::Hazard;
 pub use hunter::Hunter;
@@ -162,7 +162,7 @@ impl Hunt {
         })
     }
 
-    /// Executes the hunt. Only the minimized run of each finding is stored.
+    /// Executes the hunt. Only the runs of its findings are stored.
     ///
     /// # Errors
     /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
@@ -440,8 +440,8 @@ impl Budget {
 /// The results of a hunt, apart from those of single runs, which its [`Scheduler`] has.
 #[derive(Clone, Debug, Default)]
 pub struct HuntOutcome {
-    /// The causes of failure: violations of safety, wrong final states, crashes, and then other
-    /// failures of liveness. Those that only show that a node stores nothing come last.
+    /// The causes of failure: lost data, violations of safety, wrong final states, crashes, and then
+    /// other failures of liveness. Those that only show that a node stores nothing come last.
     pub findings: Vec<Finding>,
     /// The keys of the other causes that a run showed, but that the hunt had no time to confirm.
     pub unconfirmed: BTreeSet<String>,
@@ -485,7 +485,7 @@ impl HuntOutcome {
     fn remove_confirmed(&mut self) {
         for finding in &self.findings {
             self.unconfirmed
-                .retain(|key| key != finding.cause() && !finding.symptoms.contains(key));
+                .retain(|key| key != finding.cause() && !finding.symptoms.contains_key(key));
         }
     }
 }

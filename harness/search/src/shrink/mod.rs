@@ -34,6 +34,7 @@ use swelkie_spec::{InputFile, RunSpec, UsageError};
 use swelkie_store::paths::relative_to_current_dir;
 use swelkie_store::{RunError, regular_file};
 
+use self::trials::Confirmation;
 use super::observer::{Event, Observer};
 use super::trial::SearchOptions;
 use crate::runner::Runner;
@@ -216,6 +217,9 @@ pub struct Shrunk {
     pub regression_test: PathBuf,
     /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_complete: bool,
+    /// `false` if there was no time to repeat the minimized run with as long a wait as the original
+    /// had, so that its nodes may only be slow. The regression test has the full wait.
+    pub is_confirmed: bool,
     /// The number of runs that shrinking needed, which is the same for any number of jobs.
     pub runs: u64,
 }
@@ -229,17 +233,26 @@ impl Shrunk {
         mut trials: Trials,
         regression_test: PathBuf,
     ) -> (Shrunk, Option<RunError>) {
-        trials.limit_cost(&original);
-        trials.is_hasty = true;
-        let mut smaller = shrinker::shrink(&trials, &original);
+        let start = trials.prepare(&original);
+        let mut smaller = shrinker::shrink(&trials, &start);
         let mut is_complete = !trials.should_stop();
-        if let Some(unconfirmed) = smaller {
-            smaller = trials.confirm(unconfirmed);
-            if smaller.is_none() {
-                // The search has strayed to a run that is only slow, so it starts over patiently.
-                trials.is_hasty = false;
-                smaller = shrinker::shrink(&trials, &original);
-                is_complete = !trials.should_stop();
+        let mut is_confirmed = true;
+        if let Some(run) = &mut smaller {
+            match trials.confirm(run) {
+                Confirmation::Confirmed(evidence) => {
+                    // A longer recovery has more final reads, which would inflate the size.
+                    if trials.long_recovery.is_none() {
+                        run.report = evidence.report.clone();
+                    }
+                    run.evidence = Some(evidence);
+                }
+                Confirmation::CutShort => is_confirmed = false,
+                Confirmation::Refuted => {
+                    // The search has strayed to a run that is only slow, so it starts over patiently.
+                    trials.is_hasty = false;
+                    smaller = shrinker::shrink(&trials, &start);
+                    is_complete = !trials.should_stop();
+                }
             }
         }
 
@@ -256,7 +269,8 @@ impl Shrunk {
             regression_test,
             original,
             minimized,
-            is_complete,
+            is_complete: is_complete && is_confirmed,
+            is_confirmed,
             runs: trials.runs(),
         };
         (shrunk, trials.take_error())
@@ -292,6 +306,9 @@ impl fmt::Display for Shrunk {
         write!(f, "{} → {} ({runs})", self.original, self.minimized)?;
         if !self.is_complete {
             f.write_str("; stopped early, so a smaller run may exist")?;
+        }
+        if !self.is_confirmed {
+            f.write_str("\nIts confirmation was cut short, so its nodes may only be slow.")?;
         }
         Ok(())
     }

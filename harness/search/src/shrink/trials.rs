@@ -13,7 +13,7 @@ use swelkie_store::{RunError, Watcher};
 use super::messages::is_drawn;
 use super::recording::Recording;
 use super::setup::{FailingRun, Setup};
-use crate::hunt::is_safety_violation;
+use crate::hunt::{is_safety_violation, waits_out_recovery};
 use crate::observer::{Event, Observer, StopWatcher};
 use crate::runner::{Rules, Runner};
 use crate::trial::lock;
@@ -28,6 +28,11 @@ const MAX_EVENT_GROWTH: u64 = 3;
 const MIN_EVENT_LIMIT: u64 = 50_000;
 /// The factor by which those limits grow when a candidate is confirmed with a longer wait.
 const MAX_RERUN_GROWTH: u64 = 10;
+
+/// The factor by which candidates get less time to recover than the result must outlast.
+const RECOVERY_DIVISOR: u32 = 10;
+/// The time to recover that they get in any case. With less, many would only be late.
+const MIN_RECOVERY: Duration = Duration::from_secs(10);
 
 /// The runs of one search for a smaller run that fails with a given cause.
 ///
@@ -123,6 +128,16 @@ enum Attempt {
     NotRun,
 }
 
+/// The result of repeating a candidate with all the time to recover.
+pub(super) enum Confirmation {
+    /// The run still shows the cause.
+    Confirmed(Arc<Evidence>),
+    /// The run does not show the cause, or has too many events.
+    Refuted,
+    /// The limit, an interrupt or an error has ended the run.
+    CutShort,
+}
+
 impl<'a> Trials<'a> {
     /// Prepares for `jobs` parallel runs, and starts the clock of the `limit`.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
@@ -201,15 +216,10 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Rejects the candidates that cost much more than `original`. Without latency, for example, an
-    /// endless exchange of messages would use up the whole budget.
-    pub(super) fn limit_cost(&mut self, original: &FailingRun) {
-        let limit = MAX_EVENT_GROWTH * original.report.run.events.total;
-        self.max_events = original
-            .setup
-            .spec
-            .sim()
-            .then_some(limit.max(MIN_EVENT_LIMIT));
+    /// Makes the trials cheap, and returns the run from which the search starts: `original`, or the
+    /// same with less time to recover. The result of the search must be [confirmed](Trials::confirm).
+    pub(super) fn prepare(&mut self, original: &FailingRun) -> FailingRun {
+        self.is_hasty = true;
         self.ends_at_violation = is_safety_violation(&original.report, self.cause);
 
         // Confirming a smaller run takes at most about as long as confirming the original did.
@@ -217,6 +227,35 @@ impl<'a> Trials<'a> {
             let time = Duration::from_secs_f64(evidence.report.run.wall_s);
             self.reserve = time.min(self.limit.max / 2);
         }
+
+        // Without latency, for example, an endless exchange of messages would use up the budget.
+        self.max_events = event_limit(original);
+        let Some(shorter) = self.with_shorter_recovery(original) else {
+            return original.clone();
+        };
+        self.long_recovery = Some(original.setup.spec.recovery().timeout);
+        self.max_events = event_limit(&shorter);
+        shorter
+    }
+
+    /// Returns `original` with less time to recover, if it waits out that time and still fails.
+    fn with_shorter_recovery(&self, original: &FailingRun) -> Option<FailingRun> {
+        let spec = &original.setup.spec;
+        let recovery = spec.recovery().timeout;
+
+        // A live run could not be confirmed, because it would not repeat itself.
+        let is_worthwhile = spec.sim()
+            && recovery > MIN_RECOVERY
+            && self.long_recovery.is_none()
+            && waits_out_recovery(&original.report, self.cause);
+        if !is_worthwhile {
+            return None;
+        }
+
+        let mut setup = original.setup.clone();
+        setup.spec.recovery = Some((recovery / RECOVERY_DIVISOR).max(MIN_RECOVERY));
+        let (_, shorter) = self.first_failing(&[setup], Goal::after(original), 1)?;
+        Some(shorter)
     }
 
     fn rules(&self) -> Rules {
@@ -228,13 +267,14 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Returns the result of a hasty search, or `None` if more time lets its cluster recover.
+    /// Repeats the result of a hasty search with all the time to recover, unless it has had that.
     ///
-    /// All of the search would be lost with this run, so it may outlast the limit or an interrupt
-    /// by the [`GRACE`].
-    pub(super) fn confirm(&self, mut failing: FailingRun) -> Option<FailingRun> {
-        if !failing.report.run.was_hasty && self.long_recovery.is_none() {
-            return Some(failing);
+    /// This run may outlast the limit or an interrupt by the [`GRACE`].
+    pub(super) fn confirm(&self, failing: &FailingRun) -> Confirmation {
+        if self.long_recovery.is_none()
+            && let Some(evidence) = &failing.evidence
+        {
+            return Confirmation::Confirmed(Arc::clone(evidence));
         }
 
         let mut limit = self.limit.max;
@@ -245,16 +285,11 @@ impl<'a> Trials<'a> {
             }
             (elapsed.saturating_sub(limit) >= GRACE).then_some(libc::SIGTERM)
         });
-        let evidence = self.run_patiently(&failing.setup, &mut watcher)?;
-        if self.long_recovery.is_none() {
-            failing.report = evidence.report.clone();
-        }
-        failing.evidence = Some(evidence);
-        Some(failing)
+        self.run_patiently(&failing.setup, &mut watcher)
     }
 
-    /// Executes `setup` with all the time to recover. Returns the run if it shows the cause.
-    fn run_patiently(&self, setup: &Setup, watcher: &mut dyn Watcher) -> Option<Arc<Evidence>> {
+    /// Executes `setup` with all the time to recover.
+    fn run_patiently(&self, setup: &Setup, watcher: &mut dyn Watcher) -> Confirmation {
         let mut spec = setup.complete_spec();
         spec.recovery = self.long_recovery.or(spec.recovery);
         let rules = Rules {
@@ -263,10 +298,21 @@ impl<'a> Trials<'a> {
             ..self.rules()
         };
 
-        let (report, evidence) =
-            self.accept(run_for_evidence(spec, rules, self.runner, watcher))?;
+        let result = run_for_evidence(spec, rules, self.runner, watcher);
+        let Some((report, evidence)) = self.accept(result) else {
+            return Confirmation::CutShort;
+        };
+        if report.exit_status.is_interrupted() {
+            return Confirmation::CutShort;
+        }
+
         let is_complete = report.run.events.exceeded_limit.is_none();
-        evidence.filter(|_| is_complete && shows_cause(&report, self.cause))
+        match evidence {
+            Some(evidence) if is_complete && shows_cause(&report, self.cause) => {
+                Confirmation::Confirmed(evidence)
+            }
+            _ => Confirmation::Refuted,
+        }
     }
 
     /// Reruns `setup` to confirm the failure, preferring simulation if the failure occurs there.
@@ -410,9 +456,10 @@ impl<'a> Trials<'a> {
             return Attempt::Rejected(key);
         }
         if !self.is_hasty && self.long_recovery.is_some() {
-            evidence = self.run_patiently(setup, &mut self.watcher());
-            if evidence.is_none() {
-                return Attempt::Rejected(key);
+            match self.run_patiently(setup, &mut self.watcher()) {
+                Confirmation::Confirmed(confirmed) => evidence = Some(confirmed),
+                Confirmation::Refuted => return Attempt::Rejected(key),
+                Confirmation::CutShort => return Attempt::NotRun,
             }
         }
 
@@ -435,6 +482,13 @@ impl<'a> Trials<'a> {
     fn watcher(&self) -> impl Watcher {
         StopWatcher(|| self.should_stop().then_some(libc::SIGTERM))
     }
+}
+
+/// Returns the number of events at which a candidate costs much more than `original`.
+fn event_limit(original: &FailingRun) -> Option<u64> {
+    let limit = MAX_EVENT_GROWTH * original.report.run.events.total;
+    let is_simulated = original.setup.spec.sim();
+    is_simulated.then_some(limit.max(MIN_EVENT_LIMIT))
 }
 
 /// Returns the setup for attempt number `attempt` (from 0) at `candidate`. A simulation repeats

@@ -32,6 +32,9 @@ impl Relocation<'_> {
                 for finding in &mut hunt.report.findings {
                     self.move_path(&mut finding.regression_test);
                     self.move_report(&mut finding.report);
+                    for directory in finding.symptoms.values_mut() {
+                        self.move_path(directory);
+                    }
                 }
             }
             ShardResults::Experiment(_) => {}

@@ -1,7 +1,7 @@
 //! Tests of how long hunts and shrinking wait for a node, and of what they report if time runs out.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -459,6 +459,91 @@ fn interrupt_keeps_a_smaller_run_that_needs_confirmation() {
     let shrunk = search::shrink(&stored, &options.harness, &options.search, &observer).unwrap();
     assert!(!shrunk.is_complete);
     assert!(shrunk.spec.time_limit() < time_limit);
+}
+
+/// The number of runs in which a [`Blank`] has been up for a minute.
+static LONG_RUNS: AtomicU64 = AtomicU64::new(0);
+/// `true` once a `Blank<true>` needs much real time after its first minute.
+static IS_SLOW: AtomicBool = AtomicBool::new(false);
+
+/// A set that stays empty.
+#[derive(Default)]
+struct Blank<const MAY_BE_SLOW: bool> {
+    start: Time,
+    is_old: bool,
+}
+
+impl<const MAY_BE_SLOW: bool> Node for Blank<MAY_BE_SLOW> {
+    fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
+        self.start = cx.now();
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        if !self.is_old && cx.now() > self.start + Duration::from_secs(60) {
+            self.is_old = true;
+            if !MAY_BE_SLOW {
+                LONG_RUNS.fetch_add(1, Ordering::Relaxed);
+            }
+        }
+        if MAY_BE_SLOW && self.is_old && IS_SLOW.load(Ordering::Relaxed) {
+            std::thread::sleep(Duration::from_millis(500));
+        }
+
+        let body: Value = message.body.parse().unwrap();
+        if body["type"] == "read" {
+            cx.reply(message, &json!({"type": "read_ok", "value": []}));
+        } else {
+            cx.reply(message, &json!({"type": "add_ok"}));
+        }
+    }
+}
+
+#[test]
+fn shrinking_waits_out_a_long_recovery_only_at_its_start_and_end() {
+    let store = tempfile::tempdir().unwrap();
+    let options = options::<Blank<false>>();
+    let recovery = Duration::from_secs(200);
+    let spec = restarts(1).recovery(recovery).store(store.path()).build();
+    let report = options.harness.run(&spec).unwrap();
+    LONG_RUNS.store(0, Ordering::Relaxed);
+
+    let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
+    let shrunk = search::shrink(&stored, &options.harness, &options.search, &()).unwrap();
+    assert!(shrunk.is_complete && shrunk.minimized.report.faults.is_empty());
+    assert_eq!(shrunk.spec.recovery, Some(recovery));
+    assert_eq!(LONG_RUNS.load(Ordering::Relaxed), 2);
+}
+
+/// An observer that makes a `Blank<true>` slow, and interrupts, once a hunt has a smaller run.
+#[derive(Default)]
+struct SlowConfirmation(OneStep);
+
+impl Observer for SlowConfirmation {
+    fn on_event(&self, event: Event) {
+        self.0.on_event(event);
+        IS_SLOW.store(self.stop().is_some(), Ordering::Relaxed);
+    }
+
+    fn stop(&self) -> Option<i32> {
+        self.0.stop()
+    }
+}
+
+#[test]
+fn interrupted_confirmation_keeps_the_smaller_run_and_the_original() {
+    let store = tempfile::tempdir().unwrap();
+    let mut options = options::<Blank<true>>();
+    options.fail_fast = true;
+    let hunt = hunt_of(fault_free("g-set"), &store, options);
+    let hunt = hunt.run(&SlowConfirmation::default()).unwrap();
+
+    let finding = &hunt.findings[0];
+    assert!(!finding.is_confirmed && !finding.is_minimized);
+    assert_ne!(finding.minimized_size, finding.original_size);
+    assert!(finding.report.run.directory.is_some());
+
+    let original = Archive::open(&finding.symptoms[finding.cause()]).unwrap();
+    assert!(original.report.spec.recovery > finding.report.spec.recovery);
 }
 
 #[test]
