@@ -19,8 +19,8 @@ const LIVE_RUNS_PER_CORE: usize = 3;
 /// The number of runs that a search makes by default, even if they take longer than its usual time.
 pub const DEFAULT_RUNS: u64 = 50;
 
-/// The time by which a search may exceed its budget, or outlast an interrupt, to complete a run
-/// without which its work would be lost.
+/// The time by which a search may exceed its budget, to complete a run without which its work would
+/// be lost.
 pub(super) const GRACE: Duration = Duration::from_secs(1);
 
 /// The resources of a hunt or of shrinking.

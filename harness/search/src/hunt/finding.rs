@@ -6,6 +6,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use swelkie_spec::RunSpec;
 use swelkie_store::RunError;
 use swelkie_store::paths::slug;
 use swelkie_store::report::{Determinism, Report};
@@ -227,13 +228,21 @@ impl Investigator<'_> {
             if !known.any(|report| shows_cause(report, &symptom.failure.key))
                 && let Some(evidence) = &symptom.evidence
             {
-                stored.push(self.store_trial(evidence, &symptom.failure)?);
+                // This run is large, and an interrupted hunt has no time to render it.
+                let spec = RunSpec {
+                    no_report: Some(true),
+                    ..stored_spec(evidence, &symptom.failure)
+                };
+                stored.push(self.runner.store(&spec, &evidence.report)?);
             }
         }
 
         // The minimized run is stored last, because other commands select the latest run.
         let report = match minimized {
-            Some(evidence) => self.store_trial(evidence, &lead.failure)?,
+            Some(evidence) => {
+                let spec = stored_spec(evidence, &lead.failure);
+                self.runner.store(&spec, &evidence.report)?
+            }
             None => self.unstored_report(shrunk),
         };
         if confirmed.is_some() {
@@ -246,16 +255,6 @@ impl Investigator<'_> {
             Some((key.clone(), run.run.directory.clone()?))
         });
         Ok((report, directories.collect()))
-    }
-
-    /// Stores a trial that shows `failure`, and returns its report.
-    fn store_trial(&self, evidence: &Evidence, failure: &Failure) -> Result<Report, RunError> {
-        // The search finds partial failures without `--strict`, but the reproduce command does not.
-        let mut spec = evidence.spec.clone();
-        if failure.is_partial() {
-            spec.strict = Some(true);
-        }
-        self.runner.store(&spec, &evidence.report)
     }
 
     /// Returns the report of the last failing trial, of which only the regression test remains.
@@ -371,6 +370,16 @@ impl Investigator<'_> {
             runs: REPETITIONS,
         }))
     }
+}
+
+/// Returns the specification with which a trial that shows `failure` is stored.
+fn stored_spec(evidence: &Evidence, failure: &Failure) -> RunSpec {
+    // The search finds partial failures without `--strict`, but the reproduce command does not.
+    let mut spec = evidence.spec.clone();
+    if failure.is_partial() {
+        spec.strict = Some(true);
+    }
+    spec
 }
 
 /// Returns `true` if the schedule of `run` has a fault that belongs to `hazard`.

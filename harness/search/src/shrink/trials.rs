@@ -34,6 +34,10 @@ const RECOVERY_DIVISOR: u32 = 10;
 /// The time to recover that they get in any case. With less, many would only be late.
 const MIN_RECOVERY: Duration = Duration::from_secs(10);
 
+/// The time by which a confirmation may outlast an interrupt. The process must exit soon after, and
+/// has yet to store its runs.
+const INTERRUPT_GRACE: Duration = Duration::from_millis(300);
+
 /// The runs of one search for a smaller run that fails with a given cause.
 ///
 /// Nothing that they return depends on the number of jobs. Parallel jobs only try later candidates
@@ -269,7 +273,7 @@ impl<'a> Trials<'a> {
 
     /// Repeats the result of a hasty search with all the time to recover, unless it has had that.
     ///
-    /// This run may outlast the limit or an interrupt by the [`GRACE`].
+    /// This run may outlast the limit by the [`GRACE`], and an interrupt by the [`INTERRUPT_GRACE`].
     pub(super) fn confirm(&self, failing: &FailingRun) -> Confirmation {
         if self.long_recovery.is_none()
             && let Some(evidence) = &failing.evidence
@@ -277,13 +281,13 @@ impl<'a> Trials<'a> {
             return Confirmation::Confirmed(Arc::clone(evidence));
         }
 
-        let mut limit = self.limit.max;
+        let mut end = self.limit.max.saturating_add(GRACE);
         let mut watcher = StopWatcher(|| {
             let elapsed = self.start.elapsed();
             if self.observer.stop().is_some() {
-                limit = limit.min(elapsed);
+                end = end.min(elapsed + INTERRUPT_GRACE);
             }
-            (elapsed.saturating_sub(limit) >= GRACE).then_some(libc::SIGTERM)
+            (elapsed >= end).then_some(libc::SIGTERM)
         });
         self.run_patiently(&failing.setup, &mut watcher)
     }
