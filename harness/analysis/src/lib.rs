@@ -4,6 +4,7 @@
 //! - [`causes`] groups anomalies by root cause.
 //! - [`propagation`] traces the paths of values through the message journal.
 //! - [`histories`] checks histories recorded by Swelkie, Jepsen or other tools.
+//! - [`warnings`] groups the warnings of many runs.
 //!
 //! This crate neither runs nodes nor renders reports. It reads files only through
 //! [`swelkie_store`].
@@ -43,3 +44,4 @@ pub mod check;
 mod faults;
 pub mod histories;
 pub mod propagation;
+pub mod warnings;

@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
+use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{
     self, Attachments, Case, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
 };
-use swelkie_report::warnings::Warnings;
 
 use super::arguments::{CiRule, RunnerArguments};
 use super::error::bail_usage;

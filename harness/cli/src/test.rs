@@ -2,10 +2,10 @@
 
 use anyhow::Result;
 use swelkie::{ExitStatus, Harness, Plan, Report, RunSpec};
+use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
 use swelkie_report::export::maelstrom::verdict_line;
 use swelkie_report::summary::{Detail, wrapped_summary};
-use swelkie_report::warnings::Warnings;
 use swelkie_store::store;
 
 use crate::arguments::TestArguments;

@@ -46,7 +46,3 @@ pub mod shell;
 pub mod show;
 pub mod suite;
 pub mod summary;
-mod unregistered;
-pub mod warnings;
-
-pub use unregistered::UnregisteredNode;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::node_assertions::Kind;
 use swelkie_faults::{FaultKind, Origin};
 use swelkie_protocol::Time;
-use swelkie_report::warnings::Warnings;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::Report;
 

@@ -16,6 +16,8 @@ mod runner;
 mod scratch;
 mod shrink;
 mod swarm;
+#[cfg(test)]
+mod testing;
 mod trial;
 
 pub use coverage::{Coverage, KindCoverage, Undecided};

@@ -117,7 +117,7 @@ pub use swelkie_faults::{self as faults, FaultKind, ScheduleSpec};
 pub use swelkie_network::{Latency, LatencyShape};
 pub use swelkie_nodes::{self as nodes, Registry, strategy};
 pub use swelkie_protocol::{Priority, Seed, Sensitivity, Time};
-pub use swelkie_report::{UnregisteredNode, summary};
+pub use swelkie_report::summary;
 pub use swelkie_spec::{
     Concurrency, Faults, InputFile, Keep, Key, LatencyDistribution, ModelName, NodeList, NodePath,
     Role, RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat, UsageError, Variable,

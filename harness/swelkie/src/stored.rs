@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use swelkie_drivers::programs::resolve_argument;
 use swelkie_nodes::Registry;
-use swelkie_report::UnregisteredNode;
+use swelkie_report::shell::quote;
 use swelkie_report::summary::safe;
-use swelkie_spec::{Faults, InputFile, NodePath, RunSpec, TopologyChoice};
+use swelkie_spec::{Faults, InputFile, Key, NodePath, RunSpec, TopologyChoice, UsageError};
 use swelkie_store::archive::Archive;
 use swelkie_store::paths::relative_to_current_dir;
 use swelkie_store::report::Report;
@@ -20,15 +20,38 @@ use crate::portable::{local_arguments, local_programs, make_relative};
 ///
 /// # Errors
 /// Returns an error that names the program that executed the run.
-pub fn check_registered(report: &Report, registry: &Registry) -> Result<(), UnregisteredNode> {
+pub fn check_registered(report: &Report, registry: &Registry) -> Result<(), UsageError> {
     match &report.spec.builtin {
         Some(node) if report.run.custom_node && registry.find(node).is_none() => {
-            Err(UnregisteredNode {
+            let error = UnregisteredNode {
                 node: node.clone(),
                 program: report.run.program.clone(),
-            })
+            };
+            Err(UsageError::unresolved(Key::Builtin, error))
         }
         _ => Ok(()),
+    }
+}
+
+/// The error for a stored run whose node is registered by another program than the running one.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the run tested `{}`, a custom node that this program does not have\n\
+     help: repeat the command with the program that registers the node{}",
+    .node.escape_debug(),
+    program_hint(.program.as_deref())
+)]
+struct UnregisteredNode {
+    /// The spec of the node.
+    node: String,
+    /// The program that executed the run, or `None` if it is unknown.
+    program: Option<String>,
+}
+
+fn program_hint(program: Option<&str>) -> String {
+    match program {
+        Some(program) => format!(": {}", quote(program)),
+        None => String::new(),
     }
 }
 

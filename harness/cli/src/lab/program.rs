@@ -12,6 +12,7 @@ use swelkie::{
     ExitStatus, Harness, InputFile, Plan, Report, RunError, RunSpec, ScheduleSpec, Seed,
     TopologyChoice, Validity, Watcher,
 };
+use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
@@ -22,7 +23,6 @@ use swelkie_lab::threshold::{
 };
 use swelkie_protocol::units::{HumanDuration, Percentage};
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
-use swelkie_report::warnings::Warnings;
 
 use crate::error::bail_usage;
 use crate::{environment, print, terminal, test};

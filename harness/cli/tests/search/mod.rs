@@ -6,6 +6,7 @@ mod invariants;
 mod lab;
 mod merge;
 mod minimized;
+mod profile;
 mod regressions;
 mod shrink;
 mod strategies;

@@ -142,6 +142,21 @@ fn unfinished_shrinking_is_labeled() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn drawn_runs_are_accepted_whatever_the_user_has_set() {
+    let directory = tempfile::tempdir().unwrap();
+    for flags in [
+        "-w broadcast --builtin flood-retry --node-count 1",
+        "-w kafka --builtin kafka --node-count 2 --time-limit 1",
+        "-w echo --builtin echo --time-limit 0 --rate 0",
+    ] {
+        let results = hunt(directory.path(), &format!("--stress-count 30 {flags}"));
+        let status = results["exit_status"].as_u64().unwrap();
+        assert!(status <= 2, "{flags}: {results:#}");
+    }
+}
+
+#[test]
 fn hunt_without_time_for_faults_is_undecided() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "-w broadcast --builtin flood --budget 1us --jobs 1";

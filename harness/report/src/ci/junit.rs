@@ -26,6 +26,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
 use rustc_hash::FxHashMap;
+use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::Validity;
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::text::printable;
@@ -37,7 +38,6 @@ use super::{
 use crate::advice;
 use crate::show::timeline;
 use crate::summary::{safe, summary};
-use crate::warnings::Warnings;
 
 /// Name-value pairs, sorted by name.
 type Properties = Vec<(String, String)>;

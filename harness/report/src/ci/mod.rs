@@ -26,6 +26,7 @@ use std::io;
 use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
+use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::Validity;
 use swelkie_engine::FaultRecord;
 use swelkie_faults::Origin;
@@ -33,8 +34,6 @@ use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::regular_file;
 use swelkie_store::report::Report;
-
-use crate::warnings::Warnings;
 
 pub use attachments::{Attachments, StderrTail};
 pub use junit::junit;

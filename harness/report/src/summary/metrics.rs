@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use swelkie_analysis::warnings::Coverage;
 use swelkie_checkers::node_assertions::EVALUATED;
 use swelkie_checkers::set_full::Resolution;
 use swelkie_checkers::stats;
@@ -14,7 +15,6 @@ use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::report::Report;
 
 use super::format_metric;
-use crate::warnings::Coverage;
 
 /// A labeled line of the summary: the label and its text.
 pub(crate) type Fact = (&'static str, String);

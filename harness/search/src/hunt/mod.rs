@@ -492,9 +492,8 @@ impl HuntOutcome {
 
 #[cfg(test)]
 mod tests {
-    use swelkie::Harness;
-
     use super::*;
+    use crate::testing::Planner;
 
     /// A scheduler that only knows the number of runs of each stage.
     struct Counts(Vec<Option<u64>>);
@@ -529,8 +528,7 @@ mod tests {
             (None, 10, 0, false),
             (None, 800, 1, true),
         ] {
-            let hunt =
-                Hunt::new(&spec, SearchOptions::default(), false, &Harness::default()).unwrap();
+            let hunt = Hunt::new(&spec, SearchOptions::default(), false, &Planner).unwrap();
             let counts = hunt
                 .stages()
                 .map(|stage| if stage.is_open_ended { count } else { Some(1) });

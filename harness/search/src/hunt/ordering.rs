@@ -147,10 +147,10 @@ fn is_random(latency: &Latency) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use swelkie::Harness;
     use swelkie_spec::InputFile;
 
     use super::*;
+    use crate::testing::Planner;
 
     #[test]
     fn latency_of_single_links_and_faults_can_be_random() {
@@ -168,7 +168,7 @@ mod tests {
                 faults: Some(InputFile::from_text("faults.toml", schedule).into()),
                 ..RunSpec::default()
             };
-            let setup = Setup::plan(&spec, &Harness::default()).unwrap();
+            let setup = Setup::plan(&spec, &Planner).unwrap();
             assert_eq!(has_random_latency(&setup.faults.plan), expected, "{fault}");
         }
     }

@@ -291,7 +291,10 @@ pub(super) fn as_judged(drawn: RunSpec, report: &Report) -> RunSpec {
 #[cfg(test)]
 mod tests {
     use swelkie_checkers::excuses::CircumstanceKind;
-    use swelkie_store::report::RunInfo;
+    use swelkie_engine::FaultRecord;
+    use swelkie_faults::{FaultKind, Scope};
+    use swelkie_protocol::Time;
+    use swelkie_store::report::{Cause, RunInfo};
 
     use super::*;
     use crate::profile::Profile;
@@ -302,19 +305,16 @@ mod tests {
     /// Returns the latency and the length in seconds of each rerun of a run that has a fault, and
     /// is always undecided because of `anomaly`.
     fn reruns(given: &RunSpec, latency: Duration, anomaly: &Anomaly) -> Vec<(Duration, u64)> {
-        let schedule = "fault = [{ kind = 'pause', targets = 'n0', at = '0s', for = '1s' }]";
         let mut drawn = RunSpec::builder("echo")
             .builtin("echo")
             .sim(true)
             .time_limit(Duration::from_secs(1))
-            .faults(swelkie_faults::parse("faults", schedule).unwrap())
             .build();
         drawn.latency = Some(latency);
-        drawn.no_store = Some(true);
-        let faults = swelkie::run(&drawn).unwrap().faults;
+        let pause = FaultRecord::new("pause", "", Scope::new(FaultKind::Pause));
         let undecided = |spec: RunSpec| Report {
             anomalies: vec![anomaly.clone()],
-            faults: faults.clone(),
+            faults: vec![pause.clone()],
             ..Report::in_progress(spec, RunInfo::default())
         };
 
@@ -330,12 +330,15 @@ mod tests {
             profile,
             disabled: &[],
         };
-        settle(swarm, &drawn, first, Some(1), |trial| {
+        let (report, _) = settle(swarm, &drawn, first, Some(1), |trial| {
             let spec = trial.spec;
             reruns.push((spec.latency.unwrap(), spec.time_limit().as_secs()));
             Ok(undecided(spec))
         })
         .unwrap();
+        if let Some(&(_, seconds)) = reruns.last() {
+            assert_eq!(report.spec.time_limit().as_secs(), seconds);
+        }
         reruns
     }
 
@@ -357,6 +360,65 @@ mod tests {
         for excuse in [None, Some(CircumstanceKind::EarlierOutage)] {
             stall.excuse = excuse;
             assert_eq!(reruns(&RunSpec::default(), DRAWN, &stall), []);
+        }
+    }
+
+    /// Returns the report of a cluster without clients that converges `convergence` seconds into its
+    /// recovery, and whose storm exhausts the events of the run after `storm` seconds.
+    fn stormy_report(spec: RunSpec, convergence: u64, storm: u64) -> Report {
+        let recovery = spec.recovery().timeout.as_secs();
+        let waited = recovery.min(storm);
+        let mut report = Report::in_progress(spec, RunInfo::default());
+        report.milestones.settled = Some(Time::ZERO);
+        report.milestones.end = Time::ZERO + Duration::from_secs(waited);
+
+        let divergence =
+            Anomaly::new(AnomalyKind::NodeAssertion, "").with_class(Class::Convergence);
+        let anomalies = Vec::from_iter((waited < convergence).then_some(divergence));
+        if waited == storm {
+            report.run.events.total = 8001;
+            report.run.events.exceeded_limit = Some(8000);
+            report.excused = anomalies;
+        } else if anomalies.is_empty() {
+            report.validity = Validity::Valid;
+            report.exit_status = ExitStatus::Success;
+        } else {
+            report.exit_status = ExitStatus::Failure;
+            report.causes = vec![Cause::unexplained(AnomalyKind::NodeAssertion, 1, vec![0])];
+            report.anomalies = anomalies;
+        }
+        report
+    }
+
+    #[test]
+    fn storm_hides_no_failure_and_is_none() {
+        for (convergence, storm, recovery, is_failure) in [
+            (9999, 30, 100, true),
+            (0, 30, 100, false),
+            // The storm cuts only the longer recovery short, before the node converges.
+            (18, 8, 2, false),
+        ] {
+            let drawn = RunSpec::builder("none")
+                .seed(7)
+                .recovery(Duration::from_secs(recovery))
+                .build();
+            let swarm = Swarm {
+                given: &RunSpec::default(),
+                profile: &Profile::default(),
+                disabled: &[],
+            };
+            let first = stormy_report(drawn.clone(), convergence, storm);
+            let (mut report, outcome) = settle(swarm, &drawn, first, Some(8000), |trial| {
+                Ok(stormy_report(trial.spec, convergence, storm))
+            })
+            .unwrap();
+
+            let failures = outcome.annotate(&mut report, swarm.profile.cost);
+            assert_eq!(!failures.is_empty(), is_failure, "{failures:?}");
+            if !is_failure {
+                assert_eq!(report.exit_status, ExitStatus::Inconclusive);
+                assert_eq!(report.headline, "too many events with seed 7");
+            }
         }
     }
 }

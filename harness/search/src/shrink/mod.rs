@@ -29,7 +29,6 @@ use std::{fmt, fs, io};
 
 use swelkie_protocol::text::counted;
 use swelkie_protocol::units::exact_duration;
-use swelkie_report::UnregisteredNode;
 use swelkie_spec::{InputFile, RunSpec, UsageError};
 use swelkie_store::paths::relative_to_current_dir;
 use swelkie_store::{RunError, regular_file};
@@ -64,9 +63,6 @@ pub enum ShrinkError {
         /// The error from reading the file.
         error: io::Error,
     },
-    /// The node of the run is not in the registry.
-    #[error(transparent)]
-    Unregistered(#[from] UnregisteredNode),
     /// The stored specification is no longer valid, for example because its program was removed.
     #[error("cannot shrink {}: {error}", .directory.display())]
     InvalidSpec {

@@ -1,13 +1,13 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
-use swelkie::Plan;
 use swelkie_faults::format::NameList;
 use swelkie_faults::{Action, ProcessFault};
 use swelkie_protocol::CrashPoint;
 
 use super::*;
 use crate::profile::{Cost, MessageRole};
+use crate::testing::Plan;
 
 fn program(workload: &str) -> swelkie_spec::RunSpecBuilder {
     RunSpec::builder(workload).bin("/bin/cat").sim(true)

@@ -20,6 +20,7 @@ mod hunt;
 mod runner;
 
 use swelkie_search::StoredFailure;
+use swelkie_store::RunError;
 use swelkie_store::archive::Archive;
 
 use crate::harness::Harness;
@@ -50,7 +51,7 @@ pub fn shrink(
     let Some(cause) = run.report.invalidating_causes().next() else {
         return Err(ShrinkError::NotInvalid(run.directory.clone()));
     };
-    check_registered(&run.report, &harness.registry)?;
+    check_registered(&run.report, &harness.registry).map_err(RunError::Usage)?;
 
     let (harness, _) = &stored_harness(&run.report, harness);
     let failure = StoredFailure {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
+use swelkie_analysis::warnings::Warnings;
 use swelkie_protocol::text::counted;
-use swelkie_report::warnings::Warnings;
 
 use super::{FaultActivity, RunOutcome, RunResult, RunSummary, TestCase, format_seeds};
 

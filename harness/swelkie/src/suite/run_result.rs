@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::{Metric, Validity};
 use swelkie_engine::{FaultNote, FaultRecord};
-use swelkie_report::warnings::Warnings;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Report, ViolationReport};
 

@@ -12,3 +12,4 @@ mod patience;
 mod recovery;
 mod requirements;
 mod storms;
+mod trials;

@@ -6,10 +6,8 @@ use serde::{Deserialize, Serialize};
 use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::node_assertions::Kind;
 use swelkie_engine::ViolationKind;
-use swelkie_protocol::text::{counted, grouped, list};
+use swelkie_protocol::text::{counted, grouped, list, printable};
 use swelkie_store::report::{Report, WarningKind};
-
-use crate::summary::safe;
 
 /// Warnings, grouped across runs. Those of one kind and subject form one group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -22,13 +20,15 @@ pub struct Warnings {
 
 /// The node assertions that are expected to be true or reached, and whether any run covered them.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Coverage(#[serde(with = "pairs")] BTreeMap<(Kind, String), bool>);
+pub struct Coverage(#[serde(with = "pairs")] BTreeMap<(Kind, String), bool>);
 
 impl Coverage {
     /// The maximum number of names in one line.
     const MAX_NAMES: usize = 20;
 
-    pub(crate) fn from_report(report: &Report) -> Coverage {
+    /// Collects the coverage of one run.
+    #[must_use]
+    pub fn from_report(report: &Report) -> Coverage {
         let entries = report.assertions.iter().filter_map(|assertion| {
             let covered = assertion.is_covered()?;
             Some(((assertion.kind, assertion.name.clone()), covered))
@@ -43,14 +43,15 @@ impl Coverage {
     }
 
     /// Returns the escaped lists of the assertions that were `never true` and `never reached`.
-    pub(crate) fn gaps(&self) -> Vec<(&'static str, String)> {
+    #[must_use]
+    pub fn gaps(&self) -> Vec<(&'static str, String)> {
         let mut never_true = Vec::new();
         let mut never_reached = Vec::new();
         for ((kind, name), &covered) in &self.0 {
             if covered {
                 continue;
             }
-            let quoted = format!("`{}`", safe(name));
+            let quoted = format!("`{}`", printable(name).replace('\n', " "));
             if *kind == Kind::Sometimes {
                 never_true.push(quoted);
             } else {

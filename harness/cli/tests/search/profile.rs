@@ -1,0 +1,156 @@
+//! Tests of what `swelkie hunt` measures about a node, which it logs before it draws any run.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
+use std::time::Duration;
+
+use regex_lite::Regex;
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::common::command;
+
+/// The line in which a hunt has logged its profile.
+#[derive(Debug)]
+struct Profile(String);
+
+impl Profile {
+    /// Starts a hunt, and interrupts it as soon as it has profiled the node.
+    fn measure(flags: &str) -> Profile {
+        let directory = tempfile::tempdir().unwrap();
+        let line = format!("hunt --jobs 1 {flags}");
+        let mut hunt = command(directory.path(), &Vec::from_iter(line.split(' ')))
+            .env("RUST_LOG", "swelkie_search::profile=info")
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+
+        let mut log = Vec::new();
+        let mut profile = None;
+        for line in BufReader::new(hunt.stderr.take().unwrap()).lines() {
+            let line = line.unwrap();
+            if line.contains("profiling finished") {
+                kill_process(Pid::from_child(&hunt), Signal::INT).unwrap();
+                profile = Some(Profile(line));
+            } else {
+                log.push(line);
+            }
+        }
+        hunt.wait().unwrap();
+        profile.unwrap_or_else(|| panic!("the hunt logged no profile: {log:#?}"))
+    }
+
+    /// Returns the text of a field, which is a number, a duration, a flag or a map.
+    fn field(&self, name: &str) -> &str {
+        let pattern = Regex::new(&format!(r" {name}: (\{{[^}}]*\}}|[^, ]+)")).unwrap();
+        let field = pattern.captures(&self.0).expect(&self.0);
+        field.get(1).unwrap().as_str()
+    }
+
+    fn duration(&self, name: &str) -> Duration {
+        humantime::parse_duration(self.field(name)).expect(&self.0)
+    }
+
+    /// Returns the entry for a type of message in a field that is a map.
+    fn entry(&self, name: &str, message_type: &str) -> Option<&str> {
+        let (_, rest) = self
+            .field(name)
+            .split_once(&format!("{message_type:?}): "))?;
+        rest.split([',', '}']).next()
+    }
+}
+
+fn millis(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+#[test]
+fn time_scale_follows_the_election_timeout() {
+    for timeout in [200, 2000, 12_000].map(millis) {
+        let profile = Profile::measure(&format!("-w lin-kv --builtin raft:election={timeout:?}"));
+        let ratio = profile.duration("time_scale").div_duration_f64(timeout);
+        assert!((0.8..2.0).contains(&ratio), "{timeout:?}: {profile:?}");
+        assert_eq!(profile.field("has_failover"), "true");
+        assert!(profile.duration("startup_time") >= timeout, "{profile:?}");
+
+        let count = |kind| -> u64 {
+            profile
+                .entry("peer_messages", kind)
+                .unwrap()
+                .parse()
+                .unwrap()
+        };
+        assert!(25 * count("vote") <= count("append"), "{profile:?}");
+        assert_eq!(profile.entry("roles", "vote"), Some("Response"));
+        assert_eq!(profile.entry("roles", "candidacy"), Some("Request"));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn messages_that_carry_the_whole_database_grow() {
+    for (node, expected) in [
+        ("txn-list-append --builtin txn", "true"),
+        // The final reads of this node are repeated, because appends are missing.
+        ("txn-list-append --builtin broken-lost-update", "true"),
+        ("lin-kv --builtin raft", "false"),
+    ] {
+        let profile = Profile::measure(&format!("-w {node}"));
+        assert_eq!(profile.field("has_growing_messages"), expected, "{node}");
+    }
+}
+
+#[test]
+#[cfg(has_tracer)]
+#[ignore = "slow"]
+fn failover_that_outlasts_the_first_pauses_is_measured() {
+    // The heartbeats of this node suggest a failover within 3 s, but it takes 5 s.
+    let node = crate::common::nodes_directory().join("slow_failover.py");
+    let profile = Profile::measure(&format!("-w echo --bin {}", node.display()));
+    assert_eq!(profile.field("has_failover"), "true");
+    assert!(profile.duration("time_scale") > millis(3000), "{profile:?}");
+}
+
+#[test]
+fn profile_includes_the_delays_of_the_users_schedule_but_not_its_faults() {
+    let schedule = r#"
+        network.latency = "300ms"
+        network.loss = "100%"
+        network.link = [{ from = "n0", slow = "100ms" }, { from = "n1", loss = "100%" }]
+        fault = [{ kind = "partition", targets = "n2" }]
+    "#;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, schedule).unwrap();
+
+    let profile = Profile::measure(&format!(
+        "-w broadcast --builtin flood-retry --node-count 3 --faults {}",
+        file.path().display()
+    ));
+    assert_eq!(profile.duration("scheduled_latency"), millis(400));
+    assert!(
+        profile.duration("recovery_time") >= millis(300),
+        "{profile:?}"
+    );
+}
+
+#[test]
+fn node_without_timers_has_the_default_scale() {
+    let profile = Profile::measure("-w broadcast --builtin flood");
+    assert_eq!(profile.duration("time_scale"), millis(200));
+    assert_eq!(profile.duration("startup_time"), Duration::ZERO);
+    assert_eq!(profile.field("has_failover"), "false");
+
+    let replies = profile.field("replies").split('"').skip(1).step_by(2);
+    assert!(replies.eq(["broadcast_ok", "read_ok"]), "{profile:?}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn live_profile_measures_the_recovery_time() {
+    let profile = Profile::measure(
+        "-w broadcast --builtin flood-retry:retry=1s --live --node-count 2 --time-limit 500ms \
+         --rate 200 --agreement 0",
+    );
+    assert!(!profile.duration("recovery_time").is_zero(), "{profile:?}");
+}
