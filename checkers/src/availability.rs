@@ -26,6 +26,7 @@ pub enum Availability {
     Majority,
 }
 
+#[doc(hidden)]
 impl Availability {
     /// Returns the fraction of operations that must succeed, if there is one.
     #[must_use]

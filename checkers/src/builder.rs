@@ -11,8 +11,7 @@ use crate::history::{Cause, History, NodeRecord, Operation, Outcome, Phase, Valu
 ///
 /// As in Jepsen, a process runs one operation at a time, so a completion belongs to the last
 /// invocation of its process. An operation without a completion is indeterminate. Values are stored
-/// as [`Value::Json`], which suits [models](crate::model), and the checkers of echoes, registers
-/// and transactions.
+/// as JSON.
 ///
 /// Threads can share a builder through a mutex. Each must record an invocation before it sends the
 /// request, and the completion after it has received the reply.

@@ -201,25 +201,34 @@ pub struct NodeRecord {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct History {
     /// The nodes under test.
+    #[doc(hidden)]
     pub nodes: Vec<NodeRecord>,
     /// The nodes that ignored the progress phase although a missing leader does not explain that, by
     /// index.
+    #[doc(hidden)]
     pub absentees: BTreeSet<usize>,
     /// The operations, in invocation order.
+    #[doc(hidden)]
     pub operations: Vec<Operation>,
     /// Indices into `operations`, in completion order. Each [`ReadDiff`] is relative to this order.
+    #[doc(hidden)]
     pub completions: Vec<usize>,
     /// The key of each operation that names an independent object apart from its input, as canonical
     /// JSON, by index into `operations`. Only a [model](crate::model) takes these into account.
+    #[doc(hidden)]
     pub keys: BTreeMap<usize, String>,
     /// The values that [`Value::Interned`] and [`Value::ReadDiff`] refer to.
+    #[doc(hidden)]
     pub values: ValueTable,
     /// `true` if the times were made up to reflect the order of events, and must not be reported.
+    #[doc(hidden)]
     pub untimed: bool,
     /// `true` if checkers describe every anomaly, and not only [`MAX_EXAMPLES`] of each kind.
+    #[doc(hidden)]
     pub lists_all_anomalies: bool,
 }
 
+#[doc(hidden)]
 impl History {
     /// Makes the `ok` operations that satisfy `predicate` indeterminate, and discards their results.
     /// The other reads keep their meaning, although a [`ReadDiff`] depends on its predecessor.

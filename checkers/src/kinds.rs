@@ -26,14 +26,16 @@ macro_rules! named_kinds {
     ) => {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+        #[non_exhaustive]
         pub enum $kinds {
             $(
                 #[doc = concat!("`", $name, "`:")]
                 $(#[$variant_doc])*
                 $variant,
             )*
-            $($(#[$family_doc])* $family($family_type),)*
+            $($(#[$family_doc])* #[doc(hidden)] $family($family_type),)*
             /// Any other name.
+            #[doc(hidden)]
             Other(OtherKind),
         }
 
@@ -107,9 +109,10 @@ macro_rules! named_kinds {
 }
 
 named_kinds! {
-    /// The kind of a [`Cause`](crate::Cause).
+    /// The reason why an operation failed or is indeterminate, such as `key-does-not-exist`.
     ///
     /// An error reply is named after its code. Only the codes that affect a check have a variant.
+    /// Compare other kinds with their names.
     pub enum CauseKind {
         /// no reply arrived in time, or the node replied with error 0.
         Timeout = "timeout",
@@ -133,7 +136,8 @@ named_kinds! {
 named_kinds! {
     /// The kind of an [`Anomaly`](crate::Anomaly).
     ///
-    /// The findings of a user's checker are [`AnomalyKind::Other`].
+    /// A kind can be compared with its name, as in `kind == "lost"`. Only names are public for
+    /// cycles such as `G1c`, for protocol violations, and for the findings of a user's checker.
     pub enum AnomalyKind {
         // Any workload.
         /// a read returned a value that was never written.
@@ -306,6 +310,7 @@ impl From<ViolationKind> for AnomalyKind {
     }
 }
 
+#[doc(hidden)]
 impl AnomalyKind {
     /// Returns `true` if the kind means only that there was too little to check.
     #[must_use]

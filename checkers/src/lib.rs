@@ -1,96 +1,141 @@
-//! Checkers that decide whether a history satisfies the properties of a workload.
+//! Checks histories of concurrent operations for linearizability and transactional isolation.
+//!
+//! These are the checkers of [Swelkie](https://docs.rs/swelkie), a test harness for distributed
+//! systems. They also work without it: record the operations of your own test with a
+//! [`HistoryBuilder`], and pass the history to one of them.
+//!
+//! | Module | Property |
+//! |---|---|
+//! | [`model`] | The operations of any API are linearizable, given its sequential specification |
+//! | [`linearizable`] | Reads, writes and compare-and-sets of registers are linearizable |
+//! | [`transactions`] | Transactions satisfy an isolation level |
 //!
 //! A checker is a pure function from a [`History`] to a [`Verdict`]. It performs no I/O and reads
 //! no clock. It never skips an operation that it cannot interpret: the verdict is then
-//! [`Validity::Unknown`], with an explanation. A false "valid" is the worst bug that a checker can
-//! have, followed by a false "invalid".
-//!
-//! Each module checks one property. A workload calls the checkers that apply to it and merges their
-//! verdicts. Each checker also registers its metric names in a
-//! [`MetricCatalog`](catalog::MetricCatalog), so that an [`Assertion`](assertion::Assertion) on an
-//! unknown metric is rejected before any node starts.
-//!
-//! | module | property or measurement |
-//! |---|---|
-//! | [`set`] | broadcast and g-set: every known value is on every node, permanently and once |
-//! | [`set_full`] | Jepsen's `set-full` analysis as used by Maelstrom, for comparison |
-//! | [`visibility`] | the time until a value is visible on every node |
-//! | [`unique_ids`] | generated ids are unique |
-//! | [`logs`] | logs retain every acknowledged record, once and in order |
-//! | [`counter`] | final reads equal a possible sum of the adds |
-//! | [`transactions`] | transactions satisfy an isolation level |
-//! | [`bank`] | every read has the same total, and the final balances follow from the transfers |
-//! | [`queue`] | every acknowledged item is dequeued, and no other |
-//! | [`linearizable`] | register operations are linearizable |
-//! | [`model`] | the operations of any API are linearizable, given its sequential specification |
-//! | [`echo`] | replies equal requests |
-//! | [`liveness`] | every node responds to clients until the end of the run |
-//! | [`availability`] | enough operations succeed |
-//! | [`coverage`] | the run exercised its workload |
-//! | [`stats`] | operation counts and latencies |
-//! | [`assertion`] | user-defined conditions on metrics |
-//! | [`node_assertions`] | invariants that nodes check themselves and report on stderr |
-//!
-//! Checkers report what happened. [`excuses`] decides what the nodes are to blame for.
+//! [`Validity::Unknown`], with an explanation.
 //!
 //! # Examples
 //! ```
-//! use swelkie_checkers::{History, Validity, echo};
+//! use swelkie_checkers::{History, Validity, linearizable};
 //!
-//! let history = History::builder().invoke(0, "echo", "ping").ok(0, "pong").build();
+//! // Process 0 writes 1 and then 2 to the key "x". Afterwards, process 1 still reads 1.
+//! let mut history = History::builder();
+//! history.invoke(0, "write", ("x", 1)).ok(0, ("x", 1));
+//! history.invoke(0, "write", ("x", 2)).ok(0, ("x", 2));
+//! history.invoke(1, "read", ("x", ())).ok(1, ("x", 1));
 //!
-//! let verdict = echo::check(&history);
+//! let verdict = linearizable::keys::check(&history.build());
 //! assert_eq!(verdict.validity, Validity::Invalid);
-//! assert_eq!(verdict.anomalies[0].kind, "mismatch");
+//! assert_eq!(verdict.anomalies[0].kind, "not-linearizable");
 //! ```
+//!
+//! # Stability
+//!
+//! The public API is what this documentation shows. Hidden items serve Swelkie's other crates, and
+//! can change in any release.
 
 #![forbid(unsafe_code)]
 
+// A false "valid" is the worst bug that a checker can have, followed by a false "invalid".
+//
+// Each module checks one property. A workload calls the checkers that apply to it and merges their
+// verdicts. Each checker also registers its metric names in a
+// `MetricCatalog`, so that an `Assertion` on an
+// unknown metric is rejected before any node starts.
+//
+// | module | property or measurement |
+// |---|---|
+// | `set` | broadcast and g-set: every known value is on every node, permanently and once |
+// | `set_full` | Jepsen's `set-full` analysis as used by Maelstrom, for comparison |
+// | `visibility` | the time until a value is visible on every node |
+// | `unique_ids` | generated ids are unique |
+// | `logs` | logs retain every acknowledged record, once and in order |
+// | `counter` | final reads equal a possible sum of the adds |
+// | `transactions` | transactions satisfy an isolation level |
+// | `bank` | every read has the same total, and the final balances follow from the transfers |
+// | `queue` | every acknowledged item is dequeued, and no other |
+// | `linearizable` | register operations are linearizable |
+// | `model` | the operations of any API are linearizable, given its sequential specification |
+// | `echo` | replies equal requests |
+// | `liveness` | every node responds to clients until the end of the run |
+// | `availability` | enough operations succeed |
+// | `coverage` | the run exercised its workload |
+// | `stats` | operation counts and latencies |
+// | `assertion` | user-defined conditions on metrics |
+// | `node_assertions` | invariants that nodes check themselves and report on stderr |
+//
+// Checkers report what happened. `excuses` decides what the nodes are to blame for.
+
+#[doc(hidden)]
 pub mod assertion;
+#[doc(hidden)]
 pub mod availability;
+#[doc(hidden)]
 pub mod bank;
 mod builder;
 mod canonical;
+#[doc(hidden)]
 pub mod catalog;
+#[doc(hidden)]
 pub mod counter;
+#[doc(hidden)]
 pub mod counterexample;
+#[doc(hidden)]
 pub mod coverage;
 mod crash;
 mod diagram;
+#[doc(hidden)]
 pub mod echo;
+#[doc(hidden)]
 pub mod excuses;
 mod history;
 mod index;
 mod kinds;
 pub mod linearizable;
+#[doc(hidden)]
 pub mod liveness;
+#[doc(hidden)]
 pub mod logs;
 mod metrics;
 pub mod model;
+#[doc(hidden)]
 pub mod node_assertions;
+#[doc(hidden)]
 pub mod queue;
+#[doc(hidden)]
 pub mod set;
+#[doc(hidden)]
 pub mod set_full;
+#[doc(hidden)]
 pub mod stats;
 #[cfg(test)]
 mod testing;
 pub mod transactions;
+#[doc(hidden)]
 pub mod unique_ids;
 mod value_table;
 mod verdict;
 mod violation_kind;
+#[doc(hidden)]
 pub mod visibility;
 
 pub use builder::HistoryBuilder;
-pub use canonical::{canonical, canonicalize};
-pub use crash::Crash;
-pub use excuses::Class;
-pub use history::{
-    Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value,
-    intern_name,
-};
-pub use kinds::{AnomalyKind, CauseKind, CycleKind, CycleOrder, OtherKind, Phenomenon};
+pub use history::{History, Nanos};
+pub use kinds::{AnomalyKind, CauseKind};
 pub use metrics::{Metric, Metrics};
-pub use value_table::{ValueId, ValueTable};
-pub use verdict::{Anomaly, MAX_EXAMPLES, MissingValue, StaleRead, Validity, Verdict, Warning};
-pub use violation_kind::ViolationKind;
+pub use verdict::{Anomaly, Validity, Verdict, Warning};
+
+// What the workloads, the engine and the reports need besides.
+#[doc(hidden)]
+pub use {
+    canonical::{canonical, canonicalize},
+    crash::Crash,
+    excuses::Class,
+    history::{
+        Cause, NodeRecord, Operation, Outcome, Phase, ReadDiff, ReadTracker, Value, intern_name,
+    },
+    kinds::{CycleKind, CycleOrder, OtherKind, Phenomenon},
+    value_table::{ValueId, ValueTable},
+    verdict::{MAX_EXAMPLES, MissingValue, StaleRead},
+    violation_kind::ViolationKind,
+};

@@ -75,14 +75,17 @@ pub struct Metrics(pub BTreeMap<String, Metric>);
 
 impl Metrics {
     /// The suffixes that [`Metrics::quantiles`] appends to a name.
+    #[doc(hidden)]
     pub const QUANTILES: [&str; 6] = ["min", "p50", "p95", "p99", "max", "mean"];
 
     /// Sets a metric, replacing any previous value.
+    #[doc(hidden)]
     pub fn set(&mut self, name: impl Into<String>, metric: Metric) {
         self.0.insert(name.into(), metric);
     }
 
     /// Sets a [`Metric::Count`].
+    #[doc(hidden)]
     pub fn count(&mut self, name: impl Into<String>, count: usize) {
         self.set(name, Metric::Count(count as u64));
     }
@@ -92,6 +95,7 @@ impl Metrics {
     ///
     /// `sample` need not be sorted. If it is empty, nothing is set. Quantile `q` is the value at
     /// rank `⌈q·n⌉` (the nearest-rank method).
+    #[doc(hidden)]
     pub fn quantiles(&mut self, name: &str, mut sample: Vec<Nanos>) {
         if sample.is_empty() {
             return;

@@ -37,6 +37,7 @@ pub struct Anomaly {
     pub value: Option<String>,
     /// The node involved, as an index into [`History::nodes`](crate::History::nodes).
     #[serde(skip)]
+    #[doc(hidden)]
     pub node: Option<usize>,
     /// The name of the node involved.
     #[serde(rename = "node", default, skip_serializing_if = "Option::is_none")]
@@ -44,40 +45,45 @@ pub struct Anomaly {
     /// The time of the anomaly, in nanoseconds since the start of the run.
     #[serde(rename = "time_ns", default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Nanos>,
-    /// The operations that demonstrate the anomaly, as indices into [`History::operations`].
+    /// The operations that demonstrate the anomaly, by their position among all invocations.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<usize>,
-    /// The name of the [node assertion](crate::node_assertions) that failed.
+    /// The name of the node assertion that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assertion: Option<String>,
-    /// The name of the metric that did not meet the limit of an [assertion](crate::assertion).
+    /// The name of the metric that did not meet the limit of an assertion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metric: Option<String>,
     /// The identity of the node's crash, or of the panic that preceded its stall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub crash: Option<Box<Crash>>,
     /// The evidence in structured form, for linearizability and transaction anomalies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub counterexample: Option<Box<Counterexample>>,
     /// If set, this entry is a placeholder for that many anomalies that are not listed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub omitted: Option<u64>,
-    /// `true` if the anomaly makes a verdict unknown, but not invalid. Set by
-    /// [`Verdict::add_anomaly`], or by an excuse.
+    /// `true` if the anomaly makes a verdict unknown, but not invalid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inconclusive: bool,
     /// The circumstance that [excuses](crate::excuses) the anomaly, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub excuse: Option<CircumstanceKind>,
     /// The class, which decides what can excuse the anomaly.
     #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
     pub class: Class,
     /// `true` if the user's checker reported the anomaly. Its kind is then only a name, which may
     /// equal that of a built-in kind.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
     pub from_checker: bool,
     /// The nodes and the period that an excuse must concern.
     #[serde(skip)]
+    #[doc(hidden)]
     pub scope: Scope,
 }
 
@@ -88,6 +94,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 impl Anomaly {
     /// Creates an anomaly. Use the `with_*` methods to attach evidence.
     #[must_use]
+    #[doc(hidden)]
     pub fn new(kind: impl Into<AnomalyKind>, text: impl Into<String>) -> Anomaly {
         let kind = kind.into();
         Anomaly {
@@ -119,12 +126,14 @@ impl Anomaly {
 
     /// Returns `true` if the anomaly is a violation of safety that no later event can refute.
     #[must_use]
+    #[doc(hidden)]
     pub fn is_irrefutable(&self) -> bool {
         self.class == Class::Safety && !self.inconclusive && !self.kind.is_provisional()
     }
 
     /// Sets the class, if it does not follow from the anomaly's kind.
     #[must_use]
+    #[doc(hidden)]
     pub fn with_class(mut self, class: Class) -> Anomaly {
         self.class = class;
         self
@@ -272,28 +281,34 @@ pub struct Verdict {
     pub anomalies: Vec<Anomaly>,
     /// The excused anomalies that have no bearing on the verdict. See [`crate::excuses`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[doc(hidden)]
     pub excused: Vec<Anomaly>,
     /// Caveats that do not affect validity.
     pub warnings: Vec<Warning>,
     /// The first 1,000 values that are absent from final reads.
     #[serde(skip)]
+    #[doc(hidden)]
     pub missing: Vec<MissingValue>,
     /// The measurements taken during the check.
     pub metrics: Metrics,
     /// The read that determined each metric of stable latency, by the name of the metric.
     #[serde(skip)]
+    #[doc(hidden)]
     pub stale_reads: BTreeMap<String, StaleRead>,
     /// An additional observation about the history, as a phrase for the report's headline.
     #[serde(skip)]
     pub remark: Option<String>,
     /// The kind of anomaly that a metric counts, by the name of the metric.
     #[serde(skip)]
+    #[doc(hidden)]
     pub counted_kinds: BTreeMap<String, AnomalyKind>,
     /// `true` if a search used up its budget, which makes the check expensive to repeat.
     #[serde(skip)]
+    #[doc(hidden)]
     pub is_out_of_budget: bool,
 }
 
+#[doc(hidden)]
 impl Verdict {
     /// Creates a valid verdict without anomalies or metrics.
     #[must_use]

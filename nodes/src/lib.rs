@@ -1,15 +1,12 @@
-//! The [`Node`] trait, its runtimes, and Swelkie's built-in nodes.
+//! Nodes and gossip strategies for [Swelkie](https://docs.rs/swelkie), a test harness for distributed
+//! systems.
+//!
+//! Implement [`Node`] for any workload, or [`Strategy`](strategy::Strategy) for a gossip protocol.
+//! Neither is required: Swelkie tests any program that speaks Maelstrom's protocol.
 //!
 //! A node is a sans-IO state machine: it receives messages and timeouts, and queues effects. It
 //! performs no I/O and reads no clock. The same implementation can therefore run as a process that
 //! speaks JSON lines on stdio ([`stdio`]), or in-process in a deterministic simulation.
-//!
-//! ```text
-//!              handler side                       driver side
-//!   strategy ── Node(init, receive, timeout) ── Host ── stdio process | simulation
-//!                 Context: send, reply,            deliver, fire, drain effects
-//!                 set_timer, store
-//! ```
 //!
 //! # Writing a node
 //!
@@ -78,12 +75,18 @@
 //! Nodes can use any protocol among themselves. [`Context::send`] sends a one-way message,
 //! [`Context::request`] adds a `msg_id` for matching the reply, and [`Context::set_timer`]
 //! schedules retries. The source directories `builtin` and `strategies` contain complete examples.
+//!
+//! # Stability
+//!
+//! The public API is what this documentation shows. Hidden items serve Swelkie's other crates, and
+//! can change in any release.
 
 #![forbid(unsafe_code)]
 
 mod builtin;
 mod file_error;
 mod host;
+#[doc(hidden)]
 pub mod lab;
 mod node;
 mod panic;
@@ -92,6 +95,7 @@ pub mod registry;
 mod requests;
 mod roster;
 pub mod stdio;
+#[doc(hidden)]
 pub mod strategies;
 pub mod strategy;
 #[cfg(test)]
@@ -99,9 +103,16 @@ mod testing;
 mod values;
 
 pub use host::Host;
-pub use node::{Clocks, Context, Effect, Node, Timer};
-pub use panic::{Panic, catch_panic};
+pub use node::{Context, Effect, Node, Timer};
+#[doc(inline)]
 pub use registry::Registry;
 // The types of these crates appear in handlers, so a node's crate need not depend on them.
 pub use swelkie_protocol::{Body, ErrorCode, Header, Message, NodeId, Rng, Seed, Time};
 pub use {rand, serde_json};
+
+// What the drivers and the lab need besides.
+#[doc(hidden)]
+pub use {
+    node::Clocks,
+    panic::{Panic, catch_panic},
+};

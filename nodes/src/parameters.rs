@@ -10,26 +10,32 @@ use swelkie_protocol::units::{Unit, parse_duration, parse_fraction};
 
 /// An error for parameters that are individually valid, but that a node cannot run with.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum ConfigError {
     /// A Bloom filter has more bits per value than the keys that it summarizes.
     #[error(
         "a filter with {0} bits per value is larger than the list of all keys: set `bits` to at \
          most 64, or use `full-set`"
     )]
+    #[doc(hidden)]
     FilterTooLarge(usize),
     /// The team size or branching factor of a hierarchy is invalid.
     #[error(transparent)]
+    #[doc(hidden)]
     Hierarchy(#[from] ShapeError),
     /// The `lifetime` of values does not exceed the `transit` time of one hop.
     #[error("values would expire on their first hop: set `lifetime` greater than `transit`")]
+    #[doc(hidden)]
     LifetimeTooShort,
     /// `hunt` is set without `limit`.
     #[error("`hunt` applies only to rejected calls: also set `limit`")]
+    #[doc(hidden)]
     HuntWithoutLimit,
     /// The size of a sample is given in more than one way.
     #[error("set only one of `fanout`, `share` and `probability`")]
+    #[doc(hidden)]
     SeveralSampleSizes,
-    /// Any other conflict, with a message for the user.
+    /// A conflict between parameters, with a message for the user.
     #[error("{0}")]
     Other(String),
 }

@@ -87,6 +87,7 @@ pub(super) fn check_with_budget(history: &History, initial: &str, budget: u64) -
 }
 
 /// Registers the metrics that [`check`] sets.
+#[doc(hidden)]
 pub fn register_metrics(catalog: &mut MetricCatalog) {
     let counts = ["key-count", "invalid-key-count"];
     catalog.add_all(MetricKind::Count, "lin-kv", &counts);

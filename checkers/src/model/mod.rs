@@ -1,6 +1,6 @@
 //! Checks that a history is linearizable with respect to a sequential specification of any API.
 //!
-//! The specification is a [`Model`], as in Knossos and Porcupine, or a [`program`] in any language.
+//! The specification is a [`Model`], as in Knossos and Porcupine.
 //! For registers, [`linearizable`](crate::linearizable) is faster and explains more.
 //!
 //! # Examples
@@ -53,6 +53,7 @@
 
 mod evidence;
 mod keys;
+#[doc(hidden)]
 pub mod program;
 mod search;
 #[cfg(test)]

@@ -26,6 +26,7 @@ pub enum DataType {
     Registers,
 }
 
+#[doc(hidden)]
 impl DataType {
     /// Returns the name of a write step in a transaction: `append` or `w`.
     #[must_use]

@@ -63,6 +63,7 @@ pub use models::{Model, UnknownModel};
 /// The metric that is 1 if a transaction read a value that was written on another node.
 ///
 /// It is never 0. Weak models set no deadline for replication, so a history cannot refute it.
+#[doc(hidden)]
 pub const REPLICATED: &str = "txn.replicated";
 
 /// The number of reads that must miss earlier writes to suggest that the nodes do not store or
@@ -82,7 +83,6 @@ const MIN_MISSES: usize = 5;
 /// Sets these metrics:
 /// - `txn.committed`: the number of `ok` transactions.
 /// - `txn.complete`: 1 if every model was decided, otherwise 0.
-/// - [`REPLICATED`], if [`is_replicated`] holds.
 /// - `txn.anomalies.<kind>`: the number of anomalies. For cycles it is a lower bound.
 #[must_use]
 pub fn check(history: &History, data: DataType, models: &[Model]) -> Verdict {
@@ -127,6 +127,7 @@ fn check_with_budget(
 
 /// Returns `true` if a committed transaction read a value that was written on another node.
 #[must_use]
+#[doc(hidden)]
 pub fn is_replicated(history: &History, data: DataType) -> bool {
     let (log, _malformed) = parse::parse_history(history, data);
     has_remote_read(history, &log, &Versions::from_writes(&log))
@@ -334,6 +335,7 @@ fn list_names(models: &[Model]) -> String {
 }
 
 /// Registers the metrics that [`check`] sets.
+#[doc(hidden)]
 pub fn register_metrics(catalog: &mut MetricCatalog) {
     catalog.add(MetricKind::Count, "txn.committed");
     catalog.add(MetricKind::Count, "txn.complete");

@@ -9,8 +9,8 @@ use anyhow::Result;
 use clap::{Args, ValueEnum};
 use swelkie::shards::Shard;
 use swelkie::suite::Seeds;
-use swelkie::{Key, RunSpec, Seed};
-use swelkie_spec::parse;
+use swelkie::{RunSpec, Seed};
+use swelkie_spec::{Key, parse};
 
 use crate::error::bail_usage;
 use crate::flags::{OUTPUT, STRESS_COUNT, STRESS_DURATION, SWEEPS, TestFlags};

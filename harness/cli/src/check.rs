@@ -98,7 +98,7 @@ impl CheckArguments {
 
     /// Returns the workload's options. Flags take precedence over a stored run's options.
     fn options(&self, workload: &str, run: Option<&Report>) -> Result<Options> {
-        swelkie::check_models(&self.consistency_models, workload)?;
+        swelkie::internal::check_models(&self.consistency_models, workload)?;
         let mut spec = RunSpec {
             workload: Some(workload.to_owned()),
             ..RunSpec::default()
@@ -227,7 +227,7 @@ fn check_model(arguments: &CheckArguments, harness: &Harness) -> Result<Verdict>
         checker_timeout: arguments.checker_timeout,
         ..RunSpec::default()
     };
-    let model = swelkie::model_program(&spec, harness).map_err(usage_error)?;
+    let model = swelkie::internal::model_program(&spec, harness).map_err(usage_error)?;
     let model = model.expect("--model is required without --workload");
 
     // A signal ends this process, upon which the supervisor kills the model.

@@ -8,10 +8,10 @@ use anyhow::{Context as _, Result};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
+use swelkie::internal::ValueLabels;
 use swelkie::suite::{self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile, SuiteKind};
-use swelkie::{
-    ExitStatus, Harness, Keep, Key, NodePath, Registry, RunSpec, UsageError, ValueLabels,
-};
+use swelkie::{ExitStatus, Harness, Keep, NodePath, Registry, RunSpec, UsageError};
+use swelkie_spec::Key;
 
 use crate::arguments::TestArguments;
 use crate::error::{bail_usage, usage_error};
@@ -296,7 +296,7 @@ impl CompareArguments {
 ///
 /// A built-in node may define its own hierarchy, which changes the labels of values and thereby
 /// their audiences.
-fn check_same_workload(contenders: &[Contender], plans: &[swelkie::Plan]) -> Result<()> {
+fn check_same_workload(contenders: &[Contender], plans: &[swelkie::internal::Plan]) -> Result<()> {
     let expected = plans[0].labels();
     for (contender, plan) in contenders.iter().zip(plans) {
         if plan.labels() != expected {

@@ -17,7 +17,7 @@ pub(crate) fn warn_about_dropped<'a>(
 ) {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let names = swelkie::dropped_variables(specs, harness);
+        let names = swelkie::internal::dropped_variables(specs, harness);
         if !names.is_empty() {
             terminal::warn(&format!(
                 "simulated nodes do not inherit {}; test with {}",

@@ -6,12 +6,11 @@
 use std::ffi::{OsStr, OsString};
 
 use itertools::Itertools as _;
-use swelkie::{
-    ExitStatus, FaultKind, Key, RunError, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER, UsageError,
-};
+use swelkie::internal::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
+use swelkie::{ExitStatus, FaultKind, RunError, UsageError};
 use swelkie_lab::cell::CellError;
 use swelkie_report::shell::quote;
-use swelkie_spec::Form;
+use swelkie_spec::{Form, Key};
 
 /// A marker for an error that the user can fix.
 #[derive(Debug, thiserror::Error)]

@@ -1,10 +1,21 @@
-//! The command line. A single definition drives parsing, help, completions and man pages.
+//! The command line of [Swelkie](swelkie), a test harness for distributed systems, with fault
+//! injection and deterministic simulation.
 //!
-//! [`App`] gives the whole command line to a program with its own [`strategy`] or [`nodes`]. That
-//! program's tests can use the [`swelkie`] library without another dependency.
+//! `cargo install swelkie-cli` installs the `swelkie` command, which tests programs in any language.
+//! You need this library only to build that command with a [`Node`](nodes::Node) or a gossip
+//! [`Strategy`](strategy::Strategy) of your own: see [`App`]. `swelkie new NAME --strategy` creates
+//! such a crate. Its tests can use the [`swelkie`] library without another dependency.
 //!
-//! Exit statuses: 0 valid, 1 invalid, 2 unknown, 130 or 143 interrupted, 254 for a usage error
-//! (including clap's errors), and 255 for a failure of Swelkie itself.
+//! # Exit status
+//!
+//! | Status | Meaning |
+//! |---|---|
+//! | 0 | Valid |
+//! | 1 | Invalid |
+//! | 2 | Unknown |
+//! | 130, 143 | Interrupted |
+//! | 254 | A usage error |
+//! | 255 | A failure of Swelkie itself |
 
 mod app;
 mod arguments;
@@ -50,7 +61,8 @@ use anyhow::Result;
 use clap::builder::Styles;
 use clap::builder::styling::{AnsiColor, Effects};
 use clap::{ArgAction, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
-use swelkie::{ExitStatus, Harness, Key, Registry};
+use swelkie::{ExitStatus, Harness, Registry};
+use swelkie_spec::Key;
 
 use arguments::TestArguments;
 use check::CheckArguments;
@@ -72,6 +84,7 @@ use suite::SuiteArguments;
 
 pub use app::App;
 pub use swelkie;
+#[doc(no_inline)]
 pub use swelkie::{nodes, strategy};
 
 const STYLES: Styles = Styles::styled()

@@ -1,7 +1,8 @@
 //! Formats a plan for `--dry-run`.
 
 use itertools::Itertools as _;
-use swelkie::{Plan, Rate, RunSpec};
+use swelkie::internal::Plan;
+use swelkie::{Rate, RunSpec};
 use swelkie_protocol::text::{counted, three_digits};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::summary::{SummaryWriter, safe};

@@ -11,11 +11,12 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use itertools::Itertools as _;
 use serde_json::{Value, json};
+use swelkie::internal::Plan;
 use swelkie::shards::{ShardRecord, ShardResults, ShardState, SuiteShard};
 use swelkie::suite::{
     self, Ranking, Results, RunResult, Seeds, SuiteKind, SuiteLimits, SuiteState, TestCase, Watcher,
 };
-use swelkie::{ExitStatus, Harness, Plan, RunSpec, Seed, UsageError};
+use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
 use swelkie_report::summary::{SummaryWriter, safe};

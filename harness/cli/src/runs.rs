@@ -140,7 +140,7 @@ fn similar_name<'a>(run: &str, names: &'a [String]) -> Option<&'a String> {
 /// Opens the run in `directory`.
 pub(crate) fn open_run(directory: &Path) -> Result<Archive> {
     let mut run = Archive::open(directory).map_err(usage_error)?;
-    swelkie::update_moved_run(&mut run);
+    swelkie::internal::update_moved_run(&mut run);
     Ok(run)
 }
 
@@ -161,7 +161,7 @@ fn format_names(names: &[&String]) -> String {
 /// # Errors
 /// Returns an error if the initial data of the run is gone.
 pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Result<Harness> {
-    for directory in swelkie::changed_initial_data(run).map_err(usage_error)? {
+    for directory in swelkie::internal::changed_initial_data(run).map_err(usage_error)? {
         terminal::warn(&format!(
             "the initial data in {} has changed since the run, which has no copy of it; restore \
              the directory to repeat the run",
@@ -169,13 +169,13 @@ pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Result<Ha
         ));
     }
 
-    let (restored, replaced) = swelkie::stored_harness(&run.report, harness);
+    let (restored, replaced) = swelkie::internal::stored_harness(&run.report, harness);
     if !replaced.is_empty() {
         terminal::warn(&format!(
             "using the current {}, because the run recorded paths that do not exist on this machine",
             list(&replaced, replaced.len()).escape_debug()
         ));
     }
-    environment::warn_about_dropped([&swelkie::stored_spec(run)], &restored);
+    environment::warn_about_dropped([&swelkie::internal::stored_spec(run)], &restored);
     Ok(restored)
 }

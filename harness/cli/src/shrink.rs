@@ -6,9 +6,10 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use swelkie::search::{self, SearchOptions, ShrinkError};
-use swelkie::{Archive, ExitStatus, Harness};
+use swelkie::{ExitStatus, Harness};
 use swelkie_report::summary::safe;
 use swelkie_spec::parse;
+use swelkie_store::archive::Archive;
 
 use crate::arguments::TestArguments;
 use crate::error::usage_error;

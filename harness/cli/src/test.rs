@@ -1,7 +1,8 @@
 //! `swelkie test`: plans a run, executes it, and prints its summary.
 
 use anyhow::Result;
-use swelkie::{ExitStatus, Harness, Plan, Report, RunSpec};
+use swelkie::internal::Plan;
+use swelkie::{ExitStatus, Harness, Report, RunSpec};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
 use swelkie_report::export::maelstrom::verdict_line;

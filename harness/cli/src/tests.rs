@@ -7,13 +7,15 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::{Args as _, CommandFactory as _, Parser as _};
+use swelkie::internal::Plan;
 use swelkie::suite::SuiteFile;
 use swelkie::{
-    Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Key, Latency,
-    LatencyShape, Plan, Priority, Rate, Registry, RunSpec, Seed, Sensitivity, Shape,
-    TopologyChoice, TraceFormat, names,
+    Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Latency, LatencyShape,
+    Priority, Rate, Registry, RunSpec, Seed, Sensitivity, Shape, TopologyChoice, TraceFormat,
+    names,
 };
 use swelkie_protocol::diagnostic::Source;
+use swelkie_spec::Key;
 
 use crate::error::error_message;
 use crate::flags::TestFlags;

@@ -176,6 +176,7 @@ pub enum Rate {
     Max,
 }
 
+#[doc(hidden)]
 impl Rate {
     /// Returns the longest time between two invocations, provided that a client is free.
     #[must_use]

@@ -453,12 +453,14 @@ impl FaultKind {
 
     /// Returns the kind with the given name, if any.
     #[must_use]
+    #[doc(hidden)]
     pub fn parse(name: &str) -> Option<FaultKind> {
         FaultKind::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
     /// Returns a one-sentence description for help output.
     #[must_use]
+    #[doc(hidden)]
     pub fn doc(self) -> &'static str {
         self.spec().doc
     }
@@ -523,6 +525,7 @@ impl FaultKind {
 
     /// Returns `true` if this kind targets node processes rather than links.
     #[must_use]
+    #[doc(hidden)]
     pub fn targets_processes(self) -> bool {
         !matches!(self.default_effect(), FaultEffect::Link(_))
     }
@@ -534,6 +537,7 @@ impl FaultKind {
 
     /// Returns `true` if this kind ends the processes of its targets, even if they restart at once.
     #[must_use]
+    #[doc(hidden)]
     pub fn terminates(self) -> bool {
         self.process_fault()
             .is_some_and(|fault| fault.termination().is_some())
@@ -547,6 +551,7 @@ impl FaultKind {
 
     /// Returns `true` if a schedule cannot give this kind a duration.
     #[must_use]
+    #[doc(hidden)]
     pub fn is_instantaneous(self) -> bool {
         match self.default_effect() {
             FaultEffect::Link(fault) => fault == LinkFault::Reset,
@@ -567,6 +572,7 @@ impl FaultKind {
 
     /// Returns `true` if this kind drops every message on its links, in one or both directions.
     #[must_use]
+    #[doc(hidden)]
     pub fn is_partition(self) -> bool {
         self.default_effect() == FaultEffect::Link(LinkFault::Partition)
     }

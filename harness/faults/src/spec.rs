@@ -12,8 +12,7 @@ use crate::read;
 /// An unresolved fault schedule. Its keys, units and kinds are valid, but it refers to nodes by
 /// name and may contain random choices. [`resolve`](crate::resolve()) turns it into a plan.
 ///
-/// A schedule is read from a file with [`parse`], or built in code with [`ScheduleSpec::new`].
-/// The default has no faults.
+/// [`parse`] reads a schedule from the text of a file. The default has no faults.
 ///
 /// Two schedules are equal if they have the same keys and values, regardless of comments and
 /// layout. A schedule serializes as a map with the structure of a schedule file, in any
@@ -64,6 +63,7 @@ impl ScheduleSpec {
     ///
     /// # Errors
     /// Returns an error, without a location, if [`parse`] would reject the equivalent file.
+    #[doc(hidden)]
     pub fn new(document: Document) -> Result<ScheduleSpec, Diagnostic> {
         let entries = read::validate_value(&document)?;
         Ok(ScheduleSpec {
@@ -75,6 +75,7 @@ impl ScheduleSpec {
 
     /// Returns the tables of the schedule.
     #[must_use]
+    #[doc(hidden)]
     pub fn document(&self) -> &Document {
         &self.document
     }
@@ -90,12 +91,14 @@ impl ScheduleSpec {
 
     /// Returns `true` if the schedule specifies no faults, operations or latency.
     #[must_use]
+    #[doc(hidden)]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
     /// Returns `true` if there are random choices, so that the plan may depend on the seed.
     #[must_use]
+    #[doc(hidden)]
     pub fn is_random(&self) -> bool {
         self.entries.is_random()
     }
@@ -114,8 +117,6 @@ impl ScheduleSpec {
 }
 
 /// Parses a schedule file. `name` identifies the file in diagnostics.
-///
-/// The [crate documentation](crate) has an example.
 ///
 /// # Errors
 /// Returns the first error that can be detected without knowing the nodes.

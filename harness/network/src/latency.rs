@@ -57,6 +57,7 @@ pub enum LatencyShape {
     },
 }
 
+#[doc(hidden)]
 impl LatencyShape {
     /// The names of all shapes, in documentation order.
     pub const NAMES: [&'static str; 6] = [
@@ -204,6 +205,7 @@ impl Latency {
     ///
     /// # Errors
     /// Returns an error if the mean, the distribution name or a parameter is invalid.
+    #[doc(hidden)]
     pub fn parse(text: &str, default_unit: Option<Unit>) -> Result<Latency, UnitError> {
         let text = text.trim();
         let (mean_text, shape_text) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
@@ -220,6 +222,7 @@ impl Latency {
     /// # Panics
     /// Panics if a Pareto tail index is not greater than 1. The parsers reject such values.
     #[must_use]
+    #[doc(hidden)]
     pub fn sampler(&self) -> Sampler {
         let constant = Sampler::Constant(self.mean.as_nanos().try_into().unwrap_or(u64::MAX));
         if self.mean.is_zero() {

@@ -28,12 +28,14 @@ impl NodeId {
 
     /// Returns the id of the adapter of the server that has this id, such as `n0-adapter`.
     #[must_use]
+    #[doc(hidden)]
     pub fn adapter(&self) -> NodeId {
         NodeId::from(format!("{self}{ADAPTER_SUFFIX}"))
     }
 
     /// Returns the id of the server for which `name` speaks, if `name` is the id of an adapter.
     #[must_use]
+    #[doc(hidden)]
     pub fn server_of(name: &str) -> Option<&str> {
         name.strip_suffix(ADAPTER_SUFFIX)
     }
@@ -48,6 +50,7 @@ impl NodeId {
 
     /// Returns the id as a file name, with path separators and other special characters percent-encoded.
     #[must_use]
+    #[doc(hidden)]
     pub fn file_name(&self) -> String {
         let mut file = String::new();
         for (index, character) in self.0.char_indices() {
@@ -98,6 +101,7 @@ pub struct Body(Bytes);
 impl Body {
     /// Wraps `text`, which the caller must have validated to be one JSON object.
     #[must_use]
+    #[doc(hidden)]
     pub fn from_json(text: Bytes) -> Body {
         debug_assert!(text.first() == Some(&b'{') && text.last() == Some(&b'}'));
         Body(text)
@@ -105,6 +109,7 @@ impl Body {
 
     /// Concatenates `pieces`, which must form one JSON object. This avoids serializing text twice.
     #[must_use]
+    #[doc(hidden)]
     pub fn concat(pieces: &[&str]) -> Body {
         Body::from_json(pieces.concat().into())
     }
@@ -121,6 +126,7 @@ impl Body {
     ///
     /// # Panics
     /// Panics if `value` does not serialize to a JSON object.
+    #[doc(hidden)]
     pub fn encode_with(value: &(impl Serialize + ?Sized), field: &str, number: &str) -> Body {
         let mut text = encode_object(value);
         splice(&mut text, field, number);
@@ -129,6 +135,7 @@ impl Body {
 
     /// Returns a copy with one more field. `json` is the field's value as JSON text.
     #[must_use]
+    #[doc(hidden)]
     pub fn with_field(&self, field: &str, json: &str) -> Body {
         let added_length = field.len() + json.len() + r#","":"#.len();
         let mut text = Vec::with_capacity(self.0.len() + added_length);
@@ -141,6 +148,7 @@ impl Body {
     ///
     /// The value is unchanged, as JSON allows raw line breaks only as whitespace.
     #[must_use]
+    #[doc(hidden)]
     pub fn on_one_line(self) -> Body {
         if memchr::memchr2(b'\n', b'\r', &self.0).is_none() {
             return self;
@@ -155,6 +163,7 @@ impl Body {
 
     /// Returns the JSON text.
     #[must_use]
+    #[doc(hidden)]
     pub fn as_bytes(&self) -> &Bytes {
         &self.0
     }

@@ -5,6 +5,7 @@ use std::ffi::{OsStr, OsString};
 use crate::options::{Key, RunSpec};
 use crate::syntax::{Form, Shorthand, Written};
 
+#[doc(hidden)]
 impl RunSpec {
     /// Returns the unquoted arguments of `swelkie test` that set the options of this specification.
     ///

@@ -40,6 +40,7 @@ macro_rules! switches {
     )+};
 }
 
+#[doc(hidden)]
 impl RunSpec {
     switches!(
         sim,

@@ -18,12 +18,12 @@ type BoxError = Box<dyn Error + Send + Sync>;
 /// An error in a [`RunSpec`](crate::RunSpec), found before any node starts.
 ///
 /// Messages name options by their command-line flags, and may end with a `help:` line.
-/// [`UsageError::keys`] returns the options that an error is about.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UsageError {
     /// The value of an option was rejected.
     #[error("{key}{}: {error}", .value.as_ref().map_or_else(String::new, |value| format!(" {value}")))]
+    #[doc(hidden)]
     InvalidValue {
         /// The option.
         key: Key,
@@ -34,6 +34,7 @@ pub enum UsageError {
     },
     /// The workload, the built-in node or the random faults could not be resolved.
     #[error("{error}")]
+    #[doc(hidden)]
     Unresolved {
         /// The option.
         key: Key,
@@ -42,9 +43,11 @@ pub enum UsageError {
     },
     /// The fault schedule is invalid, or does not fit the run.
     #[error(transparent)]
+    #[doc(hidden)]
     Schedule(Diagnostic),
     /// The current directory, which relative paths are resolved against, is not accessible.
     #[error("cannot determine the current directory: {0}")]
+    #[doc(hidden)]
     CurrentDir(io::Error),
 
     /// Neither a workload nor a client program was given.
@@ -54,6 +57,7 @@ pub enum UsageError {
          help: for operations of your own, pass a program with --client",
         WORKLOADS.iter().map(|entry| entry.name).collect::<Vec<_>>().join(", ")
     )]
+    #[doc(hidden)]
     NoWorkload,
     /// Neither a program nor a built-in node was given.
     #[error(
@@ -61,6 +65,7 @@ pub enum UsageError {
          help: pass your program with --bin ./my-node, or a built-in node with --builtin ({})",
         example_nodes(.examples)
     )]
+    #[doc(hidden)]
     NothingToTest {
         /// The built-in nodes to suggest, best first.
         examples: Vec<&'static str>,
@@ -70,12 +75,14 @@ pub enum UsageError {
         "--bin cannot be used with --builtin\n\
          help: to mix nodes, start the built-in node as a program: --bin n0=swelkie … -- node flood"
     )]
+    #[doc(hidden)]
     ProgramWithBuiltin,
     /// An option that applies only to programs was given for a built-in node.
     #[error(
         "{key} cannot be used with --builtin, which takes its parameters in its spec (see `{program} list nodes`)\n\
          help: start the built-in node as a program: --bin {program} -- node {node}"
     )]
+    #[doc(hidden)]
     ProgramOptionWithBuiltin {
         /// The option.
         key: Key,
@@ -89,6 +96,7 @@ pub enum UsageError {
         "cannot run `{0}` as a process, because `Harness::node_program` is not set\n\
          help: simulate the node with `sim(true)`, or set the field to a binary that registers it"
     )]
+    #[doc(hidden)]
     NoNodeProgram(&'static str),
     /// An option has two paths for the same nodes.
     #[error(
@@ -98,6 +106,7 @@ pub enum UsageError {
         .first.display(),
         .second.display()
     )]
+    #[doc(hidden)]
     TwoPaths {
         /// The option.
         key: Key,
@@ -113,6 +122,7 @@ pub enum UsageError {
         "no program for node {node}\n\
          help: pass {key} {node}=PATH for this node, or {key} PATH for all remaining nodes"
     )]
+    #[doc(hidden)]
     NoProgram {
         /// The option that gives the other nodes their programs.
         key: Key,
@@ -129,6 +139,7 @@ pub enum UsageError {
             _ => format!("define it with --nodes or --role; if this is a file name, write ./{value}"),
         }
     )]
+    #[doc(hidden)]
     UnknownNode {
         /// The option.
         key: Key,
@@ -142,12 +153,15 @@ pub enum UsageError {
 
     /// The nodes were both named and counted.
     #[error("--nodes cannot be used with --node-count")]
+    #[doc(hidden)]
     NamesWithNodeCount,
     /// Two nodes have this name.
     #[error("duplicate node name `{0}` in --nodes")]
+    #[doc(hidden)]
     DuplicateNodeName(String),
     /// A node name is malformed or reserved.
     #[error("invalid node name `{name}`: {reason}\nhelp: the usual names are n0, n1, …")]
+    #[doc(hidden)]
     InvalidNodeName {
         /// The name, escaped and truncated.
         name: String,
@@ -160,6 +174,7 @@ pub enum UsageError {
         "--rate max cannot be used with --sim: operations take no virtual time, so the run would never end\n\
          help: pass a number, such as --rate 10000"
     )]
+    #[doc(hidden)]
     MaxRateInSimulation,
     /// A simulation would invoke more operations than a run can hold in memory.
     #[error(
@@ -168,6 +183,7 @@ pub enum UsageError {
         exact_duration(*.time_limit),
         .rate * .time_limit.as_secs_f64()
     )]
+    #[doc(hidden)]
     TooManyOperations {
         /// Operations per second.
         rate: f64,
@@ -178,6 +194,7 @@ pub enum UsageError {
     },
     /// The concurrency exceeds the supported maximum.
     #[error("--concurrency results in {clients} clients for {nodes} nodes; the maximum is {max}")]
+    #[doc(hidden)]
     TooManyClients {
         /// The total number of clients.
         clients: usize,
@@ -191,12 +208,14 @@ pub enum UsageError {
         "--client cannot be used with -w {0}, which generates its own operations\n\
          help: omit -w, and check the history with --model or --checker"
     )]
+    #[doc(hidden)]
     ClientWithWorkload(String),
     /// Linearizability was requested of the named workload, which does not check it.
     #[error(
         "--consistency-models linearizable applies to lin-kv, counters and sets, not to {0}\n\
          help: the equivalent for transactions is strict-serializable"
     )]
+    #[doc(hidden)]
     LinearizabilityUnsupported(String),
     /// Clients would time out before any reply can arrive.
     #[error(
@@ -205,6 +224,7 @@ pub enum UsageError {
         exact_duration(*.timeout),
         exact_duration(.latency.mean.saturating_mul(2))
     )]
+    #[doc(hidden)]
     RpcTimeoutTooShort {
         /// The requested timeout.
         timeout: Duration,
@@ -219,6 +239,7 @@ pub enum UsageError {
          help: or simulate it in a container: {container_command}\n\
          note: the guide's page \"Using a Mac\" explains how to build the image, and the node for Linux"
     )]
+    #[doc(hidden)]
     TracerUnavailable {
         /// The command that runs the same test in real time.
         live_command: String,
@@ -228,9 +249,11 @@ pub enum UsageError {
     /// A simulated program, or Swelkie itself, is built for another architecture. This can also be
     /// found during a run, when a node starts such a program.
     #[error("{0}")]
+    #[doc(hidden)]
     WrongArchitecture(BoxError),
     /// An option that only simulated programs support was given for other nodes.
     #[error("{key} requires --sim and --bin: {reason}")]
+    #[doc(hidden)]
     RequiresSimulatedProgram {
         /// The option.
         key: Key,
@@ -241,6 +264,7 @@ pub enum UsageError {
     #[error(
         "fault `{name}` requires --sim and --bin: it applies only to simulated programs, on Linux"
     )]
+    #[doc(hidden)]
     FaultRequiresSimulatedProgram {
         /// The option that asks for the fault.
         key: Key,
@@ -252,6 +276,7 @@ pub enum UsageError {
         "--sim cannot be used with --builtin {0}: its nodes share a real file and a real lock, which are not simulated\n\
          help: omit --sim"
     )]
+    #[doc(hidden)]
     ProcessOnlyNode(&'static str),
 
     /// A profile was requested for a simulation.
@@ -259,17 +284,20 @@ pub enum UsageError {
         "--trace flame cannot be used with --sim: computation takes no virtual time\n\
          help: omit --sim"
     )]
+    #[doc(hidden)]
     TraceInSimulation,
     /// A profile was requested for a run that has no directory.
     #[error(
         "--trace flame cannot be used with --no-store: the trace is written to the run's directory\n\
          help: omit --no-store"
     )]
+    #[doc(hidden)]
     TraceWithoutStore,
     /// A hunt was told which runs to store.
     #[error(
         "--no-store and --keep do not apply to `swelkie hunt`, which stores only the minimized run of each cause"
     )]
+    #[doc(hidden)]
     RetentionInHunt,
 
     /// A hierarchy was configured, but no value has a sensitivity that refers to it.
@@ -277,9 +305,11 @@ pub enum UsageError {
         "--team-size and --branching have no effect without --sensitivities\n\
          help: add --sensitivities team,department,everyone"
     )]
+    #[doc(hidden)]
     HierarchyWithoutSensitivities,
     /// Labels were requested for the named workload, which does not disseminate values.
     #[error("--priorities and --sensitivities apply to `broadcast` and `g-set`, not to `{0}`")]
+    #[doc(hidden)]
     LabelsUnsupported(String),
     /// The requested hierarchy differs from the hierarchy of the built-in node.
     #[error(
@@ -288,6 +318,7 @@ pub enum UsageError {
         .node_shape.team,
         .node_shape.branching
     )]
+    #[doc(hidden)]
     HierarchyMismatch {
         /// The requested team size.
         team: u32,
@@ -300,6 +331,7 @@ pub enum UsageError {
     },
 }
 
+#[doc(hidden)]
 impl UsageError {
     /// Returns the options that the error is about, starting with the one most likely to be wrong.
     #[must_use]

@@ -6,6 +6,7 @@ use crate::input::InputFile;
 use crate::options::{Key, RunSpec};
 use crate::values::{Faults, TopologyChoice};
 
+#[doc(hidden)]
 impl RunSpec {
     /// Returns this specification, with the options that it does not set taken from `defaults`.
     ///

@@ -38,13 +38,12 @@ macro_rules! options {
     )+) => {
         /// The specification of a run: one field for each option of `swelkie test`.
         ///
-        /// `None` means that an option is not set, so that specifications can be
-        /// [layered](RunSpec::or). A method with the name of a field returns its value or default.
-        /// Each field is documented with the help of its flag. Relative paths refer to the current
+        /// `None` means that an option has its default value. Each field is documented with the help
+        /// of its flag, so `--time-limit` stands for `time_limit`. Relative paths refer to the current
         /// directory.
         ///
         /// Create a specification with [`RunSpec::builder`], or set fields directly. Nothing is
-        /// validated, and no file is read, until the run is planned.
+        /// validated, and no file is read, until the run starts.
         ///
         /// A specification serializes as a map of the options that are set, with the keys and
         /// values of a suite file. A value that is not UTF-8 becomes `{"bytes": […]}`.
@@ -103,6 +102,7 @@ macro_rules! options {
             }
         }
 
+        #[doc(hidden)]
         impl RunSpec {
             /// Returns `true` if the option is set.
             #[must_use]
@@ -439,6 +439,7 @@ options! {
     SpawnLimit("spawn-limit") => spawn_limit: usize = COUNT;
 }
 
+#[doc(hidden)]
 impl RunSpec {
     /// Parses and sets an option. `texts` are the elements of a list. Any other option takes the
     /// last text, which for a switch is `true` or `false`.

@@ -10,6 +10,7 @@ use swelkie_engine::{Interface, NodeConfig, Quorum, Redundancy};
 use crate::options::RunSpec;
 use crate::values::{NodePath, Role};
 
+#[doc(hidden)]
 impl RunSpec {
     /// Returns the programs of `--bin`. There are none if the nodes are built in.
     #[must_use]

@@ -8,6 +8,7 @@ use crate::error::UsageError;
 use crate::options::{Key, RunSpec};
 use crate::values::Faults;
 
+#[doc(hidden)]
 impl RunSpec {
     /// Returns the schedule, which is empty if there is none.
     ///

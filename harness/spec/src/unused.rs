@@ -9,6 +9,7 @@ use swelkie_workloads::registry;
 use crate::options::{Key, RunSpec};
 use crate::values::ModelName;
 
+#[doc(hidden)]
 impl RunSpec {
     /// Returns the options that are set but have no effect, each with the reason.
     ///

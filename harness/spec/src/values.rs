@@ -35,6 +35,7 @@ impl NodePath {
 
     /// Returns the value of the flag: `PATH` or `NODES=PATH`.
     #[must_use]
+    #[doc(hidden)]
     pub fn to_argument(&self) -> OsString {
         if !self.nodes.is_empty() {
             let mut assignment = OsString::from(format!("{}=", self.nodes.join(",")));
@@ -172,6 +173,7 @@ pub enum LatencyDistribution {
     LogNormal,
 }
 
+#[doc(hidden)]
 impl LatencyDistribution {
     /// Returns the shape of a latency with this `mean`.
     #[must_use]
@@ -210,6 +212,7 @@ pub enum ModelName {
     Transactional(Model),
 }
 
+#[doc(hidden)]
 impl ModelName {
     /// Returns the isolation level, or `None` for linearizability.
     #[must_use]

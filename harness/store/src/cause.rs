@@ -17,11 +17,14 @@ pub struct Cause {
     pub key: String,
     /// The kind of anomaly that the key names, or `None` if the key is only a reason.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub kind: Option<AnomalyKind>,
     /// The reason that the run's records prove, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub reason: Option<Reason>,
     /// The number of anomalies of each kind, including those that the report does not list.
+    #[doc(hidden)]
     pub cases: BTreeMap<AnomalyKind, u64>,
     /// An explanation of a few sentences, or `None` if the anomalies are only grouped by kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -103,6 +106,7 @@ impl Reason {
     }
 }
 
+#[doc(hidden)]
 impl Cause {
     /// Creates a group of `count` anomalies of one kind whose reason is unknown.
     #[must_use]

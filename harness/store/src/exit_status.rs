@@ -35,6 +35,7 @@ pub enum ExitStatus {
 impl ExitStatus {
     /// Returns the status of a run or command that `signal` interrupted.
     #[must_use]
+    #[doc(hidden)]
     pub fn interrupted(signal: i32) -> ExitStatus {
         match u8::try_from(signal) {
             Ok(signal) => ExitStatus::Interrupted { signal },

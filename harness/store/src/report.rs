@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::node_assertions::NodeAssertion;
@@ -51,13 +51,16 @@ fn check_version(version: u32) -> Result<(), ParseError> {
 
 /// The report of a run, which is serialized as `results.json`.
 ///
-/// In simulation, every field except `run` is deterministic for a given seed.
+/// The fields are the main results, and [`Report::to_json`] returns all of them. In simulation, they
+/// are deterministic for a given seed, except for the `run` object with its wall times and paths.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Report {
     /// The format version, [`VERSION`].
+    #[doc(hidden)]
     pub version: u32,
     /// `true` for the [placeholder](Report::in_progress) of a run that has not finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
     pub in_progress: bool,
     /// The verdict.
     pub validity: Validity,
@@ -67,6 +70,7 @@ pub struct Report {
     pub exit_status: ExitStatus,
     /// The verdict of the workload's checker alone, or `None` if the workload did not start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub workload_verdict: Option<WorkloadVerdict>,
     /// The specification of the run, from which it can be repeated or shrunk.
     ///
@@ -74,6 +78,7 @@ pub struct Report {
     /// files are the store's copies. Relative paths refer to [`RunInfo::working_directory`].
     pub spec: RunSpec,
     /// The number of faults in the schedule, which is known before the run starts.
+    #[doc(hidden)]
     pub planned_faults: usize,
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
@@ -84,11 +89,14 @@ pub struct Report {
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, or `None` if the journal
     /// was not analyzed.
+    #[doc(hidden)]
     pub propagation: Option<ValueSource>,
     /// The assertions that the nodes reported or declared, ordered by kind and name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[doc(hidden)]
     pub assertions: Vec<NodeAssertion>,
     /// The non-fatal protocol violations.
+    #[doc(hidden)]
     pub violations: Vec<ViolationReport>,
     /// Caveats about the verdict and the metrics.
     pub warnings: Vec<Warning>,
@@ -97,18 +105,24 @@ pub struct Report {
     /// `true` if the run ended before its recovery period did, while nodes were still gossiping.
     /// The `net.servers` metrics are then lower bounds of those that Maelstrom would report.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
     pub still_sending: bool,
     /// The planned faults and their effects.
+    #[doc(hidden)]
     pub faults: Vec<FaultRecord>,
     /// The kinds of fault that were tried, but tested nothing, each with the reason. A hunt combines
     /// these across its runs. They are not stored.
     #[serde(skip)]
+    #[doc(hidden)]
     pub ineffective_kinds: BTreeMap<FaultKind, String>,
     /// The times at which the phases of the run started and ended.
+    #[doc(hidden)]
     pub milestones: Milestones,
     /// The traffic on each link between nodes and services.
+    #[doc(hidden)]
     pub links: Vec<LinkReport>,
     /// Details of this execution, such as the host, wall-clock times and paths.
+    #[doc(hidden)]
     pub run: RunInfo,
 }
 
@@ -352,6 +366,7 @@ impl Report {
     ///
     /// The placeholder is stored until the run ends, and remains if Swelkie is killed.
     #[must_use]
+    #[doc(hidden)]
     pub fn in_progress(spec: RunSpec, run: RunInfo) -> Report {
         Report {
             version: VERSION,
@@ -392,6 +407,7 @@ impl Report {
     ///
     /// # Errors
     /// Returns an error if the input is not a report, or if its version is not [`VERSION`].
+    #[doc(hidden)]
     pub fn from_json(json: &[u8]) -> Result<Report, ParseError> {
         let json = str::from_utf8(json)?;
         let mut report: Report = match serde_json::from_str(json) {
@@ -433,6 +449,18 @@ impl Report {
         self.spec.nodes.as_deref().unwrap_or_default()
     }
 
+    /// Returns the shell command that reproduces the run.
+    #[must_use]
+    pub fn command(&self) -> &str {
+        &self.run.command
+    }
+
+    /// Returns the directory with the files of the run, or `None` if the run was not stored.
+    #[must_use]
+    pub fn directory(&self) -> Option<&Path> {
+        self.run.directory.as_deref()
+    }
+
     /// Asserts that the run is valid. Intended for tests.
     ///
     /// # Panics
@@ -458,6 +486,7 @@ impl Report {
     /// Returns the causes that make the run invalid, most important first.
     ///
     /// An invalid run can also have causes that alone would only make it unknown.
+    #[doc(hidden)]
     pub fn invalidating_causes(&self) -> impl Iterator<Item = &Cause> {
         self.causes.iter().filter(|cause| {
             let mut listed = cause
@@ -473,6 +502,7 @@ impl Report {
 
     /// Returns `true` if the run finished with any verdict, and `false` for a placeholder report.
     #[must_use]
+    #[doc(hidden)]
     pub fn is_finished(&self) -> bool {
         !self.in_progress
     }

@@ -8,9 +8,11 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Warning {
     /// The problem.
+    #[doc(hidden)]
     pub kind: WarningKind,
     /// What the warning is about, such as a kind of fault, if a run can have several of its kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub subject: Option<String>,
     /// The explanation. It may contain unescaped text from nodes.
     pub text: String,
@@ -75,6 +77,7 @@ pub enum WarningKind {
     Storage,
 }
 
+#[doc(hidden)]
 impl Warning {
     /// Creates a warning without a subject.
     pub fn new(kind: WarningKind, text: impl Into<String>) -> Warning {

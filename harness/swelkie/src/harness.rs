@@ -12,9 +12,9 @@ use swelkie_spec::{Faults, Key, RunSpec};
 use crate::environment::Environment;
 use crate::inputs::StoredInputs;
 
-/// The settings that depend on how Swelkie was started, rather than on the run.
+/// The settings that all runs share, such as the [`Registry`] with your own nodes.
 ///
-/// Except for `environment`, they are not stored with a run. The default suits a test that uses the library.
+/// The default suits a test of a program or of a built-in node.
 #[derive(Clone, Debug)]
 pub struct Harness {
     /// The name of the `swelkie` binary in reproduce commands.
@@ -26,12 +26,15 @@ pub struct Harness {
     /// Live runs of these nodes need it. In an integration test of a crate whose `main` runs
     /// `swelkie_cli::App`, it is `env!("CARGO_BIN_EXE_<name>")`.
     pub node_program: Option<PathBuf>,
-    /// The variables that simulated programs inherit.
+    /// The variables that simulated programs inherit. Only this setting is stored with a run.
+    #[doc(hidden)]
     pub environment: Environment,
     /// `true` to also write the files that scripts for Maelstrom read: `results.edn`,
     /// `history.edn`, `node-logs/` and the store's `current` link.
+    #[doc(hidden)]
     pub maelstrom_files: bool,
     /// `true` to log the system calls of simulated programs.
+    #[doc(hidden)]
     pub log_syscalls: bool,
     /// The maximum number of operations in a run, all of which are kept in memory.
     pub max_operations: usize,
@@ -64,6 +67,7 @@ impl Harness {
     /// Returns the program for other commands to suggest: the user's own if it registers nodes,
     /// and otherwise `swelkie`. The result is quoted for a shell.
     #[must_use]
+    #[doc(hidden)]
     pub fn program_name(&self) -> String {
         quote(self.custom_program().unwrap_or(OsStr::new("swelkie")))
     }
@@ -88,6 +92,7 @@ impl Harness {
     ///
     /// The command names the copies of the input files that the run saves in its store.
     #[must_use]
+    #[doc(hidden)]
     pub fn command(&self, spec: &RunSpec) -> String {
         self.format_command(&StoredInputs::new(spec).spec)
     }
@@ -95,6 +100,7 @@ impl Harness {
     /// Like [`Harness::command`], but names the original input files. Use this for a run that has
     /// not been executed, and so has saved no copies.
     #[must_use]
+    #[doc(hidden)]
     pub fn format_command(&self, spec: &RunSpec) -> String {
         test_command(&quote(&self.program), spec)
     }

@@ -51,8 +51,8 @@
 //! # Your own nodes
 //!
 //! A [`Registry`] gives names to your own [`Strategy`](strategy::Strategy) and
-//! [`Node`](nodes::Node) types, which then run like built-in nodes. Pass its [`Harness`] to hunts
-//! and shrinking too. A panic in a simulated node is reported as a crash of that node.
+//! [`Node`](nodes::Node) types, which then run like built-in nodes. A panic in a simulated node is
+//! reported as a crash of that node.
 //!
 //! ```
 //! # use swelkie::nodes::strategies::flood::Flood as Mine;
@@ -64,76 +64,88 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # Architecture
+//! # Where to go next
 //!
-//! ```text
-//!   RunSpec ─► Plan ─► engine ◄─► driver                 engine: clients, network, faults,
-//!                        │                               services; no clock, no I/O
-//!                        ├─► journal ─► history.jsonl, messages.jsonl
-//!                        └─► outcome ─► check ─► Report ─► results.json, summary
-//! ```
+//! | To | See |
+//! |---|---|
+//! | Set any option of `swelkie test` | The fields of [`RunSpec`]. Most other types here are their values. |
+//! | Inject faults at chosen times | [`faults`] |
+//! | Search for failures, and minimize them | [`search`] |
+//! | Write a node or a gossip strategy | [`nodes`] and [`strategy`] |
+//! | Check a history of your own, or against your own model | [`checkers`] |
+//! | Add your nodes to the command line | The crate [`swelkie-cli`](https://docs.rs/swelkie-cli) |
 //!
-//! A [`Plan`] is a validated and resolved specification. [`suite`] executes many runs,
-//! [`search`] hunts for failures and shrinks them, and [`shards`] merges results from several
-//! machines. The remaining parts are separate crates. Their most common types are re-exported
-//! here, and the others are in [`crates`], so a test needs no second dependency.
+//! # Stability
+//!
+//! The public API is what this documentation shows. Hidden items serve Swelkie's other crates, and
+//! can change in any release.
+//! So can the crates that are described as internal: use their types only through this crate.
+//!
+//! Until 1.0, a minor release such as 0.2 may add options and kinds of fault. Create a [`RunSpec`]
+//! with its [builder](RunSpec::builder), and other settings from their defaults.
 
 #![forbid(unsafe_code)]
 
 mod dropped;
 mod environment;
+pub mod faults;
 mod harness;
 mod host;
 mod inputs;
+#[doc(hidden)]
 pub mod names;
 mod plan;
 mod portable;
+#[doc(hidden)]
 pub mod replay;
 mod run;
 pub mod search;
+#[doc(hidden)]
 pub mod shards;
 mod stored;
+#[doc(hidden)]
 pub mod suite;
 #[cfg(test)]
 mod tests;
 
-pub use dropped::dropped_variables;
-pub use environment::Environment;
-pub use harness::{Harness, SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
-pub use plan::{Plan, ValueLabels, check_models, model_program, node_command};
+pub use harness::Harness;
 pub use run::run;
-pub use stored::{
-    MissingInitialData, changed_initial_data, check_registered, stored_harness, stored_spec,
-    update_moved_run,
-};
 
+// The specification of a run, and the values of its options.
 pub use swelkie_checkers::availability::Availability;
 pub use swelkie_checkers::bank::NegativeBalances;
 pub use swelkie_checkers::set::Duplicates;
-pub use swelkie_checkers::transactions::Model;
-pub use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
-pub use swelkie_engine::{Progress, Rate};
-pub use swelkie_faults::{self as faults, FaultKind, ScheduleSpec};
+pub use swelkie_engine::Rate;
+pub use swelkie_faults::FaultKind;
 pub use swelkie_network::{Latency, LatencyShape};
-pub use swelkie_nodes::{self as nodes, Registry, strategy};
-pub use swelkie_protocol::{Priority, Seed, Sensitivity, Time};
-pub use swelkie_report::summary;
+pub use swelkie_protocol::{Priority, Seed, Sensitivity};
 pub use swelkie_spec::{
-    Concurrency, Faults, InputFile, Keep, Key, LatencyDistribution, ModelName, NodeList, NodePath,
-    Role, RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat, UsageError, Variable,
+    Concurrency, Faults, InputFile, Keep, LatencyDistribution, ModelName, NodeList, NodePath, Role,
+    RunSpec, RunSpecBuilder, TopologyChoice, TraceFormat, UsageError, Variable,
 };
-pub use swelkie_store::archive::Archive;
-pub use swelkie_store::report::{self, Report};
-pub use swelkie_store::{ExitStatus, RunError, Watcher};
-pub use swelkie_workloads::topology::{Shape, Topology};
+pub use swelkie_workloads::topology::Shape;
 
-/// The crates whose types appear in the API of this one.
-pub mod crates {
-    pub use {
-        swelkie_checkers as checkers, swelkie_drivers as drivers, swelkie_engine as engine,
-        swelkie_lab as lab, swelkie_network as network, swelkie_protocol as protocol,
-        swelkie_report as report, swelkie_search as search, swelkie_spec as spec,
-        swelkie_store as store, swelkie_workloads as workloads,
+// The results of a run.
+pub use swelkie_checkers::{Anomaly, AnomalyKind, Metric, Metrics, Validity};
+pub use swelkie_store::report::{Cause, Report, Warning};
+pub use swelkie_store::{ExitStatus, RunError};
+
+// The other public crates, so that a test needs no second dependency.
+#[doc(no_inline)]
+pub use swelkie_checkers as checkers;
+#[doc(no_inline)]
+pub use swelkie_nodes::{self as nodes, Registry, strategy};
+
+/// Helpers of the command line. Like the other hidden modules, they are not part of the public API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::dropped::dropped_variables;
+    pub use crate::environment::Environment;
+    pub use crate::harness::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
+    pub use crate::plan::{Plan, ValueLabels, check_models, model_program, node_command};
+    pub use crate::stored::{
+        MissingInitialData, changed_initial_data, check_registered, stored_harness, stored_spec,
+        update_moved_run,
     };
 }
 

@@ -1,9 +1,10 @@
-//! Uses the search as a user's test would: through this crate alone, without the binary.
+//! Uses the search as a library, without the binary.
 
 use std::time::Duration;
 
 use swelkie::search::{self, HuntOptions, SearchOptions, ShrinkError};
-use swelkie::{Archive, ExitStatus, FaultKind, Harness, RunSpec, RunSpecBuilder};
+use swelkie::{ExitStatus, FaultKind, Harness, RunSpec, RunSpecBuilder};
+use swelkie_store::archive::Archive;
 
 /// Limits the hunt by seeds, so that the result does not depend on the speed of the machine.
 fn few_seeds() -> HuntOptions {
@@ -69,12 +70,12 @@ fn run_with_a_schedule_value_can_be_shrunk() {
         .build();
     let report = swelkie::run(&spec).unwrap();
     assert!(
-        report.run.command.contains("/faults.toml "),
+        report.command().contains("/faults.toml "),
         "{}",
-        report.run.command
+        report.command()
     );
 
-    let stored = Archive::open(&report.run.directory.unwrap()).unwrap();
+    let stored = Archive::open(report.directory().unwrap()).unwrap();
     let shrunk = search::shrink(&stored, &Harness::default(), &few_seeds().search, &()).unwrap();
     assert!(shrunk.is_complete);
     let minimized = swelkie::run(&shrunk.spec).unwrap();

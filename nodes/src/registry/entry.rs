@@ -30,24 +30,32 @@ pub struct NodeEntry {
     /// The parameters that a spec can set.
     pub parameters: &'static [Parameter],
     /// The faults under which the node is correct, or `None` if it makes no claim.
+    #[doc(hidden)]
     pub guarantees: Option<Guarantees>,
     /// The conditions under which the node sends along the links of the topology.
     pub topology: TopologyUse,
     /// `true` if the node is known to treat values of all priorities alike.
+    #[doc(hidden)]
     pub ignores_priorities: bool,
     /// `true` for nodes that are not meant for users: buggy nodes and the benchmark load.
+    #[doc(hidden)]
     pub hidden: bool,
     /// The heading under which a gossip strategy is listed.
+    #[doc(hidden)]
     pub family: Option<&'static str>,
     /// The situation that a gossip strategy suits.
+    #[doc(hidden)]
     pub use_case: Option<&'static str>,
     /// `true` if the node uses real files or locks, so that it cannot run in simulation.
+    #[doc(hidden)]
     pub process_only: bool,
     /// `true` if one broadcast can cause an unbounded number of messages.
+    #[doc(hidden)]
     pub causes_storm: bool,
     /// The constructor, which is called for each incarnation of each node.
     pub construct: Constructor,
     /// The constructor for the lab, or `None` if the node is not a gossip strategy.
+    #[doc(hidden)]
     pub construct_for_lab: Option<LabConstructor>,
 }
 
@@ -90,12 +98,14 @@ impl NodeEntry {
 
     /// Returns `true` if the node is a gossip strategy, which the lab can run.
     #[must_use]
+    #[doc(hidden)]
     pub fn is_strategy(&self) -> bool {
         self.construct_for_lab.is_some()
     }
 
     /// Returns `true` if the node comes with Swelkie, and `false` if a user registered it.
     #[must_use]
+    #[doc(hidden)]
     pub fn is_builtin(&self) -> bool {
         // A registry rejects a second node with the name of a built-in one.
         super::builtins().any(|builtin| builtin.name == self.name)

@@ -10,6 +10,7 @@ const NAME_SYNTAX: &str = "an ASCII letter followed by letters, digits, `-` and 
 
 /// An error from adding a node to a registry.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum RegisterError {
     /// The node's use of the topology depends on a parameter that it lacks.
     #[error(
@@ -64,6 +65,7 @@ pub enum RegisterError {
 
 /// An error from parsing or validating a node spec.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum SpecError {
     /// No node has this name.
     #[error(

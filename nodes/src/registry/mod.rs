@@ -37,10 +37,13 @@ use crate::strategies::hierarchy::Leader;
 use crate::strategy::{Among, Strategy};
 
 pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
-pub use entry::{Constructor, LabConstructor, NodeEntry};
+#[doc(hidden)]
+pub use entry::LabConstructor;
+pub use entry::{Constructor, NodeEntry};
 pub use error::{RegisterError, SpecError};
 
 /// Returns the built-in nodes: first the basic nodes, then strategies, then hidden nodes.
+#[doc(hidden)]
 pub fn builtins() -> impl Iterator<Item = &'static NodeEntry> {
     [basic::ENTRIES, families::STRATEGIES, hidden::ENTRIES]
         .into_iter()
@@ -84,6 +87,7 @@ pub struct Registry {
 
 /// The node and the parameters that a spec selects.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct ParsedSpec {
     /// The node.
     pub entry: NodeEntry,
@@ -165,18 +169,21 @@ impl Registry {
     }
 
     /// Returns all nodes, in the order in which they were added.
+    #[doc(hidden)]
     pub fn entries(&self) -> impl Iterator<Item = &NodeEntry> {
         self.entries.iter()
     }
 
     /// Returns `true` if a user has added a node.
     #[must_use]
+    #[doc(hidden)]
     pub fn has_custom_nodes(&self) -> bool {
         self.entries.len() > builtins().count()
     }
 
     /// Returns the node that `spec` names, if there is one. Ignores the parameters of `spec`.
     #[must_use]
+    #[doc(hidden)]
     pub fn find(&self, spec: &str) -> Option<&NodeEntry> {
         let (name, _) = split_spec(spec);
         self.entries().find(|entry| entry.name == name)
@@ -186,6 +193,7 @@ impl Registry {
     ///
     /// # Errors
     /// Returns an error if the node is unknown.
+    #[doc(hidden)]
     pub fn get(&self, spec: &str) -> Result<&NodeEntry, SpecError> {
         if let Some(entry) = self.find(spec) {
             return Ok(entry);
@@ -205,6 +213,7 @@ impl Registry {
     ///
     /// Does not validate `spec`, so its values may be placeholders.
     #[must_use]
+    #[doc(hidden)]
     pub fn for_named_topology(&self, spec: &str) -> String {
         let among = Among::PARAMETER.name;
         let follows = self
@@ -221,6 +230,7 @@ impl Registry {
     ///
     /// # Errors
     /// Returns an error if the node is unknown or a parameter is invalid.
+    #[doc(hidden)]
     pub fn parse(&self, spec: &str) -> Result<ParsedSpec, SpecError> {
         let entry = *self.get(spec)?;
         let settings = parse_settings(&entry, spec)?;
@@ -231,6 +241,7 @@ impl Registry {
     ///
     /// # Errors
     /// Returns the same errors as [`Registry::build`].
+    #[doc(hidden)]
     pub fn resolve(&self, spec: &str) -> Result<NodeEntry, SpecError> {
         let ParsedSpec { entry, settings } = self.parse(spec)?;
         construct(spec, || (entry.construct)(&settings))?;
@@ -251,6 +262,7 @@ impl Registry {
     ///
     /// # Errors
     /// Returns the same errors as [`Registry::build`], and an error if the node is not a strategy.
+    #[doc(hidden)]
     pub fn build_for_lab(
         &self,
         spec: &str,
@@ -283,6 +295,7 @@ impl fmt::Debug for Registry {
 
 /// Returns the shape of the hierarchy, if `spec` is a valid spec of the `leader` strategy.
 #[must_use]
+#[doc(hidden)]
 pub fn hierarchy_shape(spec: &str) -> Option<HierarchyShape> {
     let ParsedSpec { entry, settings } = Registry::new().parse(spec).ok()?;
     if entry.name != families::LEADER {
@@ -357,6 +370,7 @@ fn split_spec(spec: &str) -> (&str, &str) {
 
 /// Returns the name of each parameter that `spec` sets, with its value as written. The value is
 /// `None` if the `=` is missing.
+#[doc(hidden)]
 pub fn assignments(spec: &str) -> impl Iterator<Item = (&str, Option<&str>)> {
     let (_, assignments) = split_spec(spec);
     assignments
@@ -370,6 +384,7 @@ pub fn assignments(spec: &str) -> impl Iterator<Item = (&str, Option<&str>)> {
 
 /// Returns `spec` with the assignment `name=value` appended.
 #[must_use]
+#[doc(hidden)]
 pub fn with_parameter(spec: &str, name: &str, value: &str) -> String {
     let (node, assignments) = split_spec(spec);
     match assignments.trim() {

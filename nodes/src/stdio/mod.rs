@@ -21,12 +21,13 @@
 //!   harnesses start every node of every run in the same directory.
 //! - `SWELKIE_SEED`: an unsigned integer that seeds the node's random number generator. It must
 //!   differ between incarnations. By default, the seed comes from the operating system.
-//! - `SWELKIE_TRACE`: see [`trace`].
+//! - `SWELKIE_TRACE`: set by `swelkie test --trace flame`, to record the `tracing` spans of the node.
 #![expect(clippy::disallowed_methods, reason = "this driver runs in real time")]
 
 mod envelope;
 mod lines;
 mod store;
+#[doc(hidden)]
 pub mod trace;
 
 #[cfg(test)]

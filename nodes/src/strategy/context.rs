@@ -81,6 +81,7 @@ pub struct Context<'a, S: Strategy> {
 impl<'a, S: Strategy> Context<'a, S> {
     /// Creates a context. Only drivers need to call this.
     #[must_use]
+    #[doc(hidden)]
     pub fn new(parts: ContextParts<'a, S>) -> Self {
         Context { parts }
     }

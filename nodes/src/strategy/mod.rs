@@ -48,15 +48,21 @@ use std::fmt;
 
 pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
 pub use among::Among;
-pub use context::{Context, ContextParts, SharedContext};
-pub use effects::{Effects, Multicast, Payloads};
-pub use known::KnownRumors;
-pub use names::Names;
+pub use context::Context;
 pub use neighbors::Neighbors;
 pub use node::StrategyNode;
-pub use sample::Scratch;
 pub use swelkie_protocol::{Peer, Priority, Sensitivity};
 pub use wire::{NoRecord, Wire};
+
+// The state that the lab keeps for a strategy.
+#[doc(hidden)]
+pub use {
+    context::{ContextParts, SharedContext},
+    effects::{Effects, Multicast, Payloads},
+    known::KnownRumors,
+    names::Names,
+    sample::Scratch,
+};
 
 /// An interned broadcast value.
 ///

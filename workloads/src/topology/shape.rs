@@ -228,6 +228,7 @@ fn unknown_shape(name: &str) -> TopologyError {
     }
 }
 
+#[doc(hidden)]
 impl Shape {
     /// Builds a topology of `n` nodes. Only the random shapes use `rng`.
     ///

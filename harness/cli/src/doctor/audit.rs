@@ -4,7 +4,8 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
-use swelkie::{ExitStatus, Harness, Plan, Report, RunSpec, Seed};
+use swelkie::internal::Plan;
+use swelkie::{ExitStatus, Harness, Report, RunSpec, Seed};
 use swelkie_protocol::text::{excerpt, grouped};
 use swelkie_store::regular_file;
 use swelkie_store::report::WarningKind;

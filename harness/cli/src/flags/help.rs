@@ -1,7 +1,8 @@
 //! The presentation of each option in `--help`. The text itself is [`Key::help`].
 
 use clap::Arg;
-use swelkie::{Key, names};
+use swelkie::names;
+use swelkie_spec::Key;
 
 pub(crate) const TARGET: &str = "Node under test";
 const NODES: &str = "Nodes";

@@ -8,8 +8,8 @@ use std::ffi::OsString;
 
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
-use swelkie::Key;
 use swelkie_protocol::text::short;
+use swelkie_spec::Key;
 
 /// The options whose names programs commonly take as a subcommand, as in `server 8080`.
 const COMMON_SUBCOMMANDS: [Key; 2] = [Key::Server, Key::Store];

@@ -13,9 +13,9 @@ use clap::builder::{OsStringValueParser, PossibleValue, TypedValueParser};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use swelkie::suite::Stress;
-use swelkie::{Key, Registry, RunSpec, names};
+use swelkie::{Registry, RunSpec, names};
 use swelkie_spec::parse::{self, ValueError};
-use swelkie_spec::{Form, Shorthand};
+use swelkie_spec::{Form, Key, Shorthand};
 
 pub(crate) use help::{OUTPUT, SWEEPS, TARGET, hide_defaults, hierarchy_help, list_only};
 pub(crate) use misread::{misdirected, reject_dashes, suggest_counterpart};

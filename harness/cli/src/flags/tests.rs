@@ -12,10 +12,12 @@ use proptest::sample::select;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use swelkie::{
-    Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Key, Latency,
-    LatencyDistribution, LatencyShape, Model, ModelName, NegativeBalances, NodePath, Priority,
-    Rate, Role, RunSpec, Seed, Sensitivity, Shape, TopologyChoice, TraceFormat, Variable,
+    Availability, Concurrency, Duplicates, FaultKind, Harness, InputFile, Latency,
+    LatencyDistribution, LatencyShape, ModelName, NegativeBalances, NodePath, Priority, Rate, Role,
+    RunSpec, Seed, Sensitivity, Shape, TopologyChoice, TraceFormat, Variable,
 };
+use swelkie_checkers::transactions::Model;
+use swelkie_spec::Key;
 
 use crate::{Cli, Command};
 

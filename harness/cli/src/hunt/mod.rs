@@ -13,12 +13,12 @@ use swelkie::search::{
 };
 use swelkie::shards::{HuntShard, ShardResults};
 use swelkie::suite::{Results, RunOutcome};
-use swelkie::{ExitStatus, Harness, Key, RunSpec};
+use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::find_shim;
 use swelkie_drivers::traced;
 use swelkie_report::hunt::HuntSummary;
 use swelkie_report::summary::safe;
-use swelkie_spec::parse;
+use swelkie_spec::{Key, parse};
 use swelkie_store::store::ensure_writable;
 
 use crate::arguments::RunnerArguments;

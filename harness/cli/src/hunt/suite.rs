@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow};
+use swelkie::RunSpec;
 use swelkie::search::DRAWN_OPTIONS;
 use swelkie::suite::SuiteFile;
-use swelkie::{Key, RunSpec};
 use swelkie_protocol::diagnostic::Source;
+use swelkie_spec::Key;
 
 use crate::error::usage_error;
 use crate::suite::override_with;

@@ -8,13 +8,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::Result;
 use itertools::Itertools as _;
 use rand::RngExt as _;
+use swelkie::internal::Plan;
 use swelkie::{
-    ExitStatus, Harness, InputFile, Plan, Report, RunError, RunSpec, ScheduleSpec, Seed,
-    TopologyChoice, Validity, Watcher,
+    ExitStatus, Harness, InputFile, Report, RunError, RunSpec, Seed, TopologyChoice, Validity,
 };
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
+use swelkie_faults::ScheduleSpec;
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
 use swelkie_lab::cell::{Cell, CellTopology};
 use swelkie_lab::interval::Proportion;
@@ -23,6 +24,7 @@ use swelkie_lab::threshold::{
 };
 use swelkie_protocol::units::{HumanDuration, Percentage};
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
+use swelkie_store::Watcher;
 
 use crate::error::bail_usage;
 use crate::{environment, print, terminal, test};

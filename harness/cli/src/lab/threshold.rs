@@ -7,10 +7,11 @@ use std::sync::Arc;
 use anyhow::Result;
 use clap::Args;
 use swelkie::nodes::registry::{SpecError, assignments, with_parameter};
-use swelkie::{ExitStatus, Harness, InputFile, Key, NodePath, Registry, RunSpec, Seed};
+use swelkie::{ExitStatus, Harness, InputFile, NodePath, Registry, RunSpec, Seed};
 use swelkie_lab::PROGRAM_HELP;
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 use swelkie_lab::threshold::{Candidates, CandidatesError, FLOODING, placeholder};
+use swelkie_spec::Key;
 
 use super::program::{FailedRun, NodeProgram};
 use super::{ExperimentFlags, RunFlags, execute};

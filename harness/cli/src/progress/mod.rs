@@ -7,11 +7,11 @@ mod suite;
 use std::time::Duration;
 
 use swelkie::RunSpec;
-use swelkie::Watcher;
 use swelkie_engine::{Progress, Stage};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::units::{exact_duration, short_duration};
+use swelkie_store::Watcher;
 
 use super::signals::Signals;
 

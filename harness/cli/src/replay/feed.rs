@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow};
 use swelkie::replay::{self, OutputMatcher, RecordedInput};
-use swelkie::{Archive, ExitStatus, Harness, RunSpec};
+use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::{DATA, SEED, SHARED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::{counted, excerpt};
+use swelkie_store::archive::Archive;
 
 use super::ReplayArguments;
 use crate::error::{bail_usage, usage_error};
@@ -278,7 +279,7 @@ fn recorded_command(
         );
     }
 
-    let spec = swelkie::stored_spec(stored);
+    let spec = swelkie::internal::stored_spec(stored);
     let mut command = match &spec.builtin {
         Some(builtin) => {
             let mut command = Command::new(std::env::current_exe()?);
@@ -304,7 +305,7 @@ fn recorded_command(
 
 /// Builds the command of a node, resolving its program as `swelkie test` does.
 fn program_command(spec: &RunSpec, node: &str) -> Result<Command> {
-    let resolved = swelkie::node_command(spec, node, &Harness::default())?;
+    let resolved = swelkie::internal::node_command(spec, node, &Harness::default())?;
     let mut words = resolved.wrap;
     words.push(resolved.program.into());
     words.extend(resolved.args);

@@ -12,8 +12,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use swelkie::replay::{self, DebugFrontend, DebugSettings, Replay};
-use swelkie::{Archive, Time};
+use swelkie_protocol::Time;
 use swelkie_report::shell::quote;
+use swelkie_store::archive::Archive;
 use tempfile::TempDir;
 
 use super::simulation::format_differences;

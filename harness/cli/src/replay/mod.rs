@@ -9,10 +9,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
-use swelkie::{Archive, ExitStatus, Harness};
+use swelkie::{ExitStatus, Harness};
 use swelkie_engine::Interface;
 use swelkie_protocol::text::list;
 use swelkie_spec::parse;
+use swelkie_store::archive::Archive;
 
 use crate::error::{bail_usage, usage_error};
 use crate::runs::RunSelector;
@@ -85,7 +86,8 @@ impl ReplayArguments {
 pub(crate) fn run(arguments: &ReplayArguments, harness: &Harness) -> Result<ExitStatus> {
     let stored = arguments.selection.open()?;
     if !arguments.is_feeding() {
-        swelkie::check_registered(&stored.report, &harness.registry).map_err(usage_error)?;
+        swelkie::internal::check_registered(&stored.report, &harness.registry)
+            .map_err(usage_error)?;
     }
     if let Some(node) = &arguments.node {
         check_node(&stored, node, arguments)?;

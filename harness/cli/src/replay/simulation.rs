@@ -6,10 +6,14 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use swelkie::replay::{self, Comparison, Difference, Replay};
-use swelkie::{Archive, ExitStatus, Harness, Progress, Report, Time, Watcher};
+use swelkie::{ExitStatus, Harness, Report};
+use swelkie_engine::Progress;
+use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, excerpt};
 use swelkie_report::show::timeline::describe;
 use swelkie_report::summary::validity_label;
+use swelkie_store::Watcher;
+use swelkie_store::archive::Archive;
 use swelkie_store::report::WarningKind;
 use swelkie_store::timeline::{Event, EventKind};
 

@@ -5,9 +5,10 @@ use std::time::SystemTime;
 
 use anyhow::{Context as _, Result};
 use clap::Args;
-use swelkie::{ExitStatus, Key, names};
+use swelkie::{ExitStatus, names};
 use swelkie_report::listing::{RunRow, table};
 use swelkie_report::show::{self, Terminal};
+use swelkie_spec::Key;
 use swelkie_store::archive::{self, RunState, StoredRun};
 
 use crate::error::{bail_usage, usage_error};

@@ -6,9 +6,10 @@ use std::path::Path;
 use anyhow::{Result, anyhow};
 use itertools::Itertools as _;
 use swelkie::suite::{self, BUILTIN_SUITES, Seeds, SuiteFile, SuiteTest, TestCase};
-use swelkie::{Faults, Harness, Keep, Key, RunSpec, UsageError};
+use swelkie::{Faults, Harness, Keep, RunSpec, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
 use swelkie_protocol::text::{closest, excerpt, hint, list};
+use swelkie_spec::Key;
 
 use super::project;
 use crate::arguments::RunnerArguments;

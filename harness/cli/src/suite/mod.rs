@@ -18,7 +18,8 @@ use super::flags::{TestFlags, list_only};
 use super::progress::SuiteProgress;
 use super::runner::Runner;
 use swelkie::suite::{self, SuiteKind};
-use swelkie::{ExitStatus, Harness, Key};
+use swelkie::{ExitStatus, Harness};
+use swelkie_spec::Key;
 
 pub(crate) use assemble::override_with;
 

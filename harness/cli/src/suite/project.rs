@@ -4,8 +4,9 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow};
 use swelkie::suite::SuiteFile;
-use swelkie::{Key, RunSpec, UsageError};
+use swelkie::{RunSpec, UsageError};
 use swelkie_protocol::diagnostic::Source;
+use swelkie_spec::Key;
 
 use crate::error::usage_error;
 

@@ -15,7 +15,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use swelkie::{Harness, Plan, RunSpec, RunSpecBuilder};
+use swelkie::internal::Plan;
+use swelkie::{Harness, RunSpec, RunSpecBuilder};
 use swelkie_store::report::Report;
 use swelkie_testing::test_size;
 

@@ -85,7 +85,7 @@ fn unsatisfiable_rpc_timeout_is_rejected() {
         options.client_latency = Some(Latency::constant(Duration::from_secs(3)));
         options.rpc_timeout = Some(Duration::from_secs(5));
     });
-    let error = swelkie::Plan::new(&run.options)
+    let error = swelkie::internal::Plan::new(&run.options)
         .err()
         .expect("the plan should be rejected");
     insta::assert_snapshot!(error.to_string());
@@ -98,7 +98,7 @@ fn rpc_timeout_below_peer_round_trip_warns() {
             options.latency = Some(Duration::from_secs(3));
             options.rpc_timeout = Some(Duration::from_secs(timeout));
         });
-        swelkie::Plan::new(&run.options)
+        swelkie::internal::Plan::new(&run.options)
             .unwrap()
             .warnings()
             .to_vec()

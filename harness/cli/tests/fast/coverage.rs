@@ -96,7 +96,8 @@ fn empty_schedule_warns() {
         ("[network]\nlatency = '5ms'", 0),
         ("[network]\nloss = '5%'", 0),
     ] {
-        let plan = swelkie::Plan::new(&Run::sim("echo", "echo").schedule(schedule).options);
+        let plan =
+            swelkie::internal::Plan::new(&Run::sim("echo", "echo").schedule(schedule).options);
         assert_eq!(plan.unwrap().warnings().len(), warnings, "{schedule}");
     }
 }
@@ -105,7 +106,7 @@ fn empty_schedule_warns() {
 fn schedule_warning_has_no_source_excerpt() {
     let run =
         Run::sim("echo", "echo").schedule("[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1h'");
-    let plan = swelkie::Plan::new(&run.options).unwrap();
+    let plan = swelkie::internal::Plan::new(&run.options).unwrap();
     let warning = &plan.warnings()[0];
     insta::assert_snapshot!(crate::common::redact(&warning.text));
 }

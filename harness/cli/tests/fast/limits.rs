@@ -5,10 +5,10 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use swelkie::FaultKind;
-use swelkie::Watcher;
 use swelkie_checkers::Validity;
 use swelkie_engine::{Progress, Rate};
 use swelkie_protocol::Seed;
+use swelkie_store::Watcher;
 use swelkie_store::report::Report;
 
 use crate::common::{Run, report_json, text, with_timeout};
@@ -126,7 +126,7 @@ impl Watcher for StopImmediately {
 fn large_simulation_is_interruptible_during_startup() {
     let run = Run::sim("broadcast", "flood").nodes(20_000);
     let mut watcher = StopImmediately::default();
-    let plan = swelkie::Plan::new(&run.options).expect("a plan");
+    let plan = swelkie::internal::Plan::new(&run.options).expect("a plan");
     let report = plan.run(&mut watcher).expect("the run finishes");
     assert_eq!(report.exit_status.code(), 143);
     assert!(watcher.updates[0].up < 20_000, "{:?}", watcher.updates[0]);

@@ -10,10 +10,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use swelkie::FaultKind;
-use swelkie::report::{Warning, WarningKind};
 use swelkie_report::html::{HtmlOptions, HtmlReport, render};
 use swelkie_store::archive::{Archive, Window};
-use swelkie_store::report::Report;
+use swelkie_store::report::{Report, Warning, WarningKind};
 
 use crate::common::{OPENER, Run, program, redact, swelkie, text};
 

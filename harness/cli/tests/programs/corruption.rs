@@ -242,7 +242,10 @@ fn misuse_is_rejected() {
         ("wipe = true", "has no key `wipe`"),
     ] {
         let run = Run::sim("broadcast", "flood").schedule(&corrupt(keys));
-        let error = swelkie::Plan::new(&run.options).err().unwrap().to_string();
+        let error = swelkie::internal::Plan::new(&run.options)
+            .err()
+            .unwrap()
+            .to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

@@ -36,7 +36,7 @@ fn dead_thread_is_shown_and_fails_only_strict_runs() {
         .with(|options| options.strict = None)
         .report();
     assert_valid(&report);
-    let summary = swelkie::summary::summary(&report, false);
+    let summary = swelkie_report::summary::summary(&report, false);
     assert!(summary.contains("KeyError: 'no such peer'"), "{summary}");
 }
 

@@ -265,7 +265,7 @@ fn wait_for_a_crash_point_is_bounded() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn misuse_is_rejected() {
     let error = |run: Run| {
-        swelkie::Plan::new(&run.options)
+        swelkie::internal::Plan::new(&run.options)
             .err()
             .expect("an error")
             .to_string()

@@ -208,7 +208,10 @@ fn misuse_is_rejected() {
     let impossible = disk_error(&["call = 'sync'", "error = 'short-write'"]);
     let errors = [failing_syncs(), impossible].map(|schedule| {
         let run = Run::sim("broadcast", "flood").schedule(&schedule);
-        swelkie::Plan::new(&run.options).err().unwrap().to_string()
+        swelkie::internal::Plan::new(&run.options)
+            .err()
+            .unwrap()
+            .to_string()
     });
     assert!(errors[0].contains("requires --sim and --bin"), "{errors:?}");
     assert!(errors[1].contains("a sync cannot fail with"), "{errors:?}");

@@ -102,7 +102,7 @@ fn unmodeled_call_is_unknown() {
     assert!(cause.contains("`openat`"), "{cause}");
 
     let live = report.run.live_command.as_ref().unwrap();
-    assert!(swelkie::summary::summary(&report, false).contains(live));
+    assert!(swelkie_report::summary::summary(&report, false).contains(live));
     assert!(
         live.contains("--bin ./node") && !live.contains("--sim") && !live.contains("clock"),
         "{live}"

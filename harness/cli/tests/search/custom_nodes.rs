@@ -9,7 +9,8 @@ use std::time::Duration;
 use swelkie::nodes::strategies::flood::Flood;
 use swelkie::search::{self, HuntOptions};
 use swelkie::suite::Stress;
-use swelkie::{Archive, FaultKind, Harness, Registry, RunError, RunSpec, UsageError};
+use swelkie::{FaultKind, Harness, Registry, RunError, RunSpec, UsageError};
+use swelkie_store::archive::Archive;
 use tempfile::TempDir;
 
 use crate::common::{example, plain_command, swelkie, text};

@@ -204,6 +204,7 @@ pub struct Diagnostic {
 
 impl Diagnostic {
     /// Creates an error without a location.
+    #[doc(hidden)]
     pub fn error(message: impl Into<String>) -> Diagnostic {
         Diagnostic {
             severity: Severity::Error,
@@ -216,6 +217,7 @@ impl Diagnostic {
     }
 
     /// Creates a warning without a location.
+    #[doc(hidden)]
     pub fn warning(message: impl Into<String>) -> Diagnostic {
         Diagnostic {
             severity: Severity::Warning,
@@ -224,30 +226,35 @@ impl Diagnostic {
     }
 
     /// Sets the file that the diagnostic is about.
+    #[doc(hidden)]
     pub fn with_source(mut self, source: &Source) -> Diagnostic {
         self.file = Some(source.clone());
         self
     }
 
     /// Sets the text to underline. The span is shown only if a source is set as well.
+    #[doc(hidden)]
     pub fn with_span(mut self, span: impl Into<Option<Span>>) -> Diagnostic {
         self.span = span.into();
         self
     }
 
     /// Sets the text next to the underline, which usually says what was expected.
+    #[doc(hidden)]
     pub fn with_label(mut self, label: impl Into<String>) -> Diagnostic {
         self.label = Some(label.into().into());
         self
     }
 
     /// Sets the `help:` line.
+    #[doc(hidden)]
     pub fn with_help(mut self, help: impl Into<String>) -> Diagnostic {
         self.help = Some(help.into().into());
         self
     }
 
     /// Sets the `help:` line if there is a suggestion, such as one from [`did_you_mean`].
+    #[doc(hidden)]
     pub fn with_suggestion(self, suggestion: Option<String>) -> Diagnostic {
         match suggestion {
             Some(help) => self.with_help(help),
@@ -257,6 +264,7 @@ impl Diagnostic {
 
     /// Returns the severity.
     #[must_use]
+    #[doc(hidden)]
     pub fn severity(&self) -> Severity {
         self.severity
     }
@@ -269,12 +277,14 @@ impl Diagnostic {
 
     /// Returns the span of the underlined text.
     #[must_use]
+    #[doc(hidden)]
     pub fn span(&self) -> Option<Span> {
         self.span.clone()
     }
 
     /// Returns the text next to the underline, unescaped.
     #[must_use]
+    #[doc(hidden)]
     pub fn label(&self) -> Option<&str> {
         self.label.as_deref()
     }

@@ -29,7 +29,7 @@ pub(super) fn limits_traffic(spec: &RunSpec) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Plan;
+    use crate::plan::Plan;
 
     #[test]
     fn limit_on_traffic_covers_the_whole_recovery_of_every_workload_that_has_one() {

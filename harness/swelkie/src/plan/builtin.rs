@@ -76,7 +76,7 @@ mod tests {
     use swelkie_protocol::Priority;
 
     use super::*;
-    use crate::Plan;
+    use crate::plan::Plan;
 
     fn on(topology: Shape, node: &str) -> RunSpec {
         let builder = RunSpec::builder("broadcast").builtin(node).sim(true);

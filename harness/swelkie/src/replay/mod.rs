@@ -42,7 +42,7 @@ pub struct Replayed {
 
 impl Replay {
     /// Plans the replay of a `stored` run. This works from any directory, and restores the run's
-    /// [environment](crate::stored_harness).
+    /// [environment](crate::stored::stored_harness).
     ///
     /// # Errors
     /// Returns an error if a program or input file of the run no longer exists, or if the temporary

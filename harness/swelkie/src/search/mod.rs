@@ -1,8 +1,8 @@
 //! Searches for failures, and minimizes them.
 //!
 //! [`hunt()`] profiles a node, runs it under many configurations that are drawn from seeds, groups
-//! the failures by cause, and shrinks one run for each. [`shrink()`] minimizes one stored run. Both
-//! only edit a [`RunSpec`](crate::RunSpec), so every result can be run again.
+//! the failures by cause, and shrinks one run for each, as `swelkie hunt` does. Each [`Finding`] has
+//! a command that reproduces it, and a regression test.
 //!
 //! ```
 //! use swelkie::RunSpec;
@@ -26,15 +26,22 @@ use swelkie_store::archive::Archive;
 use crate::harness::Harness;
 use crate::stored::{check_registered, project_directory, stored_harness, stored_spec};
 
-pub use hunt::{Hunt, HuntOptions, HuntReport, hunt};
+#[doc(inline)]
+pub use crate::suite::Stress;
+pub use hunt::{HuntOptions, HuntReport, hunt};
+pub use swelkie_search::{Finding, SearchOptions};
+
+// The command line also shows the progress and the coverage of a search.
+#[doc(hidden)]
+pub use hunt::Hunt;
+#[doc(hidden)]
 pub use swelkie_search::{
-    Coverage, DEFAULT_RUNS, DRAWN_OPTIONS, Event, FailingRun, Finding, Hazard, HuntError,
-    KindCoverage, Observer, Reproduction, SearchOptions, ShrinkError, Shrunk, Undecided,
-    create_hunt_directory,
+    Coverage, DEFAULT_RUNS, DRAWN_OPTIONS, Event, FailingRun, Hazard, HuntError, KindCoverage,
+    Observer, Reproduction, ShrinkError, Shrunk, Undecided, create_hunt_directory,
 };
 
 /// Minimizes a stored run, which may have been started in any directory, in the run's
-/// [environment](crate::stored_harness).
+/// [environment](crate::stored::stored_harness).
 ///
 /// The result fails with the most important cause of the run. It is also written as a suite file,
 /// `regression.toml` in the run's directory.
@@ -42,6 +49,7 @@ pub use swelkie_search::{
 /// # Errors
 /// Returns an error if the run is not invalid, if its failure cannot be reproduced, or if the
 /// harness fails.
+#[doc(hidden)]
 pub fn shrink(
     run: &Archive,
     harness: &Harness,

@@ -15,6 +15,7 @@ pub struct Stress {
     pub duration: Option<Duration>,
 }
 
+#[doc(hidden)]
 impl Stress {
     /// Returns these limits, with those that are not set taken from `defaults`.
     #[must_use]

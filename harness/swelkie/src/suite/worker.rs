@@ -178,7 +178,7 @@ impl RunWatcher<'_> {
     }
 }
 
-impl crate::Watcher for RunWatcher<'_> {
+impl swelkie_store::Watcher for RunWatcher<'_> {
     fn progress(&mut self, progress: &Progress) {
         self.send(WorkerEvent::Progress(*self.job, progress.clone()));
     }

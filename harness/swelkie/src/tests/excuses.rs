@@ -19,7 +19,8 @@ use swelkie_protocol::{ErrorCode, Message, NodeId};
 use swelkie_spec::{Faults, TopologyChoice};
 use swelkie_workloads::topology::Shape;
 
-use crate::{Harness, Plan, RunSpec};
+use crate::plan::Plan;
+use crate::{Harness, RunSpec};
 
 const INVALID: (Validity, Option<CircumstanceKind>) = (Validity::Invalid, None);
 

@@ -18,7 +18,8 @@ use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{Message, NodeId, Time};
 use swelkie_workloads::registry;
 
-use crate::{Duplicates, ModelName, Plan, RunSpec};
+use crate::plan::Plan;
+use crate::{Duplicates, ModelName, RunSpec};
 
 const SEEDS: u64 = 10;
 /// The probability that a defect affects a write.

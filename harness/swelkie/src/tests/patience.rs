@@ -7,10 +7,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{ErrorCode, Message, NodeId, Time};
+use swelkie_store::archive::Archive;
 
 use crate::replay::{self, Replay};
 use crate::search::{self, Event, Hunt, HuntOptions, HuntReport, Observer, SearchOptions};
-use crate::{Archive, ExitStatus, FaultKind, Harness, RunSpec, RunSpecBuilder};
+use crate::{ExitStatus, FaultKind, Harness, RunSpec, RunSpecBuilder};
 
 /// A set that needs a minute to come back after one restart, and never does after two. Until
 /// then, it `REJECTS` adds, or else hides the new elements.

@@ -30,7 +30,7 @@ fn run_counter(
     options.time_limit = Some(TIME_LIMIT);
     options.rate = Some(Rate::PerSecond(20.0));
     options.latency = Some(Duration::from_millis(2));
-    let plan = crate::Plan::new(&options).unwrap();
+    let plan = crate::plan::Plan::new(&options).unwrap();
     let names = plan.config.node_names();
     let mut engine = Engine::new(plan.config);
     let simulation = Simulation::new(

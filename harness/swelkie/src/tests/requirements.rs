@@ -13,7 +13,8 @@ use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{Message, NodeId, Time};
 
 use super::mutations::{Store, error};
-use crate::{ModelName, Plan, RunSpec};
+use crate::plan::Plan;
+use crate::{ModelName, RunSpec};
 
 const TIME_LIMIT: Duration = Duration::from_secs(1);
 

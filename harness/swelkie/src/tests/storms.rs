@@ -13,8 +13,8 @@ use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Body, Message, NodeId, Seed};
 use swelkie_testing::test_size;
 
-use crate::Plan;
 use crate::RunSpec;
+use crate::plan::Plan;
 
 /// A node that forwards every broadcast to all other nodes, without deduplication.
 #[derive(Default)]
@@ -72,7 +72,7 @@ fn run(
     options.no_store = Some(true);
     options.set_latency(latency);
     configure(&mut options);
-    let plan: Plan = crate::Plan::new(&options).unwrap();
+    let plan = Plan::new(&options).unwrap();
     let names = plan.config.node_names();
     let mut engine = Engine::new(plan.config);
     let mut make_node = |_: usize| node();

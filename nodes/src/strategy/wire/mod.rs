@@ -68,6 +68,7 @@ scoped_thread_local!(static mut DECODING: dyn Names);
 ///
 /// # Panics
 /// Panics if `message` is not a struct or an enum variant with named fields or no fields.
+#[doc(hidden)]
 pub fn encode(message: &impl Wire, names: &dyn Names) -> String {
     ENCODING
         .set(names, || serde_json::to_string(&tagged::Tagged(message)))
@@ -79,6 +80,7 @@ pub fn encode(message: &impl Wire, names: &dyn Names) -> String {
 /// # Errors
 /// Returns an error if the `type` is unknown, a field is missing or malformed, or the message
 /// fails [`Wire::is_valid`].
+#[doc(hidden)]
 pub fn decode<M: Wire>(json: &str, names: &mut (dyn Names + 'static)) -> serde_json::Result<M> {
     let message: M = DECODING.set(names, || tagged::from_str(json))?;
     if !message.is_valid() {
