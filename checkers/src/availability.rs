@@ -22,7 +22,7 @@ pub enum Availability {
     /// At least this fraction, from 0 to 1, must succeed.
     AtLeast(f64),
     /// Each basic operation must succeed while only a majority of the nodes works. That takes a
-    /// phase of the run, so [`check`] ignores it.
+    /// phase of the run, so a history alone cannot show it.
     Majority,
 }
 

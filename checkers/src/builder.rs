@@ -95,7 +95,7 @@ impl HistoryBuilder {
         self
     }
 
-    /// Returns the history of the events so far. It is [untimed](History::untimed).
+    /// Returns the history of the events so far. It has their order, but no real times.
     #[must_use]
     pub fn build(&self) -> History {
         History {

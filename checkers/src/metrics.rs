@@ -68,7 +68,7 @@ impl<'de> Deserialize<'de> for Metric {
 
 /// Metrics by dotted name, such as `broadcast.stable-latency.p99` or `net.servers.msgs-per-op`.
 ///
-/// Published names must not change, because users write assertions against them.
+/// The names are stable, because users write assertions against them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Metrics(pub BTreeMap<String, Metric>);

@@ -10,7 +10,7 @@
 //!
 //! [`keys`] checks the history of a map of registers. For each key it uses, in this order:
 //!
-//! 1. `chains`, which takes O(n log n) time if no value is written twice;
+//! 1. an algorithm that takes O(n log n) time if no value is written twice;
 //! 2. a scan for reads of values that were never written, or were certainly overwritten;
 //! 3. a depth-first and a breadth-first search, interleaved, until one has a result;
 //! 4. if both are stuck, a search of only the calls around that point.

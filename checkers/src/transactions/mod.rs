@@ -1,5 +1,28 @@
 //! Checks transactional isolation.
 //!
+//! The function of each operation is `txn`, and its value is a list of `[function, key, value]`, as
+//! in Elle. The [`DataType`] determines the functions. A read has the value null until it completes.
+//!
+//! # Examples
+//! ```
+//! use serde_json::json;
+//! use swelkie_checkers::transactions::{self, DataType, Model};
+//! use swelkie_checkers::{History, Validity};
+//!
+//! // A transaction reads an append that has failed.
+//! let mut history = History::builder();
+//! history.invoke(0, "txn", json!([["append", 7, 1]])).fail(0, "txn-conflict");
+//! history.invoke(1, "txn", json!([["r", 7, null]])).ok(1, json!([["r", 7, [1]]]));
+//!
+//! let models = [Model::from_name("read-committed")?];
+//! let verdict = transactions::check(&history.build(), DataType::Lists, &models);
+//! assert_eq!(verdict.validity, Validity::Invalid);
+//! assert_eq!(verdict.anomalies[0].kind, "G1a");
+//! # Ok::<(), transactions::UnknownModel>(())
+//! ```
+//!
+//! # Algorithm
+//!
 //! ```text
 //!   operations ─► log ─► versions ─► dependencies ─► cycles ─► exact check of each
 //!                  └────────┴─► anomalies of single reads ──┘   requested model

@@ -18,7 +18,7 @@ use crate::kinds::CycleOrder::{self, Data, Process, Realtime};
 use crate::kinds::Phenomenon::{G0, G1c, G2, GNonadjacent, GSingle};
 use crate::kinds::{AnomalyKind, CycleKind};
 
-/// A transactional consistency model.
+/// A transactional consistency model, such as `snapshot-isolation`. The names are those of Elle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Model(usize);
 

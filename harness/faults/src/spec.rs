@@ -9,8 +9,10 @@ use crate::entries::Entries;
 use crate::format::Document;
 use crate::read;
 
-/// An unresolved fault schedule. Its keys, units and kinds are valid, but it refers to nodes by
-/// name and may contain random choices. [`resolve`](crate::resolve()) turns it into a plan.
+/// A fault schedule, as it was written.
+///
+/// Its keys, units and kinds are valid. Its names of nodes and its random choices are resolved when
+/// a run starts.
 ///
 /// [`parse`] reads a schedule from the text of a file. The default has no faults.
 ///

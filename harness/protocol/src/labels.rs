@@ -14,7 +14,7 @@ pub enum Priority {
     Urgent,
 }
 
-/// The part of a [hierarchy](crate::hierarchy) that may receive a broadcast value.
+/// The part of a hierarchy that may receive a broadcast value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Sensitivity {
     /// The origin's team.

@@ -75,7 +75,7 @@ pub struct Report {
     /// The specification of the run, from which it can be repeated or shrunk.
     ///
     /// The workload, mode, node names, time limit, rate, latency and seed are always set. Input
-    /// files are the store's copies. Relative paths refer to [`RunInfo::working_directory`].
+    /// files are the store's copies. Relative paths refer to the directory in which the run started.
     pub spec: RunSpec,
     /// The number of faults in the schedule, which is known before the run starts.
     #[doc(hidden)]

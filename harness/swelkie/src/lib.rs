@@ -29,8 +29,8 @@
 //!
 //! # Simulation
 //!
-//! Built-in nodes can also run in-process in virtual time. A one-minute run then takes
-//! milliseconds, and is deterministic for a given seed.
+//! With [`sim`](RunSpecBuilder::sim), a run takes place in virtual time, and its seed determines
+//! it. Simulating a program requires Linux. Built-in nodes are simulated in process, on any platform.
 //!
 //! ```
 //! use swelkie::{FaultKind, RunSpec};

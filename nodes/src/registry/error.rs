@@ -121,6 +121,7 @@ pub enum SpecError {
     },
     /// The node panicked while it was being configured or created.
     #[error("`{}` {panic}", .spec.escape_debug())]
+    #[doc(hidden)]
     Panicked {
         /// The spec as written.
         spec: String,

@@ -325,7 +325,7 @@ impl<'a, S: Strategy> Context<'a, S> {
     }
 
     /// Returns the number of the current cycle: the time on the node's own clock divided by
-    /// `interval`. Cycles of different nodes are aligned only if their [`Clocks`] are.
+    /// `interval`. Cycles of different nodes are aligned only if their clocks are.
     #[must_use]
     pub fn cycle(&self, interval: Duration) -> u64 {
         self.now().nanos() / nanos(interval).max(1)

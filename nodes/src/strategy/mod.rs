@@ -17,6 +17,60 @@
 //! [`Registry::strategy`](crate::Registry::strategy) gives a strategy a name, which then works
 //! wherever the name of a built-in strategy does.
 //!
+//! # Examples
+//!
+//! This strategy forwards each new rumor to the neighbors of its node. For a crate with parameters,
+//! timers, a test and an experiment, run `swelkie new NAME --strategy`.
+//!
+//! ```
+//! use serde::{Deserialize, Serialize};
+//! use swelkie_nodes::Registry;
+//! use swelkie_nodes::strategy::{
+//!     ConfigError, Context, NoRecord, Peer, Rumor, Settings, Strategy, Wire, wire,
+//! };
+//!
+//! struct Forward;
+//!
+//! #[derive(Debug, Serialize, Deserialize)]
+//! struct Push {
+//!     #[serde(with = "wire::rumor")]
+//!     rumor: Rumor,
+//! }
+//!
+//! impl Wire for Push {
+//!     fn rumor_count(&self) -> usize {
+//!         1
+//!     }
+//! }
+//!
+//! impl Strategy for Forward {
+//!     type Config = ();
+//!     type Message = Push;
+//!     type Record = NoRecord;
+//!
+//!     fn configure(_: &Settings) -> Result<(), ConfigError> {
+//!         Ok(())
+//!     }
+//!
+//!     fn new(_: &()) -> Forward {
+//!         Forward
+//!     }
+//!
+//!     fn on_broadcast(&mut self, rumor: Rumor, cx: &mut Context<Self>) {
+//!         cx.send_to_all(cx.neighbors(), None, Push { rumor });
+//!     }
+//!
+//!     fn on_receive(&mut self, from: Peer, &Push { rumor }: &Push, cx: &mut Context<Self>) {
+//!         if cx.deliver(rumor) {
+//!             cx.send_to_all(cx.neighbors(), Some(from), Push { rumor });
+//!         }
+//!     }
+//! }
+//!
+//! let registry = Registry::new().strategy::<Forward>("forward")?;
+//! # Ok::<(), swelkie_nodes::registry::RegisterError>(())
+//! ```
+//!
 //! # Contract
 //!
 //! At the start of each incarnation, the driver calls [`Strategy::on_record`] for each record that

@@ -47,7 +47,7 @@ pub trait Wire: Serialize + DeserializeOwned {
         0
     }
 
-    /// Checks constraints that the field types do not express. [`decode`] rejects a message that
+    /// Checks constraints that the field types do not express. The driver rejects a message that
     /// fails the check.
     fn is_valid(&self) -> bool {
         true
