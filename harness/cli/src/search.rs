@@ -49,10 +49,9 @@ impl Observer for SearchProgress<'_> {
                  --budget sets another time",
                 rough_duration(estimate)
             )),
-            Event::Searching { coverage, findings, remaining } => line.set_status(|| {
-                let remaining = rough_duration(remaining);
-                format!("about {remaining} left: {}", headline(coverage, findings))
-            }),
+            Event::Searching { coverage, findings } => {
+                line.set_status(|| headline(coverage, findings));
+            }
             Event::Investigating { cause, report } => {
                 line.info(&format!("shrinking {}; Ctrl-C keeps the smallest run so far", safe(cause)));
                 if let Some(text) = explanation(cause, report) {

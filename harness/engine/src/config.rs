@@ -84,9 +84,12 @@ pub struct EngineOptions {
     /// The number of [events](crate::EventCount) after which the run is cut short.
     pub max_events: Option<u64>,
     /// A limit on the retries of the progress phase, and on its load. With it, a lack of progress is
-    /// only a suspicion, which a run without the limit must confirm. See
+    /// unconfirmed, until a run without the limit shows it too. See
     /// [`FinishedRun::was_hasty`](crate::FinishedRun::was_hasty).
     pub max_progress_wait: Duration,
+    /// The time into recovery from which a write that seems lost no longer keeps a run from
+    /// [ending at a violation](Self::ends_at_violation). The loss is then unconfirmed too.
+    pub max_loss_wait: Duration,
     /// `true` to stop the load, or else to skip the progress phase, after a violation of safety.
     pub stops_early: bool,
     /// `true` to end a run that has violated safety, instead of waiting for its nodes to recover.
@@ -152,6 +155,7 @@ impl Default for EngineOptions {
             max_operations: 10_000_000,
             max_events: None,
             max_progress_wait: Duration::MAX,
+            max_loss_wait: Duration::MAX,
             stops_early: false,
             ends_at_violation: false,
             sticky_clients: false,

@@ -91,8 +91,9 @@ pub struct FinishedRun {
     pub downtimes: Vec<Downtime>,
     /// The reason that the run ended.
     pub end_reason: EndReason,
-    /// `true` if [`max_progress_wait`](crate::EngineOptions::max_progress_wait) has ended a wait.
-    /// Otherwise, the run is the same as without that limit.
+    /// `true` if [`max_progress_wait`](crate::EngineOptions::max_progress_wait) or
+    /// [`max_loss_wait`](crate::EngineOptions::max_loss_wait) has ended a wait. Otherwise, the run is
+    /// the same as without those limits.
     pub was_hasty: bool,
     /// The times of the run's stages.
     pub milestones: Milestones,

@@ -22,8 +22,8 @@ mod trial;
 
 pub use coverage::{Coverage, KindCoverage, Undecided};
 pub use hunt::{
-    Finding, Hazard, Hunt, HuntError, HuntOutcome, Hunter, Reproduction, RunId, Scheduler,
-    StageInfo, create_hunt_directory,
+    Finding, Hazard, Hunt, HuntError, HuntOutcome, Reproduction, RunId, Seeds, StageInfo,
+    create_hunt_directory,
 };
 pub use observer::{Event, Observer};
 pub use runner::{Rules, Runner};

@@ -33,8 +33,8 @@ pub enum Event<'a> {
         /// The real time that profiling waits for live nodes to recover, if it does.
         recovery_wait: Option<Duration>,
     },
-    /// A hunt without a budget has profiled the node, and expects to need more than the usual time
-    /// for its [runs](super::DEFAULT_RUNS). This is reported once, as soon as it shows.
+    /// A hunt without a budget expects to need more than the usual time for its
+    /// [runs](super::DEFAULT_RUNS). This is reported once.
     Prolonged {
         /// The expected length of the search.
         estimate: Duration,
@@ -45,8 +45,6 @@ pub enum Event<'a> {
         coverage: &'a Coverage,
         /// The number of causes of failure so far.
         findings: usize,
-        /// The expected time until the search ends.
-        remaining: Duration,
     },
     /// A hunt found a new cause of failure.
     Found {

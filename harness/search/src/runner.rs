@@ -49,8 +49,8 @@ pub struct Rules {
     pub strictness: Strictness,
     /// See [`swelkie_engine::EngineOptions::max_events`].
     pub max_events: Option<u64>,
-    /// `true` to wait only briefly for progress in a simulation, which would spend most of its time
-    /// on proving that a stuck cluster stays stuck. The report says if that has had an effect.
+    /// `true` to wait only briefly for progress and for lost writes in a simulation, which would spend
+    /// most of its time on proving that they never come. The report says if that has had an effect.
     pub is_hasty: bool,
     /// See [`swelkie_engine::EngineOptions::ends_at_violation`].
     pub ends_at_violation: bool,

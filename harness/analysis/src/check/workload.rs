@@ -46,11 +46,10 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
 
 /// Removes from the checker's `verdict` what the part of the run that did not happen might refute.
 fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
-    let has_final_reads = run.milestones.settled.is_some();
     if run.end_reason == EndReason::SafetyViolated {
-        // Only a search stops after final reads, and it names the losses that they have shown.
+        // A search needs the losses of a shortened run, in order to confirm them with a full one.
         return verdict.reduce_to(|anomaly| {
-            anomaly.is_irrefutable() || (has_final_reads && anomaly.class == Class::Safety)
+            anomaly.is_irrefutable() || (run.was_hasty && anomaly.class == Class::Safety)
         });
     }
 

@@ -9,10 +9,10 @@ use std::time::Duration;
 use anyhow::{Result, anyhow};
 use clap::Args;
 use swelkie::search::{
-    DRAWN_OPTIONS, Hunt, HuntOptions, HuntReport, SearchOptions, create_hunt_directory,
+    DRAWN_OPTIONS, Hunt, HuntError, HuntOptions, HuntReport, SearchOptions, create_hunt_directory,
 };
 use swelkie::shards::{HuntShard, ShardResults};
-use swelkie::suite::{Results, RunOutcome};
+use swelkie::suite::Results;
 use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::find_shim;
 use swelkie_drivers::traced;
@@ -240,18 +240,12 @@ fn save_page(
     Ok(page.save(&directory)?)
 }
 
-/// Returns the error with a finding, or else that of a run which could not be started.
+/// Returns the error that ended the search or the shrinking.
 fn error_of(report: &HuntReport) -> Option<anyhow::Error> {
-    let (reason, exit_status) = match &report.error {
-        Some(error) => (&error.reason, &error.exit_status),
-        None => report.runs.iter().find_map(|run| match &run.outcome {
-            RunOutcome::Error {
-                reason,
-                exit_status,
-            } => Some((reason, exit_status)),
-            _ => None,
-        })?,
-    };
+    let HuntError {
+        reason,
+        exit_status,
+    } = report.error.as_ref()?;
     let error = anyhow!("{reason}");
     Some(match exit_status {
         ExitStatus::Usage => usage_error(error),

@@ -66,7 +66,8 @@ pub(super) fn summary(
     let mut warnings: Vec<String> = shard_problems.iter().map(ToString::to_string).collect();
     for key in &report.unconfirmed {
         warnings.push(format!(
-            "a run showed {}, but the hunt had no time to confirm it; raise --budget",
+            "a run showed {}, but the hunt had no time to confirm it; raise --budget, or --recovery \
+             if the nodes are only slow",
             safe(key)
         ));
     }

@@ -6,14 +6,15 @@
 //!   before a majority phase or a progress phase. After a later violation it still has its recovery,
 //!   whose final reads tell a loss from a stale read.
 //! - A run that [does not wait](crate::EngineOptions::ends_at_violation) is checked after the second
-//!   round of final reads that has failed, and then whenever its length has doubled.
+//!   round of final reads that has failed, and then whenever its length has doubled. It does wait
+//!   while a write seems lost, because the reads may only be stale.
 //!
 //! A check sets no timer, and follows the first event after it is due. Up to its end, a run is
 //! therefore the same with and without checks.
 
 use std::time::Duration;
 
-use swelkie_checkers::{Anomaly, AnomalyKind, Verdict};
+use swelkie_checkers::{Anomaly, Verdict};
 use swelkie_protocol::Time;
 
 use super::Engine;
@@ -41,6 +42,7 @@ pub(super) struct SafetyChecks {
     last_in_load: Duration,
 
     checks_waits: bool,
+    max_loss_wait: Duration,
     /// The time of the latest check during a wait.
     latest_in_wait: Time,
     has_checked_round: bool,
@@ -58,6 +60,7 @@ impl SafetyChecks {
             next_in_load: FIRST_CHECK,
             last_in_load: config.time_limit / LAST_CHECK_DIVISOR,
             checks_waits: config.options.ends_at_violation,
+            max_loss_wait: config.options.max_loss_wait,
             latest_in_wait: Time::ZERO,
             has_checked_round: false,
         }
@@ -127,10 +130,22 @@ impl Engine {
         checks.latest_in_wait = now;
         checks.has_checked_round |= has_failed_round;
 
-        // A search is also after lost writes, which only the rest of the wait can confirm.
+        let is_loss_overdue = milestones
+            .settled
+            .is_some_and(|settled| now.since(settled) >= checks.max_loss_wait);
+
         let verdict = self.operations.workload().check(self.operations.history());
+        if !self.is_unsafe(now, &verdict) {
+            return false;
+        }
+
+        // A search is also after lost writes, which only the rest of the wait can confirm.
         let mut anomalies = verdict.anomalies.iter();
-        !anomalies.any(|each| each.kind == AnomalyKind::LostWrite) && self.is_unsafe(now, &verdict)
+        if anomalies.any(|each| each.kind.is_provisional()) {
+            self.cx.was_hasty |= is_loss_overdue;
+            return is_loss_overdue;
+        }
+        true
     }
 
     /// Returns `true` if the workload's `verdict` or an assertion shows a violation of safety.

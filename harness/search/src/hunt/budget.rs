@@ -30,6 +30,9 @@ const MAX_RECOVERY_FACTOR: u64 = 10;
 /// The factor by which the limit on events grows for the run that confirms a failure.
 pub(super) const CONFIRMATION_GROWTH: u64 = MIN_RECOVERY_FACTOR + 1;
 
+/// The divisor of a hunt's events that gives the share of its confirmations.
+const CONFIRMATION_DIVISOR: u64 = 3;
+
 /// The longest time for profiling, and for a search, unless the user has set a budget.
 pub(super) const MAX_SEARCH_TIME: Duration = Duration::from_secs(600);
 
@@ -81,6 +84,18 @@ pub(super) fn long_recovery(failed: &Report, event_limit: u64) -> Duration {
     let affordable = event_limit / failed.run.events.total.max(1);
     let factor = affordable.clamp(MIN_RECOVERY_FACTOR, MAX_RECOVERY_FACTOR);
     failed.spec.recovery().timeout.saturating_mul(factor as u32)
+}
+
+/// Returns the number of events that confirmations may have used in a hunt that has had
+/// `total_events` in runs like this `run`.
+pub(super) fn confirmation_allowance(run: &RunSpec, total_events: u64) -> u64 {
+    // A share of the first few runs is so small that chance alone would exceed it.
+    let slack = if run.simulates_programs() {
+        MIN_EVENTS
+    } else {
+        IN_PROCESS_EVENTS
+    };
+    total_events / CONFIRMATION_DIVISOR + slack as u64
 }
 
 /// The time for the search.

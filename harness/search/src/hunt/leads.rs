@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use swelkie_store::report::Report;
 
 use super::failure::Failure;
-use super::suspicion::Signature;
 use crate::shrink::shows_cause;
 use crate::trial::Evidence;
 
@@ -32,8 +31,6 @@ pub(super) struct Lead {
     pub report: Report,
     /// The trial that has confirmed the failure of the first run.
     pub evidence: Option<Arc<Evidence>>,
-    /// The signatures of the confirmed failures.
-    pub signatures: BTreeSet<Signature>,
     /// The time until any run showed this cause.
     pub found_after: Duration,
     /// The runs with this cause.
@@ -97,11 +94,10 @@ fn add(leads: &mut Vec<Lead>, mut new: Lead) {
         return;
     };
 
-    // A run that waited for the second pass can have an earlier id.
+    // A run that was postponed can have an earlier id.
     if new.first_run < known.first_run {
         std::mem::swap(known, &mut new);
     }
-    known.signatures.append(&mut new.signatures);
 
     // A symptom needs the files of its run, which only the first run of a lead is sure to have.
     if new.first_run == known.first_run {
@@ -195,7 +191,6 @@ impl Lead {
     fn new(failure: Failure, sighting: &Sighting) -> Lead {
         Lead {
             evidence: sighting.evidence_of(&failure),
-            signatures: BTreeSet::from([Signature::new(&failure.key, &sighting.report)]),
             failure,
             first_run: sighting.run,
             report: sighting.report.clone(),

@@ -4,22 +4,22 @@
 //!   profile the node ─► search: draw and execute runs ─► leads ─► shrink each ─► findings
 //! ```
 //!
-//! The search has stages: a few simple runs, and then one run per seed until
-//! the budget is exhausted. For a node that stores nothing, a first pass over the seeds omits
-//! crashes.
+//! The search has stages: a few simple runs, and then one run per seed until the budget is exhausted.
 
 mod budget;
+mod dispatcher;
 mod failure;
 mod finding;
 mod hazard;
-mod hunter;
 mod leads;
 mod merge;
 mod ordering;
 mod outcome;
-mod suspicion;
+mod queue;
+mod tally;
+mod worker;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -32,8 +32,10 @@ use swelkie_store::report::Report;
 use swelkie_store::{ExitStatus, RunError};
 
 use self::budget::{MAX_SEARCH_TIME, SearchBudget};
+use self::dispatcher::Dispatcher;
 use self::finding::Investigator;
-use self::hunter::Tally;
+use self::tally::Tally;
+use self::worker::Worker;
 use super::coverage::Coverage;
 use super::observer::{Event, Observer, StopWatcher};
 use super::profile::{MAX_LIVE_RECOVERY, Profile};
@@ -45,39 +47,27 @@ use crate::runner::Runner;
 pub(super) use failure::{is_safety_violation, violates_safety, waits_out_recovery};
 pub use finding::{Finding, Reproduction};
 pub use hazard::Hazard;
-pub use hunter::Hunter;
 pub use leads::RunId;
 
 /// The seed of the runs that profile the node. It is fixed, so that all hunts agree on the profile.
 const PROFILE_SEED: u64 = 0;
 
-/// The divisor of the search's time that gives the time of its pass without crashes.
-const CRASH_FREE_DIVISOR: u32 = 3;
-
 /// The number of runs below which the absence of findings means too little.
 const MIN_RUNS: u64 = 10;
 
-/// Chooses the seeds of each stage of a hunt, starts their runs in parallel, and keeps the results.
-pub trait Scheduler {
-    /// Returns the number of runs of the stage at `index`, or `None` if only time limits them.
-    fn run_count(&self, index: usize) -> Option<u64>;
+/// The seeds of each stage of a hunt. Stages are identified by their index in [`Hunt::stages`].
+pub trait Seeds {
+    /// Returns the seed at `position` in a stage, or `None` after its last seed.
+    fn get(&self, stage: usize, position: u64) -> Option<u64>;
+
+    /// Returns the number of seeds of a stage, or `None` if only time limits them.
+    fn count(&self, stage: usize) -> Option<u64>;
 
     /// Returns the user's limit on the time in which the runs of an open-ended stage start.
     fn duration(&self) -> Option<Duration>;
-
-    /// Makes one pass over the seeds with that many `jobs`, until `hunter` is finished. `duration`
-    /// replaces the user's [limit](Scheduler::duration).
-    fn execute(&mut self, hunter: &Hunter, jobs: usize, duration: Option<Duration>);
-
-    /// Makes the results equal to those of a single job: removes the `dropped` runs, and replaces
-    /// the reports of the `shortened` runs.
-    fn revise(&mut self, dropped: &BTreeSet<RunId>, shortened: BTreeMap<RunId, Report>);
-
-    /// Returns `true` if any run could not be executed.
-    fn has_error(&self) -> bool;
 }
 
-/// A stage of a hunt, as a [`Scheduler`] sees it.
+/// A stage of a hunt, for which [`Seeds`] must be supplied.
 #[derive(Clone, Debug)]
 pub struct StageInfo {
     /// The name, such as `fault-free`.
@@ -162,7 +152,8 @@ impl Hunt {
         })
     }
 
-    /// Executes the hunt. Only the runs of its findings are stored.
+    /// Executes the hunt, and passes each completed run of its search to `on_run`. Only the runs of
+    /// its findings are stored.
     ///
     /// # Errors
     /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
@@ -171,14 +162,15 @@ impl Hunt {
     pub fn run(
         &self,
         runner: &dyn Runner,
-        scheduler: &mut dyn Scheduler,
+        seeds: &dyn Seeds,
         observer: &dyn Observer,
+        on_run: &mut dyn FnMut(RunId, Report),
     ) -> Result<HuntOutcome, RunError> {
         let start = Instant::now();
         let Some(profile) = self.profile(start, runner, observer)? else {
             return Ok(HuntOutcome {
                 coverage: Coverage {
-                    missing_single_runs: self.single_runs(scheduler),
+                    missing_single_runs: self.single_runs(seeds),
                     ..Coverage::default()
                 },
                 is_budget_too_short: true,
@@ -193,36 +185,40 @@ impl Hunt {
         };
         let budget = self.budget(start);
 
-        let available = budget.map(Budget::remaining);
-        let mut tally = self.search(
+        let search_budget = SearchBudget {
+            limit: self.options.limit(&self.spec, MAX_SEARCH_TIME),
+            available: budget.map(Budget::remaining),
+            max_runs: self.requested_runs(seeds),
+        };
+        let worker = Worker {
             swarm,
-            available,
-            start.elapsed(),
             runner,
-            scheduler,
-            observer,
-        );
-        tally.coverage.missing_single_runs = self
-            .single_runs(scheduler)
-            .saturating_sub(tally.single_runs);
+            search_time: search_budget.limit.min,
+        };
+        let dispatcher = Dispatcher::new(self, worker, seeds, search_budget, observer);
+        let mut tally = dispatcher.run(on_run);
+
+        tally.coverage.missing_single_runs =
+            self.single_runs(seeds).saturating_sub(tally.single_runs);
         tally.coverage.kinds.require(self.spec.nemesis(), &profile);
-        let is_budget_too_short = self.has_too_few_runs(swarm, scheduler, &tally);
+        let is_budget_too_short = self.has_too_few_runs(swarm, seeds, &tally);
         let mut outcome = HuntOutcome {
             findings: Vec::new(),
-            unconfirmed: tally.unconfirmed.into_iter().map(|each| each.key).collect(),
+            unconfirmed: tally.unconfirmed,
             is_budget_too_short,
             coverage: tally.coverage,
             directory: None,
-            error: None,
+            error: tally.error.as_ref().map(HuntError::from),
             signal: None,
         };
 
-        if !tally.leads.is_empty() {
+        let leads = leads::merge(tally.leads);
+        if !leads.is_empty() {
             let directory = create_hunt_directory(self.spec.store(), self.spec.seed().0)?;
             let investigator = Investigator {
                 swarm,
                 stages: &self.stages,
-                leads: &tally.leads,
+                leads: &leads,
                 directory: &directory,
                 runner,
                 jobs: self.options.jobs(&self.spec),
@@ -286,80 +282,30 @@ impl Hunt {
         Ok((!is_expired).then_some(profile))
     }
 
-    /// Executes runs until the seeds or the time are exhausted. `available` is the rest of the user's
-    /// budget.
-    #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
-    fn search(
-        &self,
-        swarm: Swarm,
-        available: Option<Duration>,
-        profiling_time: Duration,
-        runner: &dyn Runner,
-        scheduler: &mut dyn Scheduler,
-        observer: &dyn Observer,
-    ) -> Tally {
-        let budget = SearchBudget {
-            limit: self.options.limit(&self.spec, MAX_SEARCH_TIME),
-            available,
-            max_runs: self.requested_runs(scheduler),
-        };
-        let hunter = Hunter::new(
-            swarm,
-            &self.stages,
-            runner,
-            budget,
-            self.fail_fast,
-            observer,
-        );
-        // Each job would make as many runs as profiling has made in that time.
-        let jobs = self.options.jobs(&self.spec);
-        hunter.predict(profiling_time, jobs as u64 * swarm.profile.runs);
-
-        let duration = scheduler.duration();
-        if !swarm.profile.stores_nothing() || self.spec.nemesis.is_some() {
-            scheduler.execute(&hunter, jobs, duration);
-            return hunter.finish(scheduler);
-        }
-
-        // A node that stores nothing is expected to lose data in a crash, and each such failure
-        // costs a control run. Its other bugs matter more.
-        let start = Instant::now();
-        // The search may last longer, but must not end before the crashes have had their turn.
-        let search_time = budget.search_limit(false).min;
-        let early = duration.unwrap_or(Duration::MAX).min(search_time) / CRASH_FREE_DIVISOR;
-        hunter.without_crashes(|| scheduler.execute(&hunter, jobs, Some(early)));
-
-        if observer.stop().is_none() {
-            let remaining = duration.map(|duration| duration.saturating_sub(start.elapsed()));
-            scheduler.execute(&hunter, jobs, remaining);
-        }
-        hunter.finish(scheduler)
-    }
-
     /// Returns the number of runs that any node gets, if the user has limited the seeds.
-    fn requested_runs(&self, scheduler: &dyn Scheduler) -> Option<u64> {
+    fn requested_runs(&self, seeds: &dyn Seeds) -> Option<u64> {
         self.stages
             .iter()
             .positions(|stage| !matches!(stage, Stage::Profiling | Stage::Blackout))
-            .try_fold(0, |sum, index| scheduler.run_count(index)?.checked_add(sum))
+            .try_fold(0, |sum, index| seeds.count(index)?.checked_add(sum))
     }
 
     /// Returns the number of runs of a [`Stage::Single`] that belong to this shard.
-    fn single_runs(&self, scheduler: &dyn Scheduler) -> u64 {
+    fn single_runs(&self, seeds: &dyn Seeds) -> u64 {
         self.stages
             .iter()
             .positions(|stage| matches!(stage, Stage::Single(_)))
-            .filter_map(|index| scheduler.run_count(index))
+            .filter_map(|index| seeds.count(index))
             .sum()
     }
 
     /// Returns `true` if the search found nothing, but ran out of time before that meant much.
-    fn has_too_few_runs(&self, swarm: Swarm, scheduler: &dyn Scheduler, tally: &Tally) -> bool {
+    fn has_too_few_runs(&self, swarm: Swarm, seeds: &dyn Seeds, tally: &Tally) -> bool {
         let coverage = &tally.coverage;
-        let requested = self.requested_runs(scheduler);
+        let requested = self.requested_runs(seeds);
         let has_all_runs = requested.is_some_and(|requested| coverage.runs >= requested)
             && coverage.missing_single_runs == 0;
-        if !tally.leads.is_empty() || scheduler.has_error() || has_all_runs {
+        if !tally.leads.is_empty() || tally.error.is_some() || has_all_runs {
             return false;
         }
 
@@ -437,7 +383,7 @@ impl Budget {
     }
 }
 
-/// The results of a hunt, apart from those of single runs, which its [`Scheduler`] has.
+/// The results of a hunt, apart from those of single runs.
 #[derive(Clone, Debug, Default)]
 pub struct HuntOutcome {
     /// The causes of failure: lost data, violations of safety, wrong final states, crashes, and then
@@ -451,7 +397,7 @@ pub struct HuntOutcome {
     pub is_budget_too_short: bool,
     /// The directory with the regression tests, or `None` if there is no finding.
     pub directory: Option<PathBuf>,
-    /// The error that kept a finding from being shrunk or stored, if any.
+    /// The error that ended the search, or kept a finding from being shrunk or stored, if any.
     pub error: Option<HuntError>,
     /// The signal with which the observer stopped the hunt, if any.
     pub signal: Option<i32>,
@@ -495,24 +441,20 @@ mod tests {
     use super::*;
     use crate::testing::Planner;
 
-    /// A scheduler that only knows the number of runs of each stage.
+    /// Seeds of which only the number in each stage is known.
     struct Counts(Vec<Option<u64>>);
 
-    impl Scheduler for Counts {
-        fn run_count(&self, index: usize) -> Option<u64> {
-            self.0[index]
+    impl Seeds for Counts {
+        fn get(&self, _: usize, _: u64) -> Option<u64> {
+            None
+        }
+
+        fn count(&self, stage: usize) -> Option<u64> {
+            self.0[stage]
         }
 
         fn duration(&self) -> Option<Duration> {
             None
-        }
-
-        fn execute(&mut self, _: &Hunter, _: usize, _: Option<Duration>) {}
-
-        fn revise(&mut self, _: &BTreeSet<RunId>, _: BTreeMap<RunId, Report>) {}
-
-        fn has_error(&self) -> bool {
-            false
         }
     }
 
@@ -532,7 +474,7 @@ mod tests {
             let counts = hunt
                 .stages()
                 .map(|stage| if stage.is_open_ended { count } else { Some(1) });
-            let scheduler = Counts(counts.collect());
+            let seeds = Counts(counts.collect());
             let swarm = Swarm {
                 given: &hunt.spec,
                 profile: &Profile::default(),
@@ -544,7 +486,7 @@ mod tests {
             tally.coverage.runs = runs;
             tally.coverage.runs_with_faults = runs - 1;
             assert_eq!(
-                hunt.has_too_few_runs(swarm, &scheduler, &tally),
+                hunt.has_too_few_runs(swarm, &seeds, &tally),
                 is_too_few,
                 "{runs} of {count:?}"
             );

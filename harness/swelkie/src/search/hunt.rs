@@ -1,23 +1,22 @@
-//! Executes a hunt as a suite with one test per stage, which supplies its seeds, shards and jobs.
+//! Presents a hunt as a suite with one test per stage, which supplies its seeds and shards.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use swelkie_search::{
-    Coverage, Event, Finding, HuntError, HuntOutcome, Hunter, Observer, RunId, Scheduler,
-    SearchOptions, StageInfo,
+    Coverage, Finding, HuntError, HuntOutcome, Observer, RunId, SearchOptions, StageInfo,
 };
 use swelkie_spec::{RunSpec, UsageError};
 use swelkie_store::report::Report;
-use swelkie_store::{ExitStatus, RunError, Watcher};
+use swelkie_store::{ExitStatus, RunError};
 
 use crate::harness::Harness;
 use crate::shards::Shard;
 use crate::suite::{
-    self, Executor, RunOutcome, RunResult, RunSummary, Seeds, Stress, SuiteLimits, TestCase,
+    self, MAX_KEPT_REPORTS, RunOutcome, RunResult, RunSummary, Seeds, Stress, TestCase,
 };
 
 /// The extent of a hunt.
@@ -103,18 +102,34 @@ impl Hunt {
     /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
     /// Any other error is part of the report, and ends the search or the shrinking that it hits.
     pub fn run(&self, observer: &dyn Observer) -> Result<HuntReport, RunError> {
-        let mut scheduler = SuiteScheduler {
-            tests: &self.tests,
-            observer,
-            runs: Vec::new(),
+        let mut runs = Vec::new();
+        let mut kept_reports = 0;
+        let mut on_run = |RunId { stage, seed }, report: Report| {
+            let test = &self.tests[stage];
+            let mut summary = RunSummary::new(report, test, false);
+            kept_reports += u64::from(summary.report.is_some());
+            if kept_reports > MAX_KEPT_REPORTS {
+                summary.report = None;
+            }
+            runs.push(RunResult {
+                test: stage,
+                seed,
+                repetition: 1,
+                command: test.command(seed),
+                outcome: RunOutcome::Completed(Box::new(summary)),
+            });
         };
-        let outcome = self.search.run(&self.harness, &mut scheduler, observer)?;
-        Ok(HuntReport::new(outcome, scheduler.runs))
+
+        let seeds = StageSeeds(&self.tests);
+        let outcome = self
+            .search
+            .run(&self.harness, &seeds, observer, &mut on_run)?;
+        Ok(HuntReport::new(outcome, runs))
     }
 }
 
 /// Returns the test that supplies the seeds of `stage`, starting with the seed of `first_run`. The
-/// hunter draws the specification of each run from its seed.
+/// search draws the specification of each run from its seed.
 fn stage_test(stage: StageInfo, first_run: &RunSpec, options: &HuntOptions) -> TestCase {
     let mut test = TestCase::new(stage.name, first_run.clone());
     test.harness = options.harness.clone();
@@ -128,100 +143,20 @@ fn stage_test(stage: StageInfo, first_run: &RunSpec, options: &HuntOptions) -> T
     test
 }
 
-/// Starts the runs of a hunt with the runner for suites.
-struct SuiteScheduler<'a> {
-    tests: &'a [TestCase],
-    observer: &'a dyn Observer,
-    /// The results of all passes so far.
-    runs: Vec<RunResult>,
-}
+/// The seeds of the tests of a hunt's stages.
+struct StageSeeds<'a>(&'a [TestCase]);
 
-impl Scheduler for SuiteScheduler<'_> {
-    fn run_count(&self, index: usize) -> Option<u64> {
-        self.tests[index].len()
+impl swelkie_search::Seeds for StageSeeds<'_> {
+    fn get(&self, stage: usize, position: u64) -> Option<u64> {
+        self.0[stage].nth_run(position).map(|(seed, _)| seed)
+    }
+
+    fn count(&self, stage: usize) -> Option<u64> {
+        self.0[stage].len()
     }
 
     fn duration(&self) -> Option<Duration> {
-        self.tests.iter().find_map(|test| match test.seeds {
-            Seeds::Consecutive { duration, .. } => duration,
-            _ => None,
-        })
-    }
-
-    fn execute(&mut self, hunter: &Hunter, jobs: usize, duration: Option<Duration>) {
-        let mut tests = self.tests.to_vec();
-        for test in &mut tests {
-            if let Seeds::Consecutive {
-                duration: limit, ..
-            } = &mut test.seeds
-            {
-                *limit = duration;
-            }
-        }
-
-        let observer = self.observer;
-        let limits = SuiteLimits {
-            jobs,
-            // The hunter ends the search, so that unstarted runs are not reported as skipped.
-            budget: None,
-            fail_fast: false,
-            reports: false,
-            stop: &|| observer.stop(),
-        };
-        let runs = suite::run_suite_with(&tests, &limits, hunter, &mut LineForwarder(observer));
-        self.runs.extend(runs);
-    }
-
-    fn revise(&mut self, dropped: &BTreeSet<RunId>, mut shortened: BTreeMap<RunId, Report>) {
-        self.runs.retain_mut(|run| {
-            let id = RunId {
-                stage: run.test,
-                seed: run.seed,
-            };
-            if let Some(report) = shortened.remove(&id) {
-                let summary = RunSummary::new(report, &self.tests[run.test], false);
-                run.outcome = RunOutcome::Completed(Box::new(summary));
-            }
-            !dropped.contains(&id)
-        });
-    }
-
-    fn has_error(&self) -> bool {
-        let mut runs = self.runs.iter();
-        runs.any(|run| matches!(run.outcome, RunOutcome::Error { .. }))
-    }
-}
-
-impl Executor for Hunter<'_> {
-    fn execute(
-        &self,
-        stage: usize,
-        _test: &TestCase,
-        seed: u64,
-        watcher: &mut dyn Watcher,
-    ) -> Result<Report, RunError> {
-        Hunter::execute(self, RunId { stage, seed }, watcher)
-    }
-
-    fn admit(&self, stage: usize, seed: u64) -> bool {
-        Hunter::admit(self, RunId { stage, seed })
-    }
-
-    fn overlaps_live_runs(&self) -> bool {
-        true
-    }
-
-    fn is_finished(&self) -> bool {
-        Hunter::is_finished(self)
-    }
-}
-
-/// Passes the log lines of runs to the observer.
-struct LineForwarder<'a>(&'a dyn Observer);
-
-impl suite::Watcher for LineForwarder<'_> {
-    fn on_line(&mut self, line: &str) {
-        self.0.on_event(Event::Line(line));
+        self.0.iter().find_map(|test| test.seeds.duration())
     }
 }
 
@@ -239,9 +174,9 @@ pub struct HuntReport {
     pub is_budget_too_short: bool,
     /// The directory with the regression tests, or `None` if there is no finding.
     pub directory: Option<PathBuf>,
-    /// The runs of the search, ordered by stage and seed.
+    /// The completed runs of the search, ordered by stage and seed.
     pub runs: Vec<RunResult>,
-    /// The error that kept a finding from being shrunk or stored, if any.
+    /// The error that ended the search, or kept a finding from being shrunk or stored, if any.
     pub error: Option<HuntError>,
     /// The signal with which the observer stopped the hunt, if any.
     pub signal: Option<i32>,
@@ -317,6 +252,9 @@ impl HuntReport {
             return;
         }
         if self.findings.is_empty() {
+            if let Some(error) = &self.error {
+                panic!("the hunt is inconclusive: {}", error.reason);
+            }
             if let Some(key) = self.unconfirmed.first() {
                 panic!("the hunt is inconclusive: it had no time to confirm {key}");
             }

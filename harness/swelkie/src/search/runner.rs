@@ -14,8 +14,8 @@ use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::suite::regression_test;
 
-/// The shortest time for which a hasty trial waits for progress, however short its recovery is.
-const MIN_PROGRESS_WAIT: Duration = Duration::from_secs(5);
+/// The time for which a hasty trial waits for a write that seems lost, and at least for progress.
+const SHORT_WAIT: Duration = Duration::from_secs(5);
 
 impl Runner for Harness {
     fn plan(&self, spec: &RunSpec) -> Result<(RunSpec, ResolvedFaults), UsageError> {
@@ -36,7 +36,8 @@ impl Runner for Harness {
         let options = &mut plan.config.options;
         options.max_events = rules.max_events;
         if rules.is_hasty && spec.sim() {
-            options.max_progress_wait = (spec.recovery().timeout / 2).max(MIN_PROGRESS_WAIT);
+            options.max_progress_wait = (spec.recovery().timeout / 2).max(SHORT_WAIT);
+            options.max_loss_wait = SHORT_WAIT;
         }
         // The user's checker examines only complete runs, and may find another bug.
         options.ends_at_violation = rules.ends_at_violation && spec.checker.is_none();

@@ -1,8 +1,8 @@
-//! The runner for suites, sweeps, comparisons and hunts.
+//! The runner for suites, sweeps and comparisons.
 //!
 //! A suite is a list of named tests. A [`TestCase`] is a [`RunSpec`], the seeds to run it
-//! with, and the expected verdict. A sweep is a suite of one test, a comparison has one test per
-//! node, and a hunt has one test per stage.
+//! with, and the expected verdict. A sweep is a suite of one test, and a comparison has one test
+//! per node. A hunt executes its own runs, but reports them as one test per stage.
 //!
 //! ```text
 //!                                                    ┌─► page    for a browser
@@ -20,7 +20,6 @@ mod builtin;
 mod cancellation;
 mod ci;
 mod compare;
-mod executor;
 mod expect;
 mod failures;
 mod file;
@@ -53,7 +52,6 @@ pub use aggregate::{AnomalyGroup, group_anomalies, warnings};
 pub use builtin::{BUILTIN_SUITES, find_builtin, joint_name};
 pub use ci::{ci_case, ci_notices};
 pub use compare::{Ranking, RankingKind, RankingMetric};
-pub(crate) use executor::Executor;
 pub use expect::Expectation;
 pub(crate) use file::regression_test;
 pub use file::{SuiteFile, SuiteTest, schema};
@@ -63,13 +61,13 @@ pub use results::{Results, TestResults};
 pub use run_result::{
     FaultActivity, OperationCounts, RunOutcome, RunResult, RunStatus, RunSummary,
 };
-pub(crate) use scheduler::run_suite_with;
 pub use scheduler::{ActiveRun, SuiteLimits, SuiteState, Watcher, run_suite};
 pub use seeds::{Seeds, format_seeds};
 pub use shard::{Stride, select_shard};
 pub use status::{Counts, exit_status};
 pub use stress::Stress;
 pub use table::{format_run_line, write_suite, write_sweep};
+pub(crate) use worker::MAX_KEPT_REPORTS;
 pub use worst::{Worst, worst};
 
 /// The command that a list of tests comes from, which determines how its results are presented.

@@ -22,7 +22,6 @@ use std::time::Duration;
 use swelkie_engine::Progress;
 
 use super::cancellation::Cancellation;
-use super::executor::{DefaultExecutor, Executor};
 use super::queue::RunQueue;
 use super::worker::{FinishedRun, Worker, WorkerEvent};
 use super::{RunOutcome, RunResult, TestCase};
@@ -93,22 +92,11 @@ pub fn run_suite(
     limits: &SuiteLimits,
     watcher: &mut dyn Watcher,
 ) -> Vec<RunResult> {
-    run_suite_with(tests, limits, &DefaultExecutor, watcher)
-}
-
-/// Like [`run_suite`], but executes each run with `executor`.
-pub(crate) fn run_suite_with(
-    tests: &[TestCase],
-    limits: &SuiteLimits,
-    executor: &dyn Executor,
-    watcher: &mut dyn Watcher,
-) -> Vec<RunResult> {
     let cancellation = Cancellation::start(limits);
     let kept_reports: Vec<AtomicU64> = tests.iter().map(|_| AtomicU64::new(0)).collect();
     let mut scheduler = Scheduler {
         tests,
         limits,
-        executor,
         cancellation: &cancellation,
         kept_reports: &kept_reports,
         watcher,
@@ -127,7 +115,6 @@ pub(crate) fn run_suite_with(
 struct Scheduler<'a> {
     tests: &'a [TestCase],
     limits: &'a SuiteLimits<'a>,
-    executor: &'a dyn Executor,
     cancellation: &'a Cancellation<'a>,
     /// The number of full reports kept so far, for each test.
     kept_reports: &'a [AtomicU64],
@@ -195,7 +182,7 @@ impl Scheduler<'_> {
     }
 
     fn is_parallel(&self, test: usize) -> bool {
-        self.tests[test].spec.sim() || self.executor.overlaps_live_runs()
+        self.tests[test].spec.sim()
     }
 
     /// Returns the reason why a test must be skipped entirely, if any.
@@ -234,7 +221,6 @@ impl Scheduler<'_> {
         let queue = Mutex::new(RunQueue::new(self.tests, wave));
         let worker = Worker {
             tests: self.tests,
-            executor: self.executor,
             queue: &queue,
             cancellation: self.cancellation,
             kept_reports: self.kept_reports,

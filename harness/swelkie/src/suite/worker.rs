@@ -16,11 +16,12 @@ use swelkie_store::{ExitStatus, RunError};
 
 use super::cancellation::{Cancellation, SIGTERM, budget_exhausted};
 use super::queue::{Deadline, Job, RunQueue};
-use super::{Executor, RunOutcome, RunResult, RunSummary, TestCase};
+use super::{RunOutcome, RunResult, RunSummary, TestCase};
+use crate::plan::Plan;
 
 /// The maximum number of full reports of failed runs to keep per test, unless all reports are
 /// requested.
-const MAX_KEPT_REPORTS: u64 = 200;
+pub(crate) const MAX_KEPT_REPORTS: u64 = 200;
 
 /// Locks `mutex`, even if a thread panicked while holding it.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -49,7 +50,6 @@ pub(crate) enum WorkerEvent {
 /// The state shared by all worker threads of a wave.
 pub(crate) struct Worker<'a, 'r> {
     pub tests: &'a [TestCase],
-    pub executor: &'a dyn Executor,
     pub queue: &'a Mutex<RunQueue<'r>>,
     pub cancellation: &'a Cancellation<'a>,
     /// The number of full reports kept for each test. It keeps counting beyond [`MAX_KEPT_REPORTS`].
@@ -59,17 +59,10 @@ pub(crate) struct Worker<'a, 'r> {
 impl Worker<'_, '_> {
     /// Executes runs until the queue is empty or the suite is canceled.
     pub(crate) fn work(&self, sender: &Sender<WorkerEvent>) {
-        while self.cancellation.signal().is_none() && !self.executor.is_finished() {
-            // The lock keeps the admissions in order.
-            let mut queue = lock(self.queue);
-            let Some(job) = queue.next() else {
+        while self.cancellation.signal().is_none() {
+            let Some(job) = lock(self.queue).next() else {
                 return;
             };
-            if !self.executor.admit(job.test, job.seed) {
-                continue;
-            }
-            drop(queue);
-
             let run = RunResult {
                 test: job.test,
                 seed: job.seed,
@@ -77,11 +70,6 @@ impl Worker<'_, '_> {
                 command: self.tests[job.test].command(job.seed),
                 outcome: self.execute(&job, sender),
             };
-
-            // A run that was canceled because its result is not needed does not count as skipped.
-            if matches!(run.outcome, RunOutcome::Skipped(_)) && self.executor.is_finished() {
-                return;
-            }
 
             // Closing the queue stops new runs. The runs in progress on other workers complete.
             if run.failed() && self.cancellation.limits.fail_fast {
@@ -103,18 +91,16 @@ impl Worker<'_, '_> {
         let test = &self.tests[job.test];
         let mut watcher = RunWatcher {
             cancellation: self.cancellation,
-            executor: self.executor,
             job,
             sender,
         };
         watcher.send(WorkerEvent::Started(*job));
 
         let result = catch_unwind(AssertUnwindSafe(|| {
-            self.executor
-                .execute(job.test, test, job.seed, &mut watcher)
+            Plan::with_harness(&test.spec_with_seed(job.seed), &test.harness)?.run(&mut watcher)
         }));
         match result {
-            Ok(Ok(report)) if self.is_canceled(&report) => self.canceled(report, job),
+            Ok(Ok(report)) if is_canceled(&report) => self.canceled(report, job),
             Ok(Ok(report)) => RunOutcome::Completed(Box::new(self.summarize(report, job.test))),
             Ok(Err(error)) => error_outcome(&error),
             Err(panic) => RunOutcome::Error {
@@ -122,13 +108,6 @@ impl Worker<'_, '_> {
                 exit_status: ExitStatus::Internal,
             },
         }
-    }
-
-    /// Returns `true` if the run was interrupted and its verdict does not count.
-    fn is_canceled(&self, report: &Report) -> bool {
-        // An anomaly found in an interrupted run still counts, unless the result is not needed.
-        let counts_anyway = report.validity == Validity::Invalid && !self.executor.is_finished();
-        report.exit_status.is_interrupted() && !counts_anyway
     }
 
     /// Returns the outcome of a canceled run.
@@ -156,6 +135,11 @@ impl Worker<'_, '_> {
     }
 }
 
+/// Returns `true` if a run was interrupted before it had found an anomaly.
+fn is_canceled(report: &Report) -> bool {
+    report.exit_status.is_interrupted() && report.validity != Validity::Invalid
+}
+
 fn error_outcome(error: &RunError) -> RunOutcome {
     RunOutcome::Error {
         reason: error.to_string(),
@@ -166,7 +150,6 @@ fn error_outcome(error: &RunError) -> RunOutcome {
 /// A watcher that cancels a run when its budget is exhausted, and forwards its progress.
 struct RunWatcher<'a> {
     cancellation: &'a Cancellation<'a>,
-    executor: &'a dyn Executor,
     job: &'a Job,
     sender: &'a Sender<WorkerEvent>,
 }
@@ -192,6 +175,6 @@ impl swelkie_store::Watcher for RunWatcher<'_> {
             return Some(signal);
         }
         let is_overdue = self.job.deadline.is_some_and(Deadline::has_passed);
-        (is_overdue || self.executor.is_finished()).then_some(SIGTERM)
+        is_overdue.then_some(SIGTERM)
     }
 }

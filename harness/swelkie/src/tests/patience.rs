@@ -1,5 +1,6 @@
 //! Tests of how long hunts and shrinking wait for a node, and of what they report if time runs out.
 
+use std::collections::VecDeque;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,9 +10,10 @@ use swelkie_nodes::{Context, Node};
 use swelkie_protocol::{ErrorCode, Message, NodeId, Time};
 use swelkie_store::archive::Archive;
 
+use super::mutations::Store;
 use crate::replay::{self, Replay};
 use crate::search::{self, Event, Hunt, HuntOptions, HuntReport, Observer, SearchOptions};
-use crate::{ExitStatus, FaultKind, Harness, RunSpec, RunSpecBuilder};
+use crate::{ExitStatus, FaultKind, Harness, Report, RunSpec, RunSpecBuilder};
 
 /// A set that needs a minute to come back after one restart, and never does after two. Until
 /// then, it `REJECTS` adds, or else hides the new elements.
@@ -180,6 +182,86 @@ fn new_stall_gets_its_full_time() {
     let store = tempfile::tempdir().unwrap();
     let hunt = hunt_of(restarts(1), &store, options::<Sluggish<true>>());
     hunt.run(&()).unwrap().assert_passed();
+}
+
+#[test]
+fn slow_node_is_judged_alike_with_any_number_of_jobs() {
+    let results = [1, 4].map(|jobs| {
+        let mut options = options::<Sluggish<false>>();
+        options.search.jobs = Some(jobs);
+        options.stress.count = Some(4);
+        let store = tempfile::tempdir().unwrap();
+        let hunt = hunt_of(restarts(1), &store, options).run(&()).unwrap();
+        hunt.assert_passed();
+        serde_json::to_value(&hunt.coverage).unwrap()
+    });
+    assert_eq!(results[0], results[1]);
+}
+
+/// A store whose read-only transactions see its state of `LAG` seconds ago.
+#[derive(Default)]
+struct Stale<const LAG: u64> {
+    current: Store,
+    snapshot: Store,
+    /// The transactions that the snapshot lacks, with the times at which it gets them.
+    unapplied: VecDeque<(Time, Value)>,
+}
+
+impl<const LAG: u64> Node for Stale<LAG> {
+    fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let due = self.unapplied.partition_point(|(at, _)| *at <= cx.now());
+        for (_, request) in self.unapplied.drain(..due) {
+            self.snapshot.execute("txn-list-append", &request);
+        }
+
+        let request: Value = message.body.parse().unwrap();
+        let mut steps = request["txn"].as_array().unwrap().iter();
+        let store = if steps.all(|step| step[0] == "r") {
+            &mut self.snapshot
+        } else {
+            let at = cx.now() + Duration::from_secs(LAG);
+            self.unapplied.push_back((at, request.clone()));
+            &mut self.current
+        };
+        cx.reply(message, &store.execute("txn-list-append", &request));
+    }
+}
+
+/// Hunts in three runs of a [`Stale`] store that has a minute to recover.
+fn hunt_stale<const LAG: u64>() -> HuntReport {
+    let store = tempfile::tempdir().unwrap();
+    let mut options = options::<Stale<LAG>>();
+    options.stress.count = Some(2);
+    let spec = fault_free("txn-list-append").recovery(Duration::from_secs(60));
+    let spec = spec.time_limit(Duration::from_secs(1));
+    hunt_of(spec, &store, options).run(&()).unwrap()
+}
+
+#[test]
+fn stale_reads_are_no_loss() {
+    // The second store outlasts the wait of a shortened trial.
+    for hunt in [hunt_stale::<1>(), hunt_stale::<20>()] {
+        assert!(!hunt.findings.is_empty() && hunt.unconfirmed.is_empty());
+        let findings = serde_json::to_string(&hunt.findings).unwrap();
+        assert!(!findings.contains("lost-append"), "{findings}");
+    }
+}
+
+#[test]
+fn loss_is_confirmed_with_the_full_wait_once() {
+    let hunt = hunt_stale::<1000>();
+    assert_eq!(hunt.findings[0].cause(), "lost-append");
+
+    let full_wait = Time::ZERO + Duration::from_secs(60);
+    let has_waited = |report: &Report| report.milestones.end > full_wait;
+    assert!(has_waited(&hunt.findings[0].report));
+    let reports = hunt.runs.iter().map(|run| run.report().unwrap());
+    assert_eq!(
+        Vec::from_iter(reports.map(has_waited)),
+        [true, false, false]
+    );
 }
 
 /// The number of times that a `Forgetful<true>` has started.

@@ -1,0 +1,163 @@
+//! The results of a search so far, and what they mean for its later runs.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use swelkie_store::RunError;
+
+use super::budget::confirmation_allowance;
+use super::leads::{self, Lead, RunId, Sighting};
+use super::worker::JudgedRun;
+use crate::coverage::Coverage;
+use crate::swarm::{Draw, Stage};
+
+/// The results of the runs so far, which are added in start order.
+#[derive(Default)]
+pub(super) struct Tally {
+    pub coverage: Coverage,
+    /// The number of runs of a [`Stage::Single`].
+    pub single_runs: u64,
+    pub leads: Vec<Lead>,
+    /// The keys of the failures whose confirmation was skipped or cut short.
+    pub unconfirmed: BTreeSet<String>,
+    /// The error that has ended the search, if any.
+    pub error: Option<RunError>,
+    /// The keys of the failures that have had a confirmation, whatever its result.
+    attempted: BTreeSet<String>,
+    /// The number of events in all runs.
+    events: u64,
+    /// The number of those events that confirmations have used.
+    confirmation_events: u64,
+}
+
+impl Tally {
+    /// Returns `true` if a failure so far says to avoid a hazard that `draw` has.
+    pub(super) fn avoids(&self, draw: &Draw) -> bool {
+        let leads = self.leads.iter();
+        let mut hazards = leads.filter_map(|lead| lead.failure.avoided_hazard());
+        hazards.any(|hazard| hazard.is_in(draw))
+    }
+
+    /// Returns `true` if the `first` trial of a run is worth a confirmation.
+    ///
+    /// A failure that an earlier run has confirmed needs none. Of the others, the first of each cause
+    /// always gets one, so that a frequent failure cannot starve a rare one.
+    pub(super) fn should_confirm(&self, first: &JudgedRun, draw: &Draw) -> bool {
+        let is_affordable =
+            self.confirmation_events <= confirmation_allowance(&draw.spec, self.events);
+        first.needs_confirmation
+            && first.unconfirmed.iter().any(|key| {
+                self.lead_of(key, draw).is_none()
+                    && (is_affordable || !self.attempted.contains(key))
+            })
+    }
+
+    /// Returns `true` if each failure of a `first` trial has had a confirmation in an earlier run.
+    pub(super) fn has_attempted(&self, first: &JudgedRun) -> bool {
+        first.unconfirmed.is_subset(&self.attempted)
+    }
+
+    /// Returns the index of the lead that explains a failure with this `key` in the run of `draw`.
+    fn lead_of(&self, key: &str, draw: &Draw) -> Option<usize> {
+        self.leads.iter().position(|lead| {
+            let failure = &lead.failure;
+            failure.key == key && failure.hazard.is_none_or(|hazard| hazard.is_in(draw))
+        })
+    }
+
+    /// Records the cost of getting from the `first` trial of a run to its `confirmation`.
+    pub(super) fn charge(&mut self, first: &JudgedRun, confirmation: &JudgedRun) {
+        self.attempted.extend(first.unconfirmed.iter().cloned());
+        self.confirmation_events += confirmation.events - first.events;
+    }
+
+    /// Adds a run that has ended when the search had lasted for `elapsed`.
+    pub(super) fn add(
+        &mut self,
+        id: RunId,
+        stage: Stage,
+        draw: &Draw,
+        run: &JudgedRun,
+        elapsed: Duration,
+    ) {
+        self.events += run.events;
+        if run.report.exit_status.is_interrupted() {
+            self.unconfirmed.extend(run.unconfirmed.iter().cloned());
+            return;
+        }
+        self.coverage.merge(&Coverage::of(&run.report));
+        self.single_runs += u64::from(matches!(stage, Stage::Single(_)));
+
+        for key in &run.unconfirmed {
+            match self.lead_of(key, draw) {
+                Some(index) => self.leads[index].runs.insert(id),
+                None => self.unconfirmed.insert(key.clone()),
+            };
+        }
+
+        // Without its control run, a repetition of a known failure could look like a new one.
+        if run.lacks_control && !self.leads.is_empty() {
+            let keys = run.failures.iter().map(|failure| failure.key.clone());
+            self.unconfirmed.extend(keys);
+        } else if !run.failures.is_empty() {
+            let sighting = Sighting {
+                run: id,
+                report: run.report.clone(),
+                after: elapsed,
+                evidence: run.evidence.clone(),
+            };
+            leads::record(&mut self.leads, run.failures.clone(), &sighting);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_spec::RunSpec;
+    use swelkie_store::report::{Report, RunInfo};
+
+    use super::*;
+    use crate::profile::Profile;
+    use crate::swarm::Swarm;
+
+    #[test]
+    fn refuted_failures_get_a_third_of_the_events_and_starve_no_other_cause() {
+        let swarm = Swarm {
+            given: &RunSpec::builder("echo").sim(true).build(),
+            profile: &Profile::default(),
+            disabled: &[],
+        };
+        let draw = swarm.draw(Stage::FaultFree, 0);
+        let first_trial = |key: &str| JudgedRun {
+            report: Report::in_progress(RunSpec::default(), RunInfo::default()),
+            failures: Vec::new(),
+            unconfirmed: BTreeSet::from([key.to_owned()]),
+            needs_confirmation: true,
+            lacks_control: false,
+            evidence: Vec::new(),
+            events: 10_000_000,
+        };
+        let stall = first_trial("no-progress");
+        let refutation = JudgedRun {
+            unconfirmed: BTreeSet::new(),
+            events: 20 * stall.events,
+            ..stall.clone()
+        };
+
+        let mut tally = Tally::default();
+        for seed in 0..1000 {
+            let mut run = &stall;
+            if tally.should_confirm(&stall, &draw) {
+                tally.charge(&stall, &refutation);
+                run = &refutation;
+            }
+            let id = RunId { stage: 0, seed };
+            tally.add(id, Stage::FaultFree, &draw, run, Duration::ZERO);
+            assert!(tally.confirmation_events > 0);
+            assert!(tally.should_confirm(&first_trial("lost"), &draw));
+        }
+
+        assert!((31..=35).contains(&(100 * tally.confirmation_events / tally.events)));
+        assert_eq!(tally.unconfirmed, stall.unconfirmed);
+    }
+}

@@ -1,0 +1,243 @@
+//! Executes one run of a hunt, with all its reruns. A worker knows nothing about other runs.
+//!
+//! The first trial of a run is [shortened](Rules::is_hasty). Some of its failures, such as a stall
+//! or a lost value, may be due to a lack of time. Confirming one can cost more than a hundred
+//! ordinary runs, so that is a separate step, which the dispatcher may leave out.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use swelkie_analysis::check::Strictness;
+use swelkie_checkers::Validity;
+use swelkie_faults::Change;
+use swelkie_spec::RunSpec;
+use swelkie_store::report::{Report, WarningKind};
+use swelkie_store::{ExitStatus, RunError, Watcher};
+
+use super::budget::event_limit;
+use super::failure::{Failure, may_recover_later};
+use super::hazard::Hazard;
+use super::outcome::{self, as_judged, is_cut_short};
+use crate::runner::{Rules, Runner};
+use crate::shrink::{FailingRun, Setup};
+use crate::swarm::Swarm;
+use crate::trial::{Evidence, run_for_evidence};
+
+/// What the trials of one run have shown.
+#[derive(Clone)]
+pub(super) struct JudgedRun {
+    /// The report of the trial that counts.
+    pub report: Report,
+    /// The confirmed failures.
+    pub failures: Vec<Failure>,
+    /// The keys of the failures that no trial has confirmed or refuted.
+    pub unconfirmed: BTreeSet<String>,
+    /// `true` if the run has had only its first trial, and can be [confirmed](Worker::confirm).
+    pub needs_confirmation: bool,
+    /// `true` if a control run was canceled, so that a failure may need an unknown hazard.
+    pub lacks_control: bool,
+    /// The trials that have failed, in order.
+    pub evidence: Vec<Arc<Evidence>>,
+    /// The number of events in all trials.
+    pub events: u64,
+}
+
+/// The inputs that all runs of a hunt have in common.
+#[derive(Clone, Copy)]
+pub(super) struct Worker<'a> {
+    pub swarm: Swarm<'a>,
+    pub runner: &'a dyn Runner,
+    /// The nominal length of the search, with which the limit on the events of a run grows.
+    pub search_time: Duration,
+}
+
+impl Worker<'_> {
+    /// Executes the run of `spec`, but stops short of confirming a failure that needs a long wait.
+    pub(super) fn start(
+        self,
+        spec: &RunSpec,
+        watcher: &mut dyn Watcher,
+    ) -> Result<JudgedRun, RunError> {
+        let shortened = Rules {
+            is_hasty: true,
+            ..rules(self.event_limit(spec))
+        };
+        let mut run = self.first_trial(spec, shortened, watcher)?;
+
+        let may_lack_time = run.report.run.was_hasty || may_recover_later(&run.report);
+        if run.report.exit_status == ExitStatus::Failure && may_lack_time {
+            run.needs_confirmation = true;
+            return Ok(run);
+        }
+        self.confirm(spec, run, watcher)
+    }
+
+    /// Executes all that follows the `first` trial of `spec`: its reruns, and its control runs.
+    pub(super) fn confirm(
+        self,
+        spec: &RunSpec,
+        first: JudgedRun,
+        watcher: &mut dyn Watcher,
+    ) -> Result<JudgedRun, RunError> {
+        let mut run = self.settle(spec, first, watcher)?;
+        if !run.failures.is_empty() {
+            self.find_hazards(spec, &mut run, watcher)?;
+        }
+        Ok(run)
+    }
+
+    fn first_trial(
+        self,
+        spec: &RunSpec,
+        rules: Rules,
+        watcher: &mut dyn Watcher,
+    ) -> Result<JudgedRun, RunError> {
+        let (mut report, evidence) = run_for_evidence(spec.clone(), rules, self.runner, watcher)?;
+        self.filter_warnings(&mut report);
+        Ok(JudgedRun {
+            failures: Vec::new(),
+            unconfirmed: failure_keys(&report),
+            needs_confirmation: false,
+            lacks_control: false,
+            evidence: Vec::from_iter(evidence),
+            events: report.run.events.total,
+            report,
+        })
+    }
+
+    /// Executes the reruns that it takes to [settle](outcome::settle) a run after its first trial.
+    fn settle(
+        self,
+        spec: &RunSpec,
+        mut run: JudgedRun,
+        watcher: &mut dyn Watcher,
+    ) -> Result<JudgedRun, RunError> {
+        let mut was_cut_short = is_cut_short(&run.report);
+        let max_events = self.event_limit(spec);
+        let (mut report, outcome) =
+            outcome::settle(self.swarm, spec, run.report, max_events, |trial| {
+                let rules = rules(trial.max_events);
+                let (report, evidence) = run_for_evidence(trial.spec, rules, self.runner, watcher)?;
+                run.evidence.extend(evidence);
+                run.events += report.run.events.total;
+
+                // A trial that was cut short refutes nothing.
+                was_cut_short = is_cut_short(&report);
+                let keys = failure_keys(&report);
+                if !keys.is_empty() || !was_cut_short {
+                    run.unconfirmed = keys;
+                }
+                Ok(report)
+            })?;
+
+        let failures = outcome.annotate(&mut report, self.swarm.profile.cost);
+        if !failures.is_empty() || !was_cut_short {
+            run.unconfirmed.clear();
+        }
+        self.filter_warnings(&mut report);
+        Ok(JudgedRun {
+            report,
+            failures,
+            needs_confirmation: false,
+            ..run
+        })
+    }
+
+    /// Repeats a failing `run` without each hazard, and marks the failures that disappear.
+    ///
+    /// A failure is attributed to the first hazard without which it disappears, even if by chance.
+    fn find_hazards(
+        self,
+        spec: &RunSpec,
+        run: &mut JudgedRun,
+        watcher: &mut dyn Watcher,
+    ) -> Result<(), RunError> {
+        let failing = FailingRun {
+            setup: Setup::plan(&as_judged(spec.clone(), &run.report), self.runner)?,
+            report: run.report.clone(),
+            evidence: None,
+        };
+
+        for hazard in [
+            Hazard::ServiceFault,
+            Hazard::DisklessCrash,
+            Hazard::Duplication,
+        ] {
+            let applies = hazard != Hazard::DisklessCrash || self.swarm.profile.stores_nothing();
+            if !applies || run.failures.iter().all(|failure| failure.hazard.is_some()) {
+                continue;
+            }
+            let Some(control) = failing.without(hazard) else {
+                continue;
+            };
+
+            let spec = control.trial_spec();
+            let first = self.first_trial(&spec, rules(self.event_limit(&spec)), watcher)?;
+            let control = self.settle(&spec, first, watcher)?;
+            run.events += control.events;
+
+            match control.report.exit_status {
+                ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
+                    for failure in &mut run.failures {
+                        if !failure.occurs_in(&control.report) {
+                            failure.hazard.get_or_insert(hazard);
+                        }
+                    }
+                }
+                ExitStatus::Interrupted { .. } => {
+                    run.lacks_control = true;
+                    break;
+                }
+                // Any other control run without a verdict says nothing about the hazard.
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the warnings about faults that the hunt has drawn, which the user cannot change. The
+    /// coverage shows their effect.
+    fn filter_warnings(self, report: &mut Report) {
+        let given = self.swarm.given;
+        report.warnings.retain(|warning| match warning.kind {
+            WarningKind::Schedule => given.faults.is_some() || given.nemesis.is_some(),
+            WarningKind::IneffectiveFaults
+            | WarningKind::UnstartedFaults
+            | WarningKind::UntestedRecovery => given.faults.is_some(),
+            // Other runs have the fault, unless it is an action that the nodes do not list.
+            WarningKind::MissingFault => {
+                let mut actions = self.swarm.profile.actions.iter();
+                given.spares.is_some() && actions.all(|each| each.change() != Some(Change::Add))
+            }
+            _ => true,
+        });
+    }
+
+    fn event_limit(self, spec: &RunSpec) -> Option<u64> {
+        event_limit(spec, self.swarm.profile.cost, self.search_time)
+    }
+}
+
+/// Returns the rules of a trial that waits for as long as its specification says, unless it has
+/// violated safety.
+fn rules(max_events: Option<u64>) -> Rules {
+    Rules {
+        strictness: Strictness::PartialFailures,
+        max_events,
+        ends_at_violation: true,
+        ..Rules::default()
+    }
+}
+
+/// Returns the keys of the failures that a trial shows, even if it was interrupted.
+fn failure_keys(report: &Report) -> BTreeSet<String> {
+    if report.exit_status.is_interrupted() && report.validity == Validity::Invalid {
+        let main_cause = report.causes.first();
+        return BTreeSet::from_iter(main_cause.map(|cause| cause.key.clone()));
+    }
+
+    let mut failures = Failure::reportable(report);
+    Failure::split_off_consequences(&mut failures);
+    failures.into_iter().map(|failure| failure.key).collect()
+}
