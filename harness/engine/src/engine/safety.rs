@@ -121,6 +121,9 @@ impl Engine {
         let milestones = self.stages.milestones();
         let start_of_wait = milestones.settled.unwrap_or(milestones.limit);
         let has_doubled = now.nanos() / 2 > checks.latest_in_wait.max(start_of_wait).nanos();
+        let is_loss_overdue = milestones
+            .settled
+            .is_some_and(|settled| now.since(settled) >= checks.max_loss_wait);
 
         let recovery = self.stages.active_recovery();
         let has_failed_round = recovery.is_some_and(|recovery| recovery.awaits_convergence());
@@ -129,10 +132,6 @@ impl Engine {
         }
         checks.latest_in_wait = now;
         checks.has_checked_round |= has_failed_round;
-
-        let is_loss_overdue = milestones
-            .settled
-            .is_some_and(|settled| now.since(settled) >= checks.max_loss_wait);
 
         let verdict = self.operations.workload().check(self.operations.history());
         if !self.is_unsafe(now, &verdict) {

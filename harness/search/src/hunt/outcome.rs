@@ -1,8 +1,8 @@
 //! Settles what a drawn run means for a hunt.
 //!
-//! The hunt has guessed the run's length, recovery time and latency, and must not blame the nodes for a bad
-//! guess. It therefore repeats some runs with other values. It never changes a verdict: an
-//! [`Outcome`] is the report of one of those runs, as `swelkie test` would have judged it.
+//! The hunt has guessed the run's length, recovery time and latency, and must not blame the nodes for
+//! a bad guess. It therefore repeats some runs with other values. It never changes a verdict: the
+//! result is the report of one of those trials, as `swelkie test` would have judged it.
 
 use std::time::Duration;
 
@@ -40,43 +40,23 @@ enum Rerun {
     },
 }
 
-/// The meaning of a drawn run.
-#[derive(Debug)]
-pub(super) enum Outcome {
-    /// The run is invalid, and more time would not have resolved these failures.
-    Failed(Vec<Failure>),
-    /// The run is valid, but was invalid with this shorter recovery time.
-    Slow(Duration),
-    /// The run reached this limit of events before it had a verdict.
-    CutShort(u64),
-    /// The run is valid, or is unknown for another reason.
-    NoFailure,
-}
-
-/// A run that [`settle`] asks for.
-pub(super) struct Trial {
-    pub spec: RunSpec,
-    /// The number of events after which the run is cut short, or `None` for a live run.
-    pub max_events: Option<u64>,
-}
-
 /// Executes any reruns of a `drawn` run, whose first trial has this `report`. Returns the report
-/// that counts, and its meaning.
+/// that counts, and the failures that more time would not have resolved.
+///
+/// `execute` runs a specification up to a number of events. Live runs have no such limit.
 pub(super) fn settle(
     swarm: Swarm,
     drawn: &RunSpec,
     mut report: Report,
     max_events: Option<u64>,
-    mut execute: impl FnMut(Trial) -> Result<Report, RunError>,
-) -> Result<(Report, Outcome), RunError> {
+    mut execute: impl FnMut(RunSpec, Option<u64>) -> Result<Report, RunError>,
+) -> Result<(Report, Vec<Failure>), RunError> {
     // A hasty trial proves nothing. A stall gets more events, because it is waited out only once.
     let has_failed = report.exit_status == ExitStatus::Failure;
     if report.run.was_hasty && (has_failed || !is_cut_short(&report)) {
         let factor = if has_failed { CONFIRMATION_GROWTH } else { 1 };
-        report = execute(Trial {
-            spec: drawn.clone(),
-            max_events: max_events.map(|limit| limit.saturating_mul(factor)),
-        })?;
+        let limit = max_events.map(|limit| limit.saturating_mul(factor));
+        report = execute(drawn.clone(), limit)?;
     }
 
     let mut reruns = Vec::new();
@@ -86,7 +66,8 @@ pub(super) fn settle(
     while let Some(max_events) = max_events
         && let Some(rerun) = next_rerun(swarm, &report, max_events, &reruns)
     {
-        let repeated = execute(rerun.trial(drawn, &report, max_events))?;
+        let (spec, limit) = rerun.trial(drawn, &report, max_events);
+        let mut repeated = execute(spec, Some(limit))?;
         reruns.push(rerun);
 
         // Of two runs with the same failure, the shorter one counts, which is faster to shrink.
@@ -97,10 +78,11 @@ pub(super) fn settle(
                     remaining.iter().any(|other| other.key == failure.key)
                 });
                 if !failures.is_empty() {
-                    return Ok((report, Outcome::Failed(failures)));
+                    return Ok((report, failures));
                 }
                 if repeated.validity == Validity::Valid && first_storm.is_none() {
-                    return Ok((repeated, Outcome::Slow(report.spec.recovery().timeout)));
+                    warn_of_slow_recovery(&mut repeated, report.spec.recovery().timeout);
+                    return Ok((repeated, Vec::new()));
                 }
                 report = repeated;
             }
@@ -110,7 +92,7 @@ pub(super) fn settle(
                 let failures =
                     lasting_failures(&repeated, waited, |failure| failure.is_excused_in(&report));
                 if !failures.is_empty() {
-                    return Ok((repeated, Outcome::Failed(failures)));
+                    return Ok((repeated, failures));
                 }
             }
         }
@@ -118,13 +100,15 @@ pub(super) fn settle(
 
     let failures = Failure::reportable(&report);
     if !failures.is_empty() {
-        return Ok((report, Outcome::Failed(failures)));
+        return Ok((report, failures));
     }
 
     // That a slower network has no storm does not make the drawn run pass.
-    let report = first_storm.unwrap_or(report);
-    let limit = report.run.events.exceeded_limit;
-    Ok((report, limit.map_or(Outcome::NoFailure, Outcome::CutShort)))
+    let mut report = first_storm.unwrap_or(report);
+    if let Some(limit) = report.run.events.exceeded_limit {
+        warn_of_event_limit(&mut report, limit, swarm.profile.cost);
+    }
+    Ok((report, Vec::new()))
 }
 
 /// Returns the rerun that the latest `report` calls for after the `earlier` reruns, if any. It never
@@ -201,8 +185,8 @@ fn is_unexercised(report: &Report) -> bool {
 }
 
 impl Rerun {
-    /// Returns the trial that follows the one with the `latest` report.
-    fn trial(self, drawn: &RunSpec, latest: &Report, mut max_events: u64) -> Trial {
+    /// Returns the trial that follows the one with the `latest` report, and its limit on events.
+    fn trial(self, drawn: &RunSpec, latest: &Report, mut max_events: u64) -> (RunSpec, u64) {
         let mut spec = as_judged(drawn.clone(), latest);
         match self {
             Rerun::LongerRecovery(recovery) => {
@@ -220,10 +204,7 @@ impl Rerun {
                 max_events = latest.run.events.exceeded_limit.unwrap_or(max_events);
             }
         }
-        Trial {
-            spec,
-            max_events: Some(max_events),
-        }
+        (spec, max_events)
     }
 }
 
@@ -242,40 +223,32 @@ fn lasting_failures(
     failures
 }
 
-impl Outcome {
-    /// Explains the outcome in its `report`, and returns the failures.
-    pub(super) fn annotate(self, report: &mut Report, cost: Cost) -> Vec<Failure> {
-        match self {
-            Outcome::Failed(failures) => return failures,
-            Outcome::Slow(short_recovery) => {
-                let text = format!(
-                    "slow recovery: a run failed with {} to recover, but passed with {}; to require \
-                     a time, set --recovery",
-                    short_duration(short_recovery),
-                    short_duration(report.spec.recovery().timeout)
-                );
-                report
-                    .warnings
-                    .push(Warning::new(WarningKind::SlowRecovery, text));
-            }
-            Outcome::CutShort(limit) => {
-                let remark = if is_storm(report, cost) {
-                    "the nodes were far busier than without faults"
-                } else {
-                    "a much larger --budget allows more"
-                };
-                let text = format!(
-                    "a run was cut short at {}, after {} events; {remark}",
-                    report.milestones.end,
-                    grouped(limit)
-                );
-                report.headline = format!("too many events with seed {}", report.spec.seed().0);
-                report.warnings = vec![Warning::new(WarningKind::EventLimit, text)];
-            }
-            Outcome::NoFailure => {}
-        }
-        Vec::new()
-    }
+/// Notes in a valid `report` that the run was invalid with a `shorter` recovery time.
+fn warn_of_slow_recovery(report: &mut Report, shorter: Duration) {
+    let text = format!(
+        "slow recovery: a run failed with {} to recover, but passed with {}; to require a time, set \
+         --recovery",
+        short_duration(shorter),
+        short_duration(report.spec.recovery().timeout)
+    );
+    let warning = Warning::new(WarningKind::SlowRecovery, text);
+    report.warnings.push(warning);
+}
+
+/// Explains in `report` that the run has reached its `limit` of events before it had a verdict.
+fn warn_of_event_limit(report: &mut Report, limit: u64, cost: Cost) {
+    let remark = if is_storm(report, cost) {
+        "the nodes were far busier than without faults"
+    } else {
+        "a much larger --budget allows more"
+    };
+    let text = format!(
+        "a run was cut short at {}, after {} events; {remark}",
+        report.milestones.end,
+        grouped(limit)
+    );
+    report.headline = format!("too many events with seed {}", report.spec.seed().0);
+    report.warnings = vec![Warning::new(WarningKind::EventLimit, text)];
 }
 
 /// Returns a `drawn` run with the changes under which the search has produced its `report`.
@@ -330,8 +303,7 @@ mod tests {
             profile,
             disabled: &[],
         };
-        let (report, _) = settle(swarm, &drawn, first, Some(1), |trial| {
-            let spec = trial.spec;
+        let (report, _) = settle(swarm, &drawn, first, Some(1), |spec, _| {
             reruns.push((spec.latency.unwrap(), spec.time_limit().as_secs()));
             Ok(undecided(spec))
         })
@@ -408,12 +380,11 @@ mod tests {
                 disabled: &[],
             };
             let first = stormy_report(drawn.clone(), convergence, storm);
-            let (mut report, outcome) = settle(swarm, &drawn, first, Some(8000), |trial| {
-                Ok(stormy_report(trial.spec, convergence, storm))
+            let (report, failures) = settle(swarm, &drawn, first, Some(8000), |spec, _| {
+                Ok(stormy_report(spec, convergence, storm))
             })
             .unwrap();
 
-            let failures = outcome.annotate(&mut report, swarm.profile.cost);
             assert_eq!(!failures.is_empty(), is_failure, "{failures:?}");
             if !is_failure {
                 assert_eq!(report.exit_status, ExitStatus::Inconclusive);

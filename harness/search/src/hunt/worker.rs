@@ -115,23 +115,23 @@ impl Worker<'_> {
     ) -> Result<JudgedRun, RunError> {
         let mut was_cut_short = is_cut_short(&run.report);
         let max_events = self.event_limit(spec);
-        let (mut report, outcome) =
-            outcome::settle(self.swarm, spec, run.report, max_events, |trial| {
-                let rules = rules(trial.max_events);
-                let (report, evidence) = run_for_evidence(trial.spec, rules, self.runner, watcher)?;
-                run.evidence.extend(evidence);
-                run.events += report.run.events.total;
+        let execute = |spec, max_events| {
+            let rules = rules(max_events);
+            let (report, evidence) = run_for_evidence(spec, rules, self.runner, watcher)?;
+            run.evidence.extend(evidence);
+            run.events += report.run.events.total;
 
-                // A trial that was cut short refutes nothing.
-                was_cut_short = is_cut_short(&report);
-                let keys = failure_keys(&report);
-                if !keys.is_empty() || !was_cut_short {
-                    run.unconfirmed = keys;
-                }
-                Ok(report)
-            })?;
+            // A trial that was cut short refutes nothing.
+            was_cut_short = is_cut_short(&report);
+            let keys = failure_keys(&report);
+            if !keys.is_empty() || !was_cut_short {
+                run.unconfirmed = keys;
+            }
+            Ok(report)
+        };
+        let (mut report, failures) =
+            outcome::settle(self.swarm, spec, run.report, max_events, execute)?;
 
-        let failures = outcome.annotate(&mut report, self.swarm.profile.cost);
         if !failures.is_empty() || !was_cut_short {
             run.unconfirmed.clear();
         }

@@ -128,8 +128,6 @@ pub(super) struct Calibration<'a> {
     delays: Delays,
     /// The cost of the run without faults, once it is known.
     cost: Option<Cost>,
-    /// The number of runs so far.
-    pub runs: u64,
     /// See [`Profile::failed_run`].
     pub failed_run: Option<FailedRun>,
     runner: &'a dyn Runner,
@@ -165,7 +163,6 @@ impl<'a> Calibration<'a> {
             fault_free,
             delays,
             cost: None,
-            runs: 0,
             failed_run: None,
             runner,
             watcher,
@@ -383,10 +380,8 @@ impl<'a> Calibration<'a> {
         rules
     }
 
-    /// Counts a run, and remembers the first that is worth repeating as a test.
+    /// Remembers the first run that is worth repeating as a test.
     fn record(&mut self, spec: &RunSpec, report: &Report) {
-        self.runs += 1;
-
         let kinds = report.faults.iter().map(|fault| fault.scope.action);
         let kinds = kinds.unique().collect_vec();
         let named = self.given.nemesis.as_ref();

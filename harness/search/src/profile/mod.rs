@@ -104,8 +104,6 @@ pub(super) struct Profile {
     /// A regular expression for each kind of line that the nodes log rarely.
     pub rare_logs: Vec<String>,
     pub cost: Cost,
-    /// The number of calibration runs.
-    pub runs: u64,
     /// `true` if the run without faults was valid.
     pub is_valid: bool,
     /// The first calibration run that has violated safety under faults that the user allows.
@@ -157,7 +155,6 @@ impl Default for Profile {
             uses_sockets: false,
             rare_logs: Vec::new(),
             cost: Cost::default(),
-            runs: 0,
             is_valid: false,
             failed_run: None,
         }
@@ -258,7 +255,6 @@ impl Profile {
             profile.recovery_time = calibration.measure_recovery(&profile)?;
         }
 
-        profile.runs = calibration.runs;
         info!(?profile, "profiling finished");
         profile.failed_run = calibration.failed_run;
         Ok(profile)
