@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use itertools::iproduct;
+use itertools::{Itertools as _, iproduct};
 use serde::{Deserialize, Serialize};
 use swelkie_store::report::Report;
 
@@ -99,8 +99,8 @@ fn add(leads: &mut Vec<Lead>, mut new: Lead) {
         std::mem::swap(known, &mut new);
     }
 
-    // A symptom needs the files of its run, which only the first run of a lead is sure to have.
-    if new.first_run == known.first_run {
+    // A symptom keeps the files of its run, so a mere repetition is only counted.
+    if new.keys().any(|key| !known.keys().contains(key)) {
         known.absorb(new);
     } else {
         known.runs.append(&mut new.runs);
@@ -230,7 +230,6 @@ impl Group for Lead {
 
 #[cfg(test)]
 mod tests {
-    use itertools::Itertools as _;
     use swelkie_spec::RunSpec;
     use swelkie_store::report::RunInfo;
 
