@@ -85,7 +85,7 @@ pub struct EngineOptions {
     pub max_events: Option<u64>,
     /// A limit on the retries of the progress phase, and on its load. With it, a lack of progress is
     /// unconfirmed, until a run without the limit shows it too. See
-    /// [`FinishedRun::was_hasty`](crate::FinishedRun::was_hasty).
+    /// [`FinishedRun::was_shortened`](crate::FinishedRun::was_shortened).
     pub max_progress_wait: Duration,
     /// The time into recovery from which a write that seems lost no longer keeps a run from
     /// [ending at a violation](Self::ends_at_violation). The loss is then unconfirmed too.

@@ -67,8 +67,8 @@ pub(crate) struct Context {
     pub circumstances: Circumstances,
     /// The client that sends `init`, `topology` and `final`. Its messages bypass the network.
     pub control: Endpoint,
-    /// See [`FinishedRun::was_hasty`](crate::FinishedRun::was_hasty).
-    pub was_hasty: bool,
+    /// See [`FinishedRun::was_shortened`](crate::FinishedRun::was_shortened).
+    pub was_shortened: bool,
     effects: Vec<Effect>,
 }
 
@@ -85,7 +85,7 @@ impl Context {
             journal,
             violations: ViolationLog::default(),
             circumstances,
-            was_hasty: false,
+            was_shortened: false,
             effects: Vec::new(),
         }
     }

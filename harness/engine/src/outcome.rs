@@ -94,7 +94,7 @@ pub struct FinishedRun {
     /// `true` if [`max_progress_wait`](crate::EngineOptions::max_progress_wait) or
     /// [`max_loss_wait`](crate::EngineOptions::max_loss_wait) has ended a wait. Otherwise, the run is
     /// the same as without those limits.
-    pub was_hasty: bool,
+    pub was_shortened: bool,
     /// The times of the run's stages.
     pub milestones: Milestones,
     /// The periods during which the harness was suspended. Always empty in a simulation.

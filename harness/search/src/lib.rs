@@ -22,7 +22,7 @@ mod trial;
 
 pub use coverage::{Coverage, KindCoverage, Undecided};
 pub use hunt::{
-    Finding, Hazard, Hunt, HuntError, HuntOutcome, Reproduction, RunId, Seeds, StageInfo,
+    Finding, Hunt, HuntError, HuntOutcome, OptionalFault, Reproduction, RunId, Seeds, StageInfo,
     create_hunt_directory,
 };
 pub use observer::{Event, Observer};

@@ -51,7 +51,7 @@ pub struct Rules {
     pub max_events: Option<u64>,
     /// `true` to wait only briefly for progress and for lost writes in a simulation, which would spend
     /// most of its time on proving that they never come. The report says if that has had an effect.
-    pub is_hasty: bool,
+    pub is_shortened: bool,
     /// See [`swelkie_engine::EngineOptions::ends_at_violation`].
     pub ends_at_violation: bool,
     /// `true` to leave the files of an invalid run in its store, even with `--keep none`, so that the

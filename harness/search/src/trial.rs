@@ -111,7 +111,7 @@ pub(super) fn run_trial(
     run_unimpeded(&trial, rules, runner, watcher)
 }
 
-/// Like [`run_trial`], but also returns the files of a run that is invalid, unless it was hasty.
+/// Like [`run_trial`], but also returns the files of a run that is invalid, unless it was shortened.
 pub(super) fn run_for_evidence(
     spec: RunSpec,
     rules: Rules,
@@ -125,7 +125,7 @@ pub(super) fn run_for_evidence(
     };
     let report = run_unimpeded(&trial, rules, runner, watcher)?;
 
-    if report.exit_status != ExitStatus::Failure || report.run.was_hasty {
+    if report.exit_status != ExitStatus::Failure || report.run.was_shortened {
         return Ok((report, None));
     }
     let evidence = Evidence {

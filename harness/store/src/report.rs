@@ -322,9 +322,9 @@ pub struct RunInfo {
     /// The cost of the run in events. It is not stored.
     #[serde(skip)]
     pub events: EventCount,
-    /// See [`swelkie_engine::FinishedRun::was_hasty`]. A search stores no such run.
+    /// See [`swelkie_engine::FinishedRun::was_shortened`]. A search stores no such run.
     #[serde(skip)]
-    pub was_hasty: bool,
+    pub was_shortened: bool,
     /// `true` if the run was stopped early, because it had violated safety. If a search has stopped
     /// it after the load, the reproduce command repeats the run up to there, and continues.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

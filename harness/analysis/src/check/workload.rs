@@ -49,7 +49,7 @@ fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     if run.end_reason == EndReason::SafetyViolated {
         // A search needs the losses of a shortened run, in order to confirm them with a full one.
         return verdict.reduce_to(|anomaly| {
-            anomaly.is_irrefutable() || (run.was_hasty && anomaly.class == Class::Safety)
+            anomaly.is_irrefutable() || (run.was_shortened && anomaly.class == Class::Safety)
         });
     }
 

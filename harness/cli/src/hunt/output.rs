@@ -5,7 +5,7 @@ use std::path::Path;
 
 use itertools::Itertools as _;
 use serde_json::{Value, json};
-use swelkie::search::{Coverage, Finding, Hazard, HuntReport};
+use swelkie::search::{Coverage, Finding, HuntReport, OptionalFault};
 use swelkie::shards::ShardProblem;
 use swelkie::suite::{self, Results};
 use swelkie::{Harness, RunSpec};
@@ -115,7 +115,7 @@ fn caveat(report: &HuntReport, shard_problems: &[ShardProblem]) -> &'static str 
     } else if !shard_problems.is_empty() {
         "; the shards are incomplete, see the warnings"
     } else if report.findings.is_empty() && !report.unconfirmed.is_empty() {
-        "; a suspected failure is unconfirmed"
+        "; a failure is unconfirmed"
     } else if report.is_budget_too_short {
         "; too few runs with faults finished, so raise --budget"
     } else if report.findings.is_empty() && lacks_verdicts {
@@ -202,26 +202,26 @@ fn describe_finding(
     }
 }
 
-/// Returns the remarks on a finding, such as the role of its hazard and of reordering.
+/// Returns the remarks on a finding, such as the role of its optional fault and of reordering.
 fn notes(finding: &Finding, coverage: &Coverage, spec: &RunSpec) -> Vec<String> {
     let mut notes = Vec::new();
-    if let Some(hazard) = finding.hazard()
-        && finding.needs_hazard
+    if let Some(optional_fault) = finding.optional_fault()
+        && finding.needs_optional_fault
     {
-        notes.push(explain(hazard).to_owned());
+        notes.push(explain(optional_fault).to_owned());
     }
 
     let user_chose_faults = spec.nemesis.is_some() || spec.faults.is_some();
-    if let Some(hazard) = finding.avoided_hazard()
+    if let Some(optional_fault) = finding.avoided_fault()
         && !user_chose_faults
     {
-        let faults = match hazard {
-            Hazard::DisklessCrash => "crashes",
-            Hazard::Duplication => "duplicates",
-            Hazard::ServiceFault => "faults between nodes and services",
+        let faults = match optional_fault {
+            OptionalFault::DisklessCrash => "crashes",
+            OptionalFault::Duplication => "duplicates",
+            OptionalFault::ServiceFault => "faults between nodes and services",
         };
         notes.push(format!("the rest of the search injected no {faults}"));
-        if hazard == Hazard::DisklessCrash {
+        if optional_fault == OptionalFault::DisklessCrash {
             // Naming a kind that has no effect would make the next hunt incomplete.
             let kinds = WITHOUT_CRASHES.into_iter();
             let mut kinds = kinds.filter(|&kind| !coverage.kinds.is_ineffective(kind));
@@ -245,16 +245,16 @@ fn notes(finding: &Finding, coverage: &Coverage, spec: &RunSpec) -> Vec<String> 
     notes
 }
 
-fn explain(hazard: Hazard) -> &'static str {
-    match hazard {
-        Hazard::DisklessCrash => {
+fn explain(optional_fault: OptionalFault) -> &'static str {
+    match optional_fault {
+        OptionalFault::DisklessCrash => {
             "this failure needs a crash, and the node writes nothing to its data directory, so it \
              restarts empty"
         }
-        Hazard::Duplication => {
+        OptionalFault::Duplication => {
             "this run does not fail without duplicated messages, which Maelstrom never produces"
         }
-        Hazard::ServiceFault => {
+        OptionalFault::ServiceFault => {
             "this run does not fail without lost or late messages between nodes and services, \
              which Maelstrom never produces"
         }

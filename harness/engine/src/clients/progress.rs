@@ -369,7 +369,7 @@ impl ProgressPhase {
             (Step::AttemptAt(time), goal) => {
                 // The other goals have no timeout.
                 let must_pass = matches!(goal, Goal::Progress | Goal::Service | Goal::Reply);
-                cx.was_hasty |= must_pass
+                cx.was_shortened |= must_pass
                     && time >= self.prober.deadline()
                     && self.config.timeout(cluster) == self.config.max_timeout;
                 self.status = Status::Waiting(time);

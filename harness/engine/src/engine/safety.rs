@@ -141,7 +141,7 @@ impl Engine {
         // A search is also after lost writes, which only the rest of the wait can confirm.
         let mut anomalies = verdict.anomalies.iter();
         if anomalies.any(|each| each.kind.is_provisional()) {
-            self.cx.was_hasty |= is_loss_overdue;
+            self.cx.was_shortened |= is_loss_overdue;
             return is_loss_overdue;
         }
         true

@@ -606,7 +606,7 @@ impl Engine {
             end_reason: stages
                 .end_reason
                 .unwrap_or(EndReason::Interrupted { signal: 0 }),
-            was_hasty: cx.was_hasty,
+            was_shortened: cx.was_shortened,
             milestones: Milestones {
                 recovered: recovery.recovered,
                 ..stages.milestones

@@ -25,7 +25,7 @@ use swelkie_store::{RunError, Watcher};
 use tracing::info;
 
 use super::budget::SearchBudget;
-use super::leads::RunId;
+use super::groups::RunId;
 use super::queue::RunQueue;
 use super::tally::Tally;
 use super::worker::{JudgedRun, Worker};
@@ -205,8 +205,8 @@ impl<'a> Dispatcher<'a> {
     /// Enters the phase that the time and the results call for, and cancels the jobs that it ends.
     fn update_phase(&mut self) {
         // Pending runs count, because the oldest one may take long.
-        let has_lead = !self.tally.leads.is_empty();
-        let has_failure = has_lead || self.pending.iter().any(PendingRun::has_failed);
+        let has_finding = !self.tally.groups.is_empty();
+        let has_failure = has_finding || self.pending.iter().any(PendingRun::has_failed);
         let runs = self.finished_runs();
 
         let elapsed = self.start.elapsed();
@@ -214,7 +214,7 @@ impl<'a> Dispatcher<'a> {
         let is_time_up = runs > 0 && limit.is_reached(elapsed, runs);
         let must_stop = self.observer.stop().is_some()
             || self.tally.error.is_some()
-            || (self.hunt.fail_fast && has_lead)
+            || (self.hunt.fail_fast && has_finding)
             || (is_time_up && has_failure)
             || elapsed >= self.budget.hard_limit();
         if must_stop {
@@ -288,11 +288,11 @@ impl<'a> Dispatcher<'a> {
     /// changing their faults, keeps the meaning of a seed independent of other runs.
     fn is_omitted(&self, id: RunId, draw: &Draw) -> bool {
         let swarm = self.worker.swarm;
-        let has_lead = !self.tally.leads.is_empty();
+        let has_finding = !self.tally.groups.is_empty();
         match self.hunt.stages[id.stage] {
-            _ if self.hunt.fail_fast && has_lead => true,
+            _ if self.hunt.fail_fast && has_finding => true,
             // A profiling run is repeated only if it has failed, and the first run has not shown why.
-            Stage::Profiling => swarm.profile.failed_run.is_none() || has_lead,
+            Stage::Profiling => swarm.profile.failed_run.is_none() || has_finding,
             Stage::Blackout if !swarm.needs_blackout() => true,
             // The faults that the user asked for are never avoided.
             _ => swarm.given.nemesis.is_none() && self.tally.avoids(draw),
@@ -337,7 +337,7 @@ impl<'a> Dispatcher<'a> {
                 None => first,
             };
 
-            let known_count = self.tally.leads.len();
+            let known_count = self.tally.groups.len();
             let id = oldest.id;
             let elapsed = self.start.elapsed();
             let stage = self.hunt.stages[id.stage];
@@ -351,18 +351,18 @@ impl<'a> Dispatcher<'a> {
         }
     }
 
-    /// Tells the observer about the tally, and about its leads beyond the first `known_count`.
+    /// Tells the observer about the tally, and about its groups beyond the first `known_count`.
     fn report_progress(&mut self, known_count: usize) {
-        for lead in &self.tally.leads[known_count..] {
+        for group in &self.tally.groups[known_count..] {
             self.observer.on_event(Event::Found {
-                cause: &lead.failure.key,
-                after: lead.found_after,
+                cause: &group.failure.key,
+                after: group.found_after,
             });
         }
 
         self.observer.on_event(Event::Searching {
             coverage: &self.tally.coverage,
-            findings: self.tally.leads.len(),
+            findings: self.tally.groups.len(),
         });
 
         // The first few runs say little about the others.

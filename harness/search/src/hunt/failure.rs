@@ -14,7 +14,7 @@ use swelkie_engine::ViolationKind;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Cause, Reason, Report};
 
-use super::hazard::Hazard;
+use super::optional_fault::OptionalFault;
 
 /// How bad a failure is, from worst to mildest. It follows from the [`Class`] of the failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,8 +50,8 @@ pub(super) struct Failure {
     pub is_explained: bool,
     /// `true` if acknowledged data is gone.
     pub is_loss: bool,
-    /// The hazard without which the run does not have this failure, if any.
-    pub hazard: Option<Hazard>,
+    /// The optional fault without which the run does not have this failure, if any.
+    pub optional_fault: Option<OptionalFault>,
     /// `true` for a failure to converge, which a longer recovery might resolve.
     pub may_be_late: bool,
     /// The longer recovery time that did not resolve the failure, if one was tried.
@@ -143,7 +143,7 @@ impl Failure {
         let loses_reason =
             self.reason.is_some() && self.reason != other.reason && !other.is_reported_by_node();
         let has_own_location = self.is_reported_by_node() || self.crash.is_some();
-        self.hazard == other.hazard
+        self.optional_fault == other.optional_fault
             && !has_own_location
             && !loses_reason
             && !self.is_graver_than(other)
@@ -166,7 +166,7 @@ impl Failure {
             rank: 0,
             is_explained: false,
             is_loss: AnomalyKind::from(kind).is_loss(),
-            hazard: None,
+            optional_fault: None,
             may_be_late: class == Class::Convergence,
             outlasted_recovery: None,
             class,
@@ -185,7 +185,7 @@ impl Failure {
             rank,
             is_explained: cause.text.is_some() || cause.is_node_assertion(),
             is_loss: cause.cases.keys().any(AnomalyKind::is_loss),
-            hazard: None,
+            optional_fault: None,
             may_be_late: may_be_late(cause, report),
             outlasted_recovery: None,
             class: class_of(cause, report),
@@ -222,19 +222,19 @@ impl Failure {
 
     /// Returns `true` if the failure only shows that a node which stores nothing restarts empty.
     pub(super) fn is_expected(&self) -> bool {
-        self.hazard == Some(Hazard::DisklessCrash)
+        self.optional_fault == Some(OptionalFault::DisklessCrash)
     }
 
     pub(super) fn is_unavailability(&self) -> bool {
         self.severity() == Severity::Unavailability
     }
 
-    /// Returns the hazard that the search avoids once it has seen this failure.
-    pub(super) fn avoided_hazard(&self) -> Option<Hazard> {
-        match self.hazard? {
+    /// Returns the optional fault that the search avoids once it has seen this failure.
+    pub(super) fn avoided_fault(&self) -> Option<OptionalFault> {
+        match self.optional_fault? {
             // Many nodes wait forever for a lost reply. That must not hide what late replies do.
-            Hazard::ServiceFault if self.is_unavailability() => None,
-            hazard => Some(hazard),
+            OptionalFault::ServiceFault if self.is_unavailability() => None,
+            optional_fault => Some(optional_fault),
         }
     }
 
@@ -276,27 +276,32 @@ impl Failure {
 
     /// Returns `true` if the failures are repetitions of one finding.
     pub(super) fn is_same_finding(&self, other: &Failure) -> bool {
-        if self.hazard != other.hazard {
+        if self.optional_fault != other.optional_fault {
             return false;
         }
-        match self.hazard {
+        match self.optional_fault {
             // A node that restarts empty can show any anomaly, and all have this one cause.
             // Crashes at different places in its code are still told apart.
-            Some(Hazard::DisklessCrash) => {
+            Some(OptionalFault::DisklessCrash) => {
                 self.is_unavailability() == other.is_unavailability() && self.crash == other.crash
             }
             // A node that waits for a lost reply can show any violation of liveness.
-            Some(Hazard::ServiceFault) if self.is_unavailability() => other.is_unavailability(),
-            Some(Hazard::Duplication | Hazard::ServiceFault) | None => self.key == other.key,
+            Some(OptionalFault::ServiceFault) if self.is_unavailability() => {
+                other.is_unavailability()
+            }
+            Some(OptionalFault::Duplication | OptionalFault::ServiceFault) | None => {
+                self.key == other.key
+            }
         }
     }
 
-    /// Returns `true` if the hazard was probably a coincidence, provided that the failure also occurs
-    /// without it. Removing link faults changes the course of a run, which can hide any rare failure.
-    pub(super) fn has_doubtful_hazard(&self) -> bool {
+    /// Returns `true` if the optional fault was probably a coincidence, provided that the failure also
+    /// occurs without it. Removing link faults changes the course of a run, which can hide any rare
+    /// failure.
+    pub(super) fn may_blame_fault_by_chance(&self) -> bool {
         matches!(
-            self.hazard,
-            Some(Hazard::Duplication | Hazard::ServiceFault)
+            self.optional_fault,
+            Some(OptionalFault::Duplication | OptionalFault::ServiceFault)
         )
     }
 
@@ -306,9 +311,11 @@ impl Failure {
             return false;
         }
 
-        let is_coincidence = self.has_doubtful_hazard() && other.hazard.is_none();
+        let is_coincidence = self.may_blame_fault_by_chance() && other.optional_fault.is_none();
         let is_same_crash = self.crash.is_some() && self.crash == other.crash;
-        is_same_crash || ((self.hazard == other.hazard || is_coincidence) && self.resembles(other))
+        is_same_crash
+            || ((self.optional_fault == other.optional_fault || is_coincidence)
+                && self.resembles(other))
     }
 }
 

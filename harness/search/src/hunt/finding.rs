@@ -13,10 +13,10 @@ use swelkie_store::report::{Determinism, Report};
 
 use super::HuntOutcome;
 use super::failure::Failure;
-use super::hazard::Hazard;
-use super::leads::{Lead, RunId};
+use super::groups::{FailureGroup, RunId};
+use super::optional_fault::OptionalFault;
 use super::ordering::OrderExperiment;
-use super::outcome::as_judged;
+use super::reruns::as_judged;
 use crate::observer::{Event, Observer, StopWatcher};
 use crate::runner::{Rules, Runner};
 use crate::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
@@ -52,8 +52,8 @@ pub struct Finding {
     pub report: Report,
     /// The time until any run showed this cause.
     pub found_after: Duration,
-    /// `true` if the minimized run still has a fault of the [hazard](Finding::hazard).
-    pub needs_hazard: bool,
+    /// `true` if the minimized run still has the [optional fault](Finding::optional_fault).
+    pub needs_optional_fault: bool,
     /// `true` if repetitions of the minimized run showed that it does not fail with `--fifo`.
     pub needs_reordering: bool,
     /// The keys of related causes, which are similar or occurred in the same runs, each with a stored
@@ -83,17 +83,17 @@ impl Finding {
         self.runs.len() as u64
     }
 
-    /// Returns the hazard without which the first run did not fail, if any.
+    /// Returns the optional fault without which the first run did not fail, if any.
     #[must_use]
-    pub fn hazard(&self) -> Option<Hazard> {
-        self.failure.hazard
+    pub fn optional_fault(&self) -> Option<OptionalFault> {
+        self.failure.optional_fault
     }
 
-    /// Returns the hazard that the search avoided after this finding, unless the user had chosen
-    /// the faults.
+    /// Returns the optional fault that the search avoided after this finding, unless the user had
+    /// chosen the faults.
     #[must_use]
-    pub fn avoided_hazard(&self) -> Option<Hazard> {
-        self.failure.avoided_hazard()
+    pub fn avoided_fault(&self) -> Option<OptionalFault> {
+        self.failure.avoided_fault()
     }
 }
 
@@ -106,11 +106,11 @@ pub struct Reproduction {
     pub runs: usize,
 }
 
-/// Turns leads into findings.
+/// Turns groups of failures into findings.
 pub(super) struct Investigator<'a> {
     pub swarm: Swarm<'a>,
     pub stages: &'a [Stage],
-    pub leads: &'a [Lead],
+    pub groups: &'a [FailureGroup],
     /// The directory for the regression tests.
     pub directory: &'a Path,
     pub runner: &'a dyn Runner,
@@ -119,8 +119,8 @@ pub(super) struct Investigator<'a> {
 }
 
 impl Investigator<'_> {
-    /// Shrinks the lead at `index` within the `limit`, stores the minimized run, and adds the
-    /// finding to `hunt` unless the lead turns out to repeat another one.
+    /// Shrinks the group at `index` within the `limit`, stores the minimized run, and adds the
+    /// finding to `hunt` unless the group turns out to repeat another one.
     ///
     /// Returns an error only if there is no regression test. Other errors are recorded in `hunt`.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
@@ -132,32 +132,33 @@ impl Investigator<'_> {
     ) -> Result<(), RunError> {
         let start = Instant::now();
         let remaining = || limit.max.saturating_sub(start.elapsed());
-        let lead = &self.leads[index];
-        let cause = &lead.failure.key;
+        let group = &self.groups[index];
+        let cause = &group.failure.key;
         if self.observer.stop().is_none() && !limit.max.is_zero() {
-            let report = &lead.report;
+            let report = &group.report;
             self.observer
                 .on_event(Event::Investigating { cause, report });
         }
 
-        // The number keeps the names distinct, because several leads can have the same cause.
+        // The number keeps the names distinct, because several groups can have the same cause.
         let file_name = format!("{}-{}.toml", index + 1, slug(cause));
-        let (shrunk, error) = self.shrink(lead, limit, self.directory.join(file_name))?;
+        let (shrunk, error) = self.shrink(group, limit, self.directory.join(file_name))?;
         if let Some(error) = error {
             hunt.record_error(&error);
         }
 
-        // If shrinking removed all faults of the lead's hazard, the failure does not need them. The
-        // lead is then the same bug as a lead with this cause and no hazard.
-        let hazard = lead.failure.hazard;
-        let needs_hazard = hazard.is_some_and(|hazard| has_faults_of(&shrunk.minimized, hazard));
-        let is_hazard_disproved = hazard.is_some() && !needs_hazard;
-        if is_hazard_disproved && self.is_named_without_hazard(lead) {
+        // If shrinking has removed the optional fault, the failure does not need it. The group is then
+        // the same bug as a group with this cause and no optional fault.
+        let blamed = group.failure.optional_fault;
+        let needs_optional_fault =
+            blamed.is_some_and(|fault| shrunk.minimized.without(fault).is_some());
+        let is_fault_unneeded = blamed.is_some() && !needs_optional_fault;
+        if is_fault_unneeded && self.is_named_without_optional_fault(group) {
             return Ok(());
         }
 
         shrunk.save(&std::env::current_dir()?, self.runner)?;
-        let (report, symptoms) = self.store(lead, &shrunk).unwrap_or_else(|error| {
+        let (report, symptoms) = self.store(group, &shrunk).unwrap_or_else(|error| {
             hunt.record_error(&error);
             (self.unstored_report(&shrunk), BTreeMap::new())
         });
@@ -165,7 +166,7 @@ impl Investigator<'_> {
         let rules = Rules {
             // A run that failed before the search cut it short might never end.
             max_events: shrunk.minimized.report.run.events.exceeded_limit,
-            ends_at_violation: lead.failure.is_proved_unsafe(),
+            ends_at_violation: group.failure.is_proved_unsafe(),
             ..Rules::default()
         };
         let reproduction = self
@@ -175,20 +176,20 @@ impl Investigator<'_> {
                 None
             });
 
-        // The note is worth less than shrinking the next lead.
+        // The note is worth less than shrinking the next group.
         let time = remaining().min(limit.min / 4);
         let needs_reordering = self
-            .needs_reordering(&lead.failure, &shrunk, rules, time)
+            .needs_reordering(&group.failure, &shrunk, rules, time)
             .unwrap_or_else(|error| {
                 hunt.record_error(&error);
                 false
             });
 
-        let RunId { stage, seed } = lead.first_run;
+        let RunId { stage, seed } = group.first_run;
         hunt.findings.push(Finding {
-            failure: lead.failure.clone(),
-            first_run: lead.first_run,
-            runs: lead.runs.clone(),
+            failure: group.failure.clone(),
+            first_run: group.first_run,
+            runs: group.runs.clone(),
             pattern: self.swarm.draw(self.stages[stage], seed).pattern.to_owned(),
             original_size: shrunk.original.to_string(),
             minimized_size: shrunk.minimized.to_string(),
@@ -196,8 +197,8 @@ impl Investigator<'_> {
             is_confirmed: shrunk.is_confirmed,
             regression_test: shrunk.regression_test,
             report,
-            found_after: lead.found_after,
-            needs_hazard,
+            found_after: group.found_after,
+            needs_optional_fault,
             needs_reordering,
             symptoms,
             reproduction,
@@ -209,17 +210,17 @@ impl Investigator<'_> {
     /// report, and the [`Finding::symptoms`].
     fn store(
         &self,
-        lead: &Lead,
+        group: &FailureGroup,
         shrunk: &Shrunk,
     ) -> Result<(Report, BTreeMap<String, PathBuf>), RunError> {
-        let mut symptoms: Vec<&Lead> = lead.symptoms.iter().collect();
-        symptoms.retain(|symptom| symptom.failure.key != lead.failure.key);
+        let mut symptoms: Vec<&FailureGroup> = group.symptoms.iter().collect();
+        symptoms.retain(|symptom| symptom.failure.key != group.failure.key);
 
         // Only a confirmed run can stand for others.
         let minimized = shrunk.minimized.evidence.as_deref();
         let confirmed = minimized.filter(|_| shrunk.is_confirmed);
         if confirmed.is_none() {
-            symptoms.insert(0, lead);
+            symptoms.insert(0, group);
         }
 
         let mut stored: Vec<Report> = Vec::new();
@@ -240,7 +241,7 @@ impl Investigator<'_> {
         // The minimized run is stored last, because other commands select the latest run.
         let report = match minimized {
             Some(evidence) => {
-                let spec = stored_spec(evidence, &lead.failure);
+                let spec = stored_spec(evidence, &group.failure);
                 self.runner.store(&spec, &evidence.report)?
             }
             None => self.unstored_report(shrunk),
@@ -267,30 +268,30 @@ impl Investigator<'_> {
 
     fn shrink(
         &self,
-        lead: &Lead,
+        group: &FailureGroup,
         limit: Limit,
         file: PathBuf,
     ) -> Result<(Shrunk, Option<RunError>), RunError> {
-        let run = lead.first_run;
+        let run = group.first_run;
         let drawn = self.swarm.draw(self.stages[run.stage], run.seed).spec;
-        let mut spec = as_judged(drawn, &lead.report);
-        if lead.failure.is_partial() {
+        let mut spec = as_judged(drawn, &group.report);
+        if group.failure.is_partial() {
             spec.strict = Some(true);
         }
 
         let original = FailingRun {
             setup: Setup::plan(&spec, self.runner)?,
-            report: lead.report.clone(),
-            evidence: lead.evidence.clone(),
+            report: group.report.clone(),
+            evidence: group.evidence.clone(),
         };
         let mut trials = Trials::new(
-            &lead.failure.key,
+            &group.failure.key,
             self.runner,
             self.jobs,
             limit,
             self.observer,
         );
-        trials.long_recovery = lead.failure.outlasted_recovery;
+        trials.long_recovery = group.failure.outlasted_recovery;
         Ok(Shrunk::find(original, trials, file))
     }
 
@@ -321,15 +322,15 @@ impl Investigator<'_> {
         experiment.needs_reordering()
     }
 
-    /// Returns `true` if the leads without a hazard name every cause that `lead` names.
-    fn is_named_without_hazard(&self, lead: &Lead) -> bool {
+    /// Returns `true` if the groups without an optional fault name every cause that `group` names.
+    fn is_named_without_optional_fault(&self, group: &FailureGroup) -> bool {
         let named: BTreeSet<&String> = self
-            .leads
+            .groups
             .iter()
-            .filter(|other| other.failure.hazard.is_none())
-            .flat_map(Lead::keys)
+            .filter(|other| other.failure.optional_fault.is_none())
+            .flat_map(FailureGroup::keys)
             .collect();
-        lead.keys().all(|key| named.contains(key))
+        group.keys().all(|key| named.contains(key))
     }
 
     /// Counts how many repetitions of a minimized run fail, unless it is certain to repeat itself.
@@ -380,9 +381,4 @@ fn stored_spec(evidence: &Evidence, failure: &Failure) -> RunSpec {
         spec.strict = Some(true);
     }
     spec
-}
-
-/// Returns `true` if the schedule of `run` has a fault that belongs to `hazard`.
-fn has_faults_of(run: &FailingRun, hazard: Hazard) -> bool {
-    run.without(hazard).is_some()
 }

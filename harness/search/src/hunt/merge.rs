@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::failure::Failure;
-use super::leads::{self, Group, RunId};
+use super::groups::{self, Group, RunId};
 use super::{Finding, HuntOutcome, is_enough};
 
 impl HuntOutcome {
@@ -22,7 +22,7 @@ impl HuntOutcome {
 
         // The budget was long enough if the shards together finished enough runs.
         merged.is_budget_too_short &= merged.findings.is_empty() && !is_enough(&merged.coverage);
-        merged.findings = leads::merge(merged.findings);
+        merged.findings = groups::merge(merged.findings);
         merged.remove_confirmed();
         merged
     }

@@ -1,7 +1,7 @@
 //! Searches for failures across seeds and configurations, and groups them by cause.
 //!
 //! ```text
-//!   profile the node ─► search: draw and execute runs ─► leads ─► shrink each ─► findings
+//!   profile the node ─► search: draw and execute runs ─► group by cause ─► shrink each ─► findings
 //! ```
 //!
 //! The search has stages: a few simple runs, and then one run per seed until the budget is exhausted.
@@ -10,12 +10,12 @@ mod budget;
 mod dispatcher;
 mod failure;
 mod finding;
-mod hazard;
-mod leads;
+mod groups;
 mod merge;
+mod optional_fault;
 mod ordering;
-mod outcome;
 mod queue;
+mod reruns;
 mod tally;
 mod worker;
 
@@ -46,8 +46,8 @@ use crate::runner::Runner;
 
 pub(super) use failure::{is_safety_violation, violates_safety, waits_out_recovery};
 pub use finding::{Finding, Reproduction};
-pub use hazard::Hazard;
-pub use leads::RunId;
+pub use groups::RunId;
+pub use optional_fault::OptionalFault;
 
 /// The seed of the runs that profile the node. It is fixed, so that all hunts agree on the profile.
 const PROFILE_SEED: u64 = 0;
@@ -212,13 +212,13 @@ impl Hunt {
             signal: None,
         };
 
-        let leads = leads::merge(tally.leads);
-        if !leads.is_empty() {
+        let groups = groups::merge(tally.groups);
+        if !groups.is_empty() {
             let directory = create_hunt_directory(self.spec.store(), self.spec.seed().0)?;
             let investigator = Investigator {
                 swarm,
                 stages: &self.stages,
-                leads: &leads,
+                groups: &groups,
                 directory: &directory,
                 runner,
                 jobs: self.options.jobs(&self.spec),
@@ -305,7 +305,7 @@ impl Hunt {
         let requested = self.requested_runs(seeds);
         let has_all_runs = requested.is_some_and(|requested| coverage.runs >= requested)
             && coverage.missing_single_runs == 0;
-        if !tally.leads.is_empty() || tally.error.is_some() || has_all_runs {
+        if !tally.groups.is_empty() || tally.error.is_some() || has_all_runs {
             return false;
         }
 
@@ -344,16 +344,16 @@ fn validate_first_run(swarm: Swarm, runner: &dyn Runner) -> Result<RunSpec, Usag
     Ok(fault_free)
 }
 
-/// Investigates the leads, worst first, and adds the findings to `outcome`. Each lead may use all of the
-/// time that remains, because one minimized run helps more than several large ones. It is given up
-/// if shrinking makes no progress for the `patience`.
+/// Investigates the groups of failures, worst first, and adds the findings to `outcome`. Each may use
+/// all of the time that remains, because one minimized run helps more than several large ones. It is
+/// given up if shrinking makes no progress for the `patience`.
 fn investigate_all(
     investigator: &Investigator,
     budget: Budget,
     patience: Duration,
     outcome: &mut HuntOutcome,
 ) -> Result<(), RunError> {
-    for index in 0..investigator.leads.len() {
+    for index in 0..investigator.groups.len() {
         let limit = Limit {
             min: patience,
             max: budget.remaining(),

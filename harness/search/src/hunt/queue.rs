@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::Seeds;
-use super::leads::RunId;
+use super::groups::RunId;
 use crate::swarm::{Draw, Stage, Swarm};
 
 /// The divisor of the search's time that gives the time for which crashes are postponed.

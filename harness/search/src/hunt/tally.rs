@@ -6,7 +6,7 @@ use std::time::Duration;
 use swelkie_store::RunError;
 
 use super::budget::confirmation_allowance;
-use super::leads::{self, Lead, RunId, Sighting};
+use super::groups::{self, FailureGroup, Occurrence, RunId};
 use super::worker::JudgedRun;
 use crate::coverage::Coverage;
 use crate::swarm::{Draw, Stage};
@@ -17,7 +17,7 @@ pub(super) struct Tally {
     pub coverage: Coverage,
     /// The number of runs of a [`Stage::Single`].
     pub single_runs: u64,
-    pub leads: Vec<Lead>,
+    pub groups: Vec<FailureGroup>,
     /// The keys of the failures whose confirmation was skipped or cut short.
     pub unconfirmed: BTreeSet<String>,
     /// The error that has ended the search, if any.
@@ -31,11 +31,11 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    /// Returns `true` if a failure so far says to avoid a hazard that `draw` has.
+    /// Returns `true` if a failure so far says to avoid an optional fault that `draw` has.
     pub(super) fn avoids(&self, draw: &Draw) -> bool {
-        let leads = self.leads.iter();
-        let mut hazards = leads.filter_map(|lead| lead.failure.avoided_hazard());
-        hazards.any(|hazard| hazard.is_in(draw))
+        let groups = self.groups.iter();
+        let mut avoided = groups.filter_map(|group| group.failure.avoided_fault());
+        avoided.any(|fault| fault.is_in(draw))
     }
 
     /// Returns `true` if the `first` trial of a run is worth a confirmation.
@@ -47,7 +47,7 @@ impl Tally {
             self.confirmation_events <= confirmation_allowance(&draw.spec, self.events);
         first.needs_confirmation
             && first.unconfirmed.iter().any(|key| {
-                self.lead_of(key, draw).is_none()
+                self.group_of(key, draw).is_none()
                     && (is_affordable || !self.attempted.contains(key))
             })
     }
@@ -57,11 +57,11 @@ impl Tally {
         first.unconfirmed.is_subset(&self.attempted)
     }
 
-    /// Returns the index of the lead that explains a failure with this `key` in the run of `draw`.
-    fn lead_of(&self, key: &str, draw: &Draw) -> Option<usize> {
-        self.leads.iter().position(|lead| {
-            let failure = &lead.failure;
-            failure.key == key && failure.hazard.is_none_or(|hazard| hazard.is_in(draw))
+    /// Returns the index of the group that explains a failure with this `key` in the run of `draw`.
+    fn group_of(&self, key: &str, draw: &Draw) -> Option<usize> {
+        self.groups.iter().position(|group| {
+            let failure = &group.failure;
+            failure.key == key && failure.optional_fault.is_none_or(|fault| fault.is_in(draw))
         })
     }
 
@@ -89,24 +89,24 @@ impl Tally {
         self.single_runs += u64::from(matches!(stage, Stage::Single(_)));
 
         for key in &run.unconfirmed {
-            match self.lead_of(key, draw) {
-                Some(index) => self.leads[index].runs.insert(id),
+            match self.group_of(key, draw) {
+                Some(index) => self.groups[index].runs.insert(id),
                 None => self.unconfirmed.insert(key.clone()),
             };
         }
 
         // Without its control run, a repetition of a known failure could look like a new one.
-        if run.lacks_control && !self.leads.is_empty() {
+        if run.lacks_control && !self.groups.is_empty() {
             let keys = run.failures.iter().map(|failure| failure.key.clone());
             self.unconfirmed.extend(keys);
         } else if !run.failures.is_empty() {
-            let sighting = Sighting {
+            let occurrence = Occurrence {
                 run: id,
                 report: run.report.clone(),
                 after: elapsed,
                 evidence: run.evidence.clone(),
             };
-            leads::record(&mut self.leads, run.failures.clone(), &sighting);
+            groups::record(&mut self.groups, run.failures.clone(), &occurrence);
         }
     }
 }

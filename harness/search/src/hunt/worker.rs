@@ -1,7 +1,7 @@
 //! Executes one run of a hunt, with all its reruns. A worker knows nothing about other runs.
 //!
-//! The first trial of a run is [shortened](Rules::is_hasty). Some of its failures, such as a stall
-//! or a lost value, may be due to a lack of time. Confirming one can cost more than a hundred
+//! The first trial of a run is [shortened](Rules::is_shortened). Some of its failures, such as a
+//! stall or a lost value, may be due to a lack of time. Confirming one can cost more than a hundred
 //! ordinary runs, so that is a separate step, which the dispatcher may leave out.
 
 use std::collections::BTreeSet;
@@ -17,8 +17,8 @@ use swelkie_store::{ExitStatus, RunError, Watcher};
 
 use super::budget::event_limit;
 use super::failure::{Failure, may_recover_later};
-use super::hazard::Hazard;
-use super::outcome::{self, as_judged, is_cut_short};
+use super::optional_fault::OptionalFault;
+use super::reruns::{self, as_judged, is_cut_short};
 use crate::runner::{Rules, Runner};
 use crate::shrink::{FailingRun, Setup};
 use crate::swarm::Swarm;
@@ -35,7 +35,7 @@ pub(super) struct JudgedRun {
     pub unconfirmed: BTreeSet<String>,
     /// `true` if the run has had only its first trial, and can be [confirmed](Worker::confirm).
     pub needs_confirmation: bool,
-    /// `true` if a control run was canceled, so that a failure may need an unknown hazard.
+    /// `true` if a control run was canceled, so that a failure may need an optional fault.
     pub lacks_control: bool,
     /// The trials that have failed, in order.
     pub evidence: Vec<Arc<Evidence>>,
@@ -60,12 +60,12 @@ impl Worker<'_> {
         watcher: &mut dyn Watcher,
     ) -> Result<JudgedRun, RunError> {
         let shortened = Rules {
-            is_hasty: true,
+            is_shortened: true,
             ..rules(self.event_limit(spec))
         };
         let mut run = self.first_trial(spec, shortened, watcher)?;
 
-        let may_lack_time = run.report.run.was_hasty || may_recover_later(&run.report);
+        let may_lack_time = run.report.run.was_shortened || may_recover_later(&run.report);
         if run.report.exit_status == ExitStatus::Failure && may_lack_time {
             run.needs_confirmation = true;
             return Ok(run);
@@ -82,7 +82,7 @@ impl Worker<'_> {
     ) -> Result<JudgedRun, RunError> {
         let mut run = self.settle(spec, first, watcher)?;
         if !run.failures.is_empty() {
-            self.find_hazards(spec, &mut run, watcher)?;
+            self.run_controls(spec, &mut run, watcher)?;
         }
         Ok(run)
     }
@@ -106,7 +106,7 @@ impl Worker<'_> {
         })
     }
 
-    /// Executes the reruns that it takes to [settle](outcome::settle) a run after its first trial.
+    /// Executes the reruns that it takes to [settle](reruns::settle) a run after its first trial.
     fn settle(
         self,
         spec: &RunSpec,
@@ -130,7 +130,7 @@ impl Worker<'_> {
             Ok(report)
         };
         let (mut report, failures) =
-            outcome::settle(self.swarm, spec, run.report, max_events, execute)?;
+            reruns::settle(self.swarm, spec, run.report, max_events, execute)?;
 
         if !failures.is_empty() || !was_cut_short {
             run.unconfirmed.clear();
@@ -144,10 +144,10 @@ impl Worker<'_> {
         })
     }
 
-    /// Repeats a failing `run` without each hazard, and marks the failures that disappear.
+    /// Repeats a failing `run` without each optional fault, and marks the failures that disappear.
     ///
-    /// A failure is attributed to the first hazard without which it disappears, even if by chance.
-    fn find_hazards(
+    /// A failure is attributed to the first fault without which it disappears, even if by chance.
+    fn run_controls(
         self,
         spec: &RunSpec,
         run: &mut JudgedRun,
@@ -159,16 +159,19 @@ impl Worker<'_> {
             evidence: None,
         };
 
-        for hazard in [
-            Hazard::ServiceFault,
-            Hazard::DisklessCrash,
-            Hazard::Duplication,
+        for fault in [
+            OptionalFault::ServiceFault,
+            OptionalFault::DisklessCrash,
+            OptionalFault::Duplication,
         ] {
-            let applies = hazard != Hazard::DisklessCrash || self.swarm.profile.stores_nothing();
-            if !applies || run.failures.iter().all(|failure| failure.hazard.is_some()) {
+            let mut failures = run.failures.iter();
+            if failures.all(|failure| failure.optional_fault.is_some()) {
+                break;
+            }
+            if fault == OptionalFault::DisklessCrash && !self.swarm.profile.stores_nothing() {
                 continue;
             }
-            let Some(control) = failing.without(hazard) else {
+            let Some(control) = failing.without(fault) else {
                 continue;
             };
 
@@ -181,7 +184,7 @@ impl Worker<'_> {
                 ExitStatus::Success | ExitStatus::Failure | ExitStatus::Inconclusive => {
                     for failure in &mut run.failures {
                         if !failure.occurs_in(&control.report) {
-                            failure.hazard.get_or_insert(hazard);
+                            failure.optional_fault.get_or_insert(fault);
                         }
                     }
                 }
@@ -189,7 +192,7 @@ impl Worker<'_> {
                     run.lacks_control = true;
                     break;
                 }
-                // Any other control run without a verdict says nothing about the hazard.
+                // Any other control run without a verdict says nothing about the optional fault.
                 _ => {}
             }
         }

@@ -245,7 +245,7 @@ impl Shrunk {
                 Confirmation::CutShort => is_confirmed = false,
                 Confirmation::Refuted => {
                     // The search has strayed to a run that is only slow, so it starts over patiently.
-                    trials.is_hasty = false;
+                    trials.is_shortened = false;
                     smaller = shrinker::shrink(&trials, &start);
                     is_complete = !trials.should_stop();
                 }

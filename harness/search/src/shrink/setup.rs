@@ -13,7 +13,7 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{InputFile, RunSpec, UsageError};
 use swelkie_store::report::Report;
 
-use crate::Hazard;
+use crate::OptionalFault;
 use crate::runner::Runner;
 use crate::trial::Evidence;
 
@@ -170,11 +170,13 @@ pub struct FailingRun {
 }
 
 impl FailingRun {
-    /// Returns the setup without the faults of `hazard`, or `None` if it has no such fault.
-    pub(crate) fn without(&self, hazard: Hazard) -> Option<Setup> {
+    /// Returns the setup without any `optional_fault`, or `None` if it has none.
+    pub(crate) fn without(&self, optional_fault: OptionalFault) -> Option<Setup> {
         let all = self.setup.scheduled_faults();
         let mut kept = all.to_vec();
-        kept.retain(|fault| !hazard.includes(fault, &self.setup.spec, &self.setup.faults.cluster));
+        kept.retain(|fault| {
+            !optional_fault.includes(fault, &self.setup.spec, &self.setup.faults.cluster)
+        });
         (kept.len() < all.len()).then(|| self.with_faults(kept))
     }
 

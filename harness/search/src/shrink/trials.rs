@@ -48,7 +48,7 @@ pub(crate) struct Trials<'a> {
     /// A longer recovery time with which the result must also fail.
     pub long_recovery: Option<Duration>,
     /// `true` while candidates wait only briefly, so that the result must be [confirmed](Trials::confirm).
-    pub(super) is_hasty: bool,
+    pub(super) is_shortened: bool,
     /// The number of events after which a candidate is rejected.
     max_events: Option<u64>,
     /// `true` if the cause is a violation of safety, which needs no wait for recovery.
@@ -155,7 +155,7 @@ impl<'a> Trials<'a> {
         Trials {
             cause,
             long_recovery: None,
-            is_hasty: false,
+            is_shortened: false,
             max_events: None,
             ends_at_violation: false,
             reserve: Duration::ZERO,
@@ -223,7 +223,7 @@ impl<'a> Trials<'a> {
     /// Makes the trials cheap, and returns the run from which the search starts: `original`, or the
     /// same with less time to recover. The result of the search must be [confirmed](Trials::confirm).
     pub(super) fn prepare(&mut self, original: &FailingRun) -> FailingRun {
-        self.is_hasty = true;
+        self.is_shortened = true;
         self.ends_at_violation = is_safety_violation(&original.report, self.cause);
 
         // Confirming a smaller run takes at most about as long as confirming the original did.
@@ -265,13 +265,13 @@ impl<'a> Trials<'a> {
     fn rules(&self) -> Rules {
         Rules {
             max_events: self.max_events,
-            is_hasty: self.is_hasty,
+            is_shortened: self.is_shortened,
             ends_at_violation: self.ends_at_violation,
             ..Rules::default()
         }
     }
 
-    /// Repeats the result of a hasty search with all the time to recover, unless it has had that.
+    /// Repeats the last of the shortened trials with all the time to recover, unless it has had that.
     ///
     /// This run may outlast the limit by the [`GRACE`], and an interrupt by the [`INTERRUPT_GRACE`].
     pub(super) fn confirm(&self, failing: &FailingRun) -> Confirmation {
@@ -298,7 +298,7 @@ impl<'a> Trials<'a> {
         spec.recovery = self.long_recovery.or(spec.recovery);
         let rules = Rules {
             max_events: self.max_events.map(|limit| limit * MAX_RERUN_GROWTH),
-            is_hasty: false,
+            is_shortened: false,
             ..self.rules()
         };
 
@@ -374,7 +374,7 @@ impl<'a> Trials<'a> {
 
         self.count_run();
         let rules = Rules {
-            is_hasty: true,
+            is_shortened: true,
             ..self.rules()
         };
         let recording = Recording::of(&failing.setup, rules, self.runner, &mut self.watcher());
@@ -459,7 +459,7 @@ impl<'a> Trials<'a> {
         if !(is_complete && is_useful && shows_cause(&report, self.cause)) {
             return Attempt::Rejected(key);
         }
-        if !self.is_hasty && self.long_recovery.is_some() {
+        if !self.is_shortened && self.long_recovery.is_some() {
             match self.run_patiently(setup, &mut self.watcher()) {
                 Confirmation::Confirmed(confirmed) => evidence = Some(confirmed),
                 Confirmation::Refuted => return Attempt::Rejected(key),

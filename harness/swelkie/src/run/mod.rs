@@ -161,7 +161,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
     report.milestones = outcome.milestones;
     report.faults = outcome.faults;
     report.run.events = execution.events;
-    report.run.was_hasty = outcome.was_hasty;
+    report.run.was_shortened = outcome.was_shortened;
     report.run.ended_at_violation = outcome.end_reason == EndReason::SafetyViolated;
     report.run.trace = execution.trace;
     report.run.virtual_time = execution.virtual_time;

@@ -36,8 +36,8 @@ pub use swelkie_search::{Finding, SearchOptions};
 pub use hunt::Hunt;
 #[doc(hidden)]
 pub use swelkie_search::{
-    Coverage, DEFAULT_RUNS, DRAWN_OPTIONS, Event, FailingRun, Hazard, HuntError, KindCoverage,
-    Observer, Reproduction, ShrinkError, Shrunk, Undecided, create_hunt_directory,
+    Coverage, DEFAULT_RUNS, DRAWN_OPTIONS, Event, FailingRun, HuntError, KindCoverage, Observer,
+    OptionalFault, Reproduction, ShrinkError, Shrunk, Undecided, create_hunt_directory,
 };
 
 /// Minimizes a stored run, which may have been started in any directory, in the run's

@@ -14,7 +14,7 @@ use crate::harness::Harness;
 use crate::plan::Plan;
 use crate::suite::regression_test;
 
-/// The time for which a hasty trial waits for a write that seems lost, and at least for progress.
+/// The time for which a shortened trial waits for a write that seems lost, and at least for progress.
 const SHORT_WAIT: Duration = Duration::from_secs(5);
 
 impl Runner for Harness {
@@ -35,7 +35,7 @@ impl Runner for Harness {
 
         let options = &mut plan.config.options;
         options.max_events = rules.max_events;
-        if rules.is_hasty && spec.sim() {
+        if rules.is_shortened && spec.sim() {
             options.max_progress_wait = (spec.recovery().timeout / 2).max(SHORT_WAIT);
             options.max_loss_wait = SHORT_WAIT;
         }

@@ -8,7 +8,7 @@ use swelkie_network::Latency;
 use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Message, NodeId};
 
-use crate::search::{self, Finding, Hazard, HuntOptions, HuntReport};
+use crate::search::{self, Finding, HuntOptions, HuntReport, OptionalFault};
 use crate::{FaultKind, Harness, RunSpec, RunSpecBuilder};
 
 const LATENCY: Duration = Duration::from_millis(5);
@@ -153,12 +153,12 @@ fn unsafe_timeout_of_a_service_is_reported_once() {
     let finding = only(&findings);
     assert_eq!(finding.cause(), "duplicate-id");
     assert!(
-        finding.needs_hazard,
+        finding.needs_optional_fault,
         "{:?}: {}",
-        finding.hazard(),
+        finding.optional_fault(),
         finding.minimized_size
     );
-    assert_eq!(finding.avoided_hazard(), Some(Hazard::ServiceFault));
+    assert_eq!(finding.avoided_fault(), Some(OptionalFault::ServiceFault));
     assert_eq!(finding.run_count(), 1);
 }
 
@@ -184,6 +184,6 @@ fn omitted_runs_do_not_depend_on_the_number_of_jobs() {
 fn hang_after_a_lost_reply_does_not_end_the_faults_of_services() {
     let findings = findings::<Stamper<false>>(stamper_spec(), 25);
     let finding = only(&findings);
-    assert_eq!(finding.hazard(), Some(Hazard::ServiceFault));
+    assert_eq!(finding.optional_fault(), Some(OptionalFault::ServiceFault));
     assert!(finding.run_count() > 1);
 }

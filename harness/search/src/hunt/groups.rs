@@ -23,7 +23,7 @@ pub struct RunId {
 
 /// A cause of failure that has not been shrunk yet, and the first run that showed it.
 #[derive(Clone, Debug)]
-pub(super) struct Lead {
+pub(super) struct FailureGroup {
     /// The failure in the first run.
     pub failure: Failure,
     pub first_run: RunId,
@@ -35,12 +35,12 @@ pub(super) struct Lead {
     pub found_after: Duration,
     /// The runs with this cause.
     pub runs: BTreeSet<RunId>,
-    /// The leads that were merged into this one.
-    pub symptoms: Vec<Lead>,
+    /// The groups that were merged into this one.
+    pub symptoms: Vec<FailureGroup>,
 }
 
 /// A run of the search that has failed.
-pub(super) struct Sighting {
+pub(super) struct Occurrence {
     pub run: RunId,
     pub report: Report,
     /// The time from the start of the search to the end of the run.
@@ -49,7 +49,7 @@ pub(super) struct Sighting {
     pub evidence: Vec<Arc<Evidence>>,
 }
 
-impl Sighting {
+impl Occurrence {
     /// Returns the last trial that shows `failure`, which is the one that has confirmed it.
     fn evidence_of(&self, failure: &Failure) -> Option<Arc<Evidence>> {
         let mut trials = self.evidence.iter();
@@ -58,39 +58,45 @@ impl Sighting {
     }
 }
 
-/// Adds the `failures` of a run to the leads. A crashed node takes its values with it, so their loss
+/// Adds the `failures` of a run to the groups. A crashed node takes its values with it, so their loss
 /// is a symptom of the crash.
-pub(super) fn record(leads: &mut Vec<Lead>, mut failures: Vec<Failure>, sighting: &Sighting) {
-    let run = sighting.run;
-    let consequences: Vec<Lead> = Failure::split_off_consequences(&mut failures)
+pub(super) fn record(
+    groups: &mut Vec<FailureGroup>,
+    mut failures: Vec<Failure>,
+    occurrence: &Occurrence,
+) {
+    let run = occurrence.run;
+    let consequences: Vec<FailureGroup> = Failure::split_off_consequences(&mut failures)
         .into_iter()
-        .map(|failure| Lead::new(failure, sighting))
+        .map(|failure| FailureGroup::new(failure, occurrence))
         .collect();
 
     for mut failure in failures {
-        // A coincidence must not make the rest of the search avoid the hazard.
-        let is_known_without_hazard = leads.iter().any(|lead| {
-            lead.first_run < run && lead.failure.key == failure.key && lead.failure.hazard.is_none()
+        // A coincidence must not make the rest of the search avoid the optional fault.
+        let is_known_without_it = groups.iter().any(|group| {
+            group.first_run < run
+                && group.failure.key == failure.key
+                && group.failure.optional_fault.is_none()
         });
-        if failure.has_doubtful_hazard() && is_known_without_hazard {
-            failure.hazard = None;
+        if failure.may_blame_fault_by_chance() && is_known_without_it {
+            failure.optional_fault = None;
         }
 
-        let mut lead = Lead::new(failure, sighting);
-        if lead.failure.is_process_crash() {
-            lead.symptoms.clone_from(&consequences);
+        let mut group = FailureGroup::new(failure, occurrence);
+        if group.failure.is_process_crash() {
+            group.symptoms.clone_from(&consequences);
         }
-        add(leads, lead);
+        add(groups, group);
     }
 }
 
-/// Adds a `new` lead of one run to the lead with the same cause, or else appends it.
-fn add(leads: &mut Vec<Lead>, mut new: Lead) {
-    let known = leads
+/// Adds a `new` group of one run to the group with the same cause, or else appends it.
+fn add(groups: &mut Vec<FailureGroup>, mut new: FailureGroup) {
+    let known = groups
         .iter_mut()
-        .find(|lead| lead.failure.is_same_finding(&new.failure));
+        .find(|group| group.failure.is_same_finding(&new.failure));
     let Some(known) = known else {
-        leads.push(new);
+        groups.push(new);
         return;
     };
 
@@ -108,7 +114,7 @@ fn add(leads: &mut Vec<Lead>, mut new: Lead) {
     }
 }
 
-/// A failure with the runs that showed it: a lead, or a finding of one shard.
+/// A failure with the runs that showed it: a [`FailureGroup`], or a finding of one shard.
 pub(super) trait Group {
     fn failure(&self) -> &Failure;
     fn first_run(&self) -> RunId;
@@ -124,7 +130,7 @@ pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
     groups.sort_by_key(|group| {
         let failure = group.failure();
         (
-            failure.hazard.is_some(),
+            failure.optional_fault.is_some(),
             failure.is_unavailability(),
             !failure.is_explained,
             group.first_run(),
@@ -187,27 +193,27 @@ impl RunId {
     }
 }
 
-impl Lead {
-    fn new(failure: Failure, sighting: &Sighting) -> Lead {
-        Lead {
-            evidence: sighting.evidence_of(&failure),
+impl FailureGroup {
+    fn new(failure: Failure, occurrence: &Occurrence) -> FailureGroup {
+        FailureGroup {
+            evidence: occurrence.evidence_of(&failure),
             failure,
-            first_run: sighting.run,
-            report: sighting.report.clone(),
-            found_after: sighting.after,
-            runs: BTreeSet::from([sighting.run]),
+            first_run: occurrence.run,
+            report: occurrence.report.clone(),
+            found_after: occurrence.after,
+            runs: BTreeSet::from([occurrence.run]),
             symptoms: Vec::new(),
         }
     }
 
     /// Returns the key of the cause, and then those of its symptoms.
     pub(super) fn keys(&self) -> impl Iterator<Item = &String> {
-        let leads = std::iter::once(self).chain(&self.symptoms);
-        leads.map(|lead| &lead.failure.key)
+        let groups = std::iter::once(self).chain(&self.symptoms);
+        groups.map(|group| &group.failure.key)
     }
 }
 
-impl Group for Lead {
+impl Group for FailureGroup {
     fn failure(&self) -> &Failure {
         &self.failure
     }
@@ -220,7 +226,7 @@ impl Group for Lead {
         &self.runs
     }
 
-    fn absorb(&mut self, mut other: Lead) {
+    fn absorb(&mut self, mut other: FailureGroup) {
         self.runs.append(&mut other.runs);
         self.found_after = self.found_after.min(other.found_after);
         self.symptoms.append(&mut other.symptoms);
@@ -234,10 +240,10 @@ mod tests {
     use swelkie_store::report::RunInfo;
 
     use super::*;
-    use crate::Hazard;
+    use crate::OptionalFault;
 
-    fn sighting(stage: usize, seed: u64) -> Sighting {
-        Sighting {
+    fn occurrence(stage: usize, seed: u64) -> Occurrence {
+        Occurrence {
             run: RunId { stage, seed },
             report: Report::in_progress(RunSpec::default(), RunInfo::default()),
             after: Duration::ZERO,
@@ -247,14 +253,14 @@ mod tests {
 
     /// Returns the kinds in each finding, given those in each run. The first run has no faults.
     fn findings(runs: &[&str]) -> Vec<String> {
-        let mut leads = Vec::new();
+        let mut groups = Vec::new();
         for (stage, kinds) in runs.iter().enumerate() {
             let failures = kinds.split_whitespace().map(Failure::of_kind).collect_vec();
-            record(&mut leads, failures, &sighting(stage, 0));
+            record(&mut groups, failures, &occurrence(stage, 0));
         }
-        merge(leads)
+        merge(groups)
             .iter()
-            .map(|lead| lead.keys().join(" "))
+            .map(|group| group.keys().join(" "))
             .collect()
     }
 
@@ -288,14 +294,19 @@ mod tests {
     }
 
     #[test]
-    fn known_failure_is_no_reason_to_avoid_a_hazard() {
-        let mut leads = Vec::new();
-        for (seed, hazard) in [(1, None), (2, Some(Hazard::Duplication))] {
+    fn known_failure_is_no_reason_to_avoid_an_optional_fault() {
+        let mut groups = Vec::new();
+        for (seed, optional_fault) in [(1, None), (2, Some(OptionalFault::Duplication))] {
             let mut failure = Failure::of_kind("lost");
-            failure.hazard = hazard;
-            record(&mut leads, vec![failure], &sighting(1, seed));
+            failure.optional_fault = optional_fault;
+            record(&mut groups, vec![failure], &occurrence(1, seed));
         }
-        assert!(leads.iter().map(|lead| lead.failure.hazard).eq([None]));
+        assert!(
+            groups
+                .iter()
+                .map(|group| group.failure.optional_fault)
+                .eq([None])
+        );
     }
 
     #[test]

@@ -9,10 +9,10 @@ use crate::swarm::Draw;
 /// A fault that a node may not be designed to tolerate.
 ///
 /// After a finding that needs such a fault, the hunt usually
-/// [avoids](super::Finding::avoided_hazard) that fault.
+/// [avoids](super::Finding::avoided_fault) that fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Hazard {
+pub enum OptionalFault {
     /// A crash of a node that uses neither its data directory nor a service.
     DisklessCrash,
     /// A duplicated message, which Maelstrom never produces.
@@ -21,20 +21,20 @@ pub enum Hazard {
     ServiceFault,
 }
 
-impl Hazard {
-    /// Returns `true` if `fault` exposes the nodes of `spec` and `cluster` to the hazard.
+impl OptionalFault {
+    /// Returns `true` if `fault` is such a fault for the nodes of `spec` and `cluster`.
     pub(crate) fn includes(self, fault: &Fault, spec: &RunSpec, cluster: &Participants) -> bool {
         match self {
             // Frontends lose nothing in a crash if there are other nodes to hold the data.
-            Hazard::DisklessCrash => {
+            OptionalFault::DisklessCrash => {
                 let is_frontend = |&node: &usize| spec.is_frontend(cluster.nodes[node].as_str());
                 let has_backends = spec.frontends().len() < cluster.nodes.len();
                 let spares_backends = matches!(&fault.action, Action::Process { nodes, .. }
                     if !nodes.is_empty() && nodes.iter().all(is_frontend));
                 fault.scope.action.terminates() && !(has_backends && spares_backends)
             }
-            Hazard::Duplication => fault.scope.action == FaultKind::Duplicate,
-            Hazard::ServiceFault => match &fault.action {
+            OptionalFault::Duplication => fault.scope.action == FaultKind::Duplicate,
+            OptionalFault::ServiceFault => match &fault.action {
                 Action::Link { links, .. } => {
                     let mut services = cluster.layout().service_endpoints();
                     services.any(|service| links.involves(service))
@@ -44,12 +44,12 @@ impl Hazard {
         }
     }
 
-    /// Returns `true` if a drawn run exposes its nodes to the hazard.
+    /// Returns `true` if a drawn run has such a fault.
     pub(super) fn is_in(self, draw: &Draw) -> bool {
         match self {
-            Hazard::DisklessCrash => draw.kinds.iter().any(|kind| kind.terminates()),
-            Hazard::Duplication => draw.kinds.contains(&FaultKind::Duplicate),
-            Hazard::ServiceFault => draw.has_service_fault,
+            OptionalFault::DisklessCrash => draw.kinds.iter().any(|kind| kind.terminates()),
+            OptionalFault::Duplication => draw.kinds.contains(&FaultKind::Duplicate),
+            OptionalFault::ServiceFault => draw.has_service_fault,
         }
     }
 }

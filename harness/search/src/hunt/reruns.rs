@@ -51,9 +51,9 @@ pub(super) fn settle(
     max_events: Option<u64>,
     mut execute: impl FnMut(RunSpec, Option<u64>) -> Result<Report, RunError>,
 ) -> Result<(Report, Vec<Failure>), RunError> {
-    // A hasty trial proves nothing. A stall gets more events, because it is waited out only once.
+    // A shortened trial proves nothing. A failure gets more events, because it is waited out once.
     let has_failed = report.exit_status == ExitStatus::Failure;
-    if report.run.was_hasty && (has_failed || !is_cut_short(&report)) {
+    if report.run.was_shortened && (has_failed || !is_cut_short(&report)) {
         let factor = if has_failed { CONFIRMATION_GROWTH } else { 1 };
         let limit = max_events.map(|limit| limit.saturating_mul(factor));
         report = execute(drawn.clone(), limit)?;
