@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use serde_json::{Value, json};
+use swelkie_store::archive::Archive;
 
 use crate::common::{command, swelkie, text};
 
@@ -104,7 +105,7 @@ fn each_related_anomaly_has_a_stored_run() {
         .unwrap();
     assert!(!related.is_empty());
     for (key, run) in related {
-        let run = swelkie::Archive::open(&directory.path().join(run.as_str().unwrap())).unwrap();
+        let run = Archive::open(&directory.path().join(run.as_str().unwrap())).unwrap();
         let mut causes = run.report.invalidating_causes();
         assert!(causes.any(|cause| cause.matches(key)), "{key}");
     }
