@@ -27,7 +27,7 @@ pub(super) const GRACE: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SearchOptions {
     /// The wall-time limit. With `None`, a hunt searches for a minute (five if it is live) or for
-    /// [`DEFAULT_RUNS`] runs, whichever takes longer, but for at most ten minutes. Shrinking goes on
+    /// 50 runs, whichever takes longer, but for at most ten minutes. Shrinking goes on
     /// for up to five minutes, unless it makes no progress for as long as a hunt would search.
     pub budget: Option<Duration>,
     /// The number of parallel runs. `None` means one per core, or three per core if they are live.

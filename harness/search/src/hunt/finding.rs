@@ -35,6 +35,7 @@ pub struct Finding {
     /// The runs with this cause.
     pub(super) runs: BTreeSet<RunId>,
     /// The name of the pattern of the first run, such as `bridge`.
+    #[doc(hidden)]
     pub pattern: String,
     /// A description of the size of the first run, such as `7 faults, 5 nodes, 200 operations`.
     pub original_size: String,
@@ -42,17 +43,19 @@ pub struct Finding {
     pub minimized_size: String,
     /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_minimized: bool,
-    /// See [`Shrunk::is_confirmed`].
+    /// `false` if there was no time to repeat the minimized run with the full wait, so that its nodes
+    /// may only be slow.
     pub is_confirmed: bool,
     /// The path of a self-contained suite file that repeats the minimized run.
     pub regression_test: PathBuf,
     /// The report of the minimized run, with the reproduce command. The run is stored unless the
-    /// hunt has an [error](HuntOutcome::error), or the run is an unconfirmed stall.
+    /// harness has failed, or the run is an unconfirmed stall.
     #[serde(with = "swelkie_store::embedded")]
     pub report: Report,
     /// The time until any run showed this cause.
     pub found_after: Duration,
     /// `true` if the minimized run still has the [optional fault](Finding::optional_fault).
+    #[doc(hidden)]
     pub needs_optional_fault: bool,
     /// `true` if repetitions of the minimized run showed that it does not fail with `--fifo`.
     pub needs_reordering: bool,
@@ -61,6 +64,7 @@ pub struct Finding {
     pub symptoms: BTreeMap<String, PathBuf>,
     /// How often the run failed again. `None` for a simulation that repeats itself, or if the
     /// repetitions were canceled.
+    #[doc(hidden)]
     pub reproduction: Option<Reproduction>,
 }
 
@@ -85,6 +89,7 @@ impl Finding {
 
     /// Returns the optional fault without which the first run did not fail, if any.
     #[must_use]
+    #[doc(hidden)]
     pub fn optional_fault(&self) -> Option<OptionalFault> {
         self.failure.optional_fault
     }
@@ -92,6 +97,7 @@ impl Finding {
     /// Returns the optional fault that the search avoided after this finding, unless the user had
     /// chosen the faults.
     #[must_use]
+    #[doc(hidden)]
     pub fn avoided_fault(&self) -> Option<OptionalFault> {
         self.failure.avoided_fault()
     }

@@ -32,6 +32,7 @@ pub struct HuntOptions {
     /// `true` to end the search with the first run that fails.
     pub fail_fast: bool,
     /// The share of the runs to execute, or `None` for all.
+    #[doc(hidden)]
     pub shard: Option<Shard>,
     /// The settings for all runs, including the registry of nodes.
     pub harness: Harness,
@@ -42,7 +43,9 @@ pub struct HuntOptions {
 
 /// Searches for failures of the node in `spec`, and minimizes one run for each cause.
 ///
-/// See [`Hunt::new`] for the meaning of `spec`.
+/// The options that `spec` sets apply to every run, and the load and the faults are otherwise drawn.
+/// Its seed is the first seed, and `nemesis` limits the kinds of fault. Runs are simulated unless
+/// `sim` is `Some(false)`.
 ///
 /// # Errors
 /// Returns an error if the specification is invalid or the harness fails. Failures of the node are
@@ -60,11 +63,7 @@ pub struct Hunt {
 }
 
 impl Hunt {
-    /// Validates a hunt.
-    ///
-    /// The options that `spec` sets apply to every run, and [others](super::DRAWN_OPTIONS) are
-    /// drawn. Its seed is the first seed, and `nemesis` limits the kinds of fault. Runs are
-    /// simulated unless `sim` is `Some(false)`.
+    /// Validates a hunt. See [`hunt()`] for the meaning of `spec`.
     ///
     /// # Errors
     /// Returns an error if the first run cannot be planned, or if `no_store` or `keep` is set.
@@ -169,16 +168,20 @@ pub struct HuntReport {
     /// The keys of the other causes that a run showed, but that the hunt had no time to confirm.
     pub unconfirmed: BTreeSet<String>,
     /// The statistics of the search.
+    #[doc(hidden)]
     pub coverage: Coverage,
     /// `true` if the time ran out before enough runs had finished.
     pub is_budget_too_short: bool,
     /// The directory with the regression tests, or `None` if there is no finding.
     pub directory: Option<PathBuf>,
     /// The completed runs of the search, ordered by stage and seed.
+    #[doc(hidden)]
     pub runs: Vec<RunResult>,
     /// The error that ended the search, or kept a finding from being shrunk or stored, if any.
+    #[doc(hidden)]
     pub error: Option<HuntError>,
     /// The signal with which the observer stopped the hunt, if any.
+    #[doc(hidden)]
     pub signal: Option<i32>,
 }
 
@@ -218,7 +221,7 @@ impl HuntReport {
 
     /// Returns the status with which `swelkie hunt` exits.
     ///
-    /// Unlike a suite, a hunt tolerates [some](Coverage::is_mostly_undecided) undecided runs.
+    /// Unlike a suite, a hunt tolerates some undecided runs.
     #[must_use]
     pub fn exit_status(&self) -> ExitStatus {
         let mut status = suite::exit_status(&self.runs, self.signal);
