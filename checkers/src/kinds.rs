@@ -140,7 +140,7 @@ named_kinds! {
     /// cycles such as `G1c`, for protocol violations, and for the findings of a user's checker.
     pub enum AnomalyKind {
         // Any workload.
-        /// a read returned a value that was never written.
+        /// a read returned a value that had not been written.
         Unexpected = "unexpected",
         /// a read of a counter or a set omits what was known before it began.
         StaleRead = "stale-read",

@@ -2,7 +2,7 @@
 //!
 //! | kind | condition | result |
 //! |---|---|---|
-//! | `unexpected` | a read has an unknown account, a null balance, or a change without any transfer | invalid |
+//! | `unexpected` | a read has an unknown account, a null balance, or a change before any transfer | invalid |
 //! | `wrong-total` | the balances of a read do not sum to the total | invalid |
 //! | `negative-balance` | a read has a balance below zero, and [`NegativeBalances`] forbids that | invalid |
 //! | `wrong-balances` | the final reads differ, or the transfers cannot have led to them | invalid |
@@ -13,12 +13,15 @@
 //! is therefore enough to pass. Unlike there, the final reads must include every acknowledged
 //! transfer and no failed one. That check is exact, unless many transfers are indeterminate. Each
 //! balance must then lie within the bounds that they allow, and the verdict has a warning.
+//!
+//! Amounts are not unique, so a read does not identify the transfers that it includes. A read of a
+//! later transfer is noticed only in an account that no earlier transfer names.
 
 mod final_reads;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use itertools::Itertools as _;
@@ -167,28 +170,40 @@ impl Initial {
 struct Accounts<'a> {
     /// The balances of all accounts, if they are known.
     initial: Option<&'a Balances>,
-    /// The accounts that some transfer names.
-    active: BTreeSet<String>,
-    /// The first read with the right total, which shows the balances of the other accounts.
+    total: i128,
+    /// For each account that a transfer names, the number of completions before the first one.
+    active_from: BTreeMap<String, usize>,
+    /// The first read with the right total, which shows the balances of the accounts that were
+    /// not active yet.
     reference: Option<&'a Read<'a>>,
 }
 
 impl<'a> Accounts<'a> {
     fn new(history: &History, initial: &'a Initial, reads: &'a [Read]) -> Accounts<'a> {
-        let transfers = history.operations.iter().filter_map(Transfer::of);
-        let active = transfers.flat_map(|transfer| [transfer.from, transfer.to]);
+        let mut active_from = BTreeMap::new();
+        for operation in &history.operations {
+            if let Some(Transfer { from, to, .. }) = Transfer::of(operation) {
+                for account in [from, to] {
+                    active_from
+                        .entry(account_name(account))
+                        .or_insert(operation.prior_completions);
+                }
+            }
+        }
+
         Accounts {
             initial: initial.balances(),
-            active: active.map(account_name).collect(),
+            total: initial.total(),
+            active_from,
             reference: reads
                 .iter()
                 .find(|read| read.balances.total() == initial.total()),
         }
     }
 
-    /// Describes the first entry of `balances` that cannot be right.
-    fn describe_unexpected(&self, balances: &Balances) -> Option<String> {
-        for (account, balance) in &balances.0 {
+    /// Describes the first entry of `read` that cannot be right.
+    fn describe_unexpected(&self, read: &Read) -> Option<String> {
+        for (account, balance) in &read.balances.0 {
             let exists = match self.initial {
                 Some(initial) => initial.0.contains_key(account),
                 // Jepsen's `nil`, which a client gets from a row without an id.
@@ -204,19 +219,36 @@ impl<'a> Accounts<'a> {
                 ));
             };
 
-            if let Some(reference) = self.reference
-                && !self.active.contains(account)
-                && balance != reference.balances.balance(account)
+            // A wrong total is reported as such.
+            let is_active = self
+                .active_from
+                .get(account)
+                .is_some_and(|&from| from <= read.rank);
+            if !is_active
+                && read.balances.total() == self.total
+                && let Some(problem) = self.describe_change(account, balance)
             {
-                return Some(format!(
-                    "but account {} has {} in operation {}, and no transfer names it",
-                    short(account),
-                    reference.balances.balance(account),
-                    reference.index
-                ));
+                return Some(problem);
             }
         }
         None
+    }
+
+    /// Describes the `balance` of an account that is not active yet, if it has changed.
+    fn describe_change(&self, account: &str, balance: i64) -> Option<String> {
+        let (expected, source) = match (self.initial, self.reference?) {
+            (Some(initial), _) => (initial.balance(account), "initially".to_owned()),
+            (None, read) => (
+                read.balances.balance(account),
+                format!("in operation {}", read.index),
+            ),
+        };
+        (balance != expected).then(|| {
+            format!(
+                "but account {} had {expected} {source}, and no transfer had named it yet",
+                short(account)
+            )
+        })
     }
 }
 
@@ -288,7 +320,7 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
     let accounts = Accounts::new(history, &rules.initial, &reads);
     let unexpected = reads
         .iter()
-        .filter_map(|read| Some((read, accounts.describe_unexpected(&read.balances)?)));
+        .filter_map(|read| Some((read, accounts.describe_unexpected(read)?)));
     verdict.add_violations(
         history,
         AnomalyKind::Unexpected,

@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use itertools::iproduct;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -89,6 +91,29 @@ fn accepts_exactly_the_states_of_a_serial_bank() {
         transfer(&mut builder, info(0, 1), 0, 1);
         transfer(&mut builder, info(0, 1), 1, 2);
         assert_eq!(verdict(&builder).validity, expected, "{balances:?}");
+    }
+}
+
+#[test]
+fn account_cannot_change_before_its_first_transfer_is_invoked() {
+    let only_total = Rules {
+        initial: Initial::Total(3),
+        ..rules(FinalReads::Absent)
+    };
+    for (invoked, kinds) in [(3, ""), (5, "unexpected")] {
+        let mut builder = HistoryBuilder::new(1);
+        read(&mut builder, ok(2, 4), r#"{"0":1,"1":2}"#);
+        transfer(&mut builder, ok(invoked, 6), 0, 1);
+        let mut found = verdict(&builder)
+            .anomalies
+            .into_iter()
+            .map(|each| each.kind);
+        assert_eq!(found.join(" "), kinds);
+
+        // Without the initial balances, an earlier read has to show them.
+        read(&mut builder, ok(0, 1), INITIAL);
+        let found = check(&builder.build(), &only_total).anomalies;
+        assert_eq!(found.iter().map(|each| &each.kind).join(" "), kinds);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Compares the values that were sent with those that clients found in the logs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::clients::{self, EmptyPolls};
 use super::evidence::{Finding, LogFindings};
@@ -124,6 +124,9 @@ impl<'a> Analysis<'a> {
 
     /// Checks that a send explains each polled value, and records when each was first polled.
     fn check_polled(&mut self, order: &LogOrder) {
+        let completion_ranks = self.history.completion_ranks();
+        let mut premature = BTreeSet::new();
+
         for &entry in &self.parser.entries {
             let poll = &self.history.operations[entry.operation()];
             if poll.f != "poll" {
@@ -138,7 +141,18 @@ impl<'a> Analysis<'a> {
                 continue;
             };
 
-            // An aborted read is also reported only once for each value.
+            // Premature and aborted reads are also reported only once for each value.
+            let completed_before_send = self.history.operations[send.operation].prior_completions;
+            if completion_ranks[entry.operation()]
+                .is_some_and(|rank| rank.get() < completed_before_send)
+                && premature.insert(entry.record())
+            {
+                self.findings.add(Finding::Premature {
+                    polled: entry,
+                    send: send.operation,
+                });
+            }
+
             let send_failed = self.history.operations[send.operation].outcome == Outcome::Fail;
             let was_polled_before = send.first_polled.is_some();
             if send_failed && !was_polled_before {

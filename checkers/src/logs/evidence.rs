@@ -61,6 +61,8 @@ pub(super) enum Finding {
     AbortedRead { polled: LogEntry, send: usize },
     /// A poll returned a value that was never sent.
     Unexpected(LogEntry),
+    /// A poll returned a value, and completed before its send was invoked.
+    Premature { polled: LogEntry, send: usize },
     /// The second of two sends comes first in the log.
     NonmonotonicSend(Succession),
     /// Polls skipped an entry or, if there is none, went backward.
@@ -79,7 +81,7 @@ impl Finding {
             Finding::Duplicate(..) => AnomalyKind::Duplicate,
             Finding::InconsistentOffsets(..) => AnomalyKind::InconsistentOffsets,
             Finding::AbortedRead { .. } => AnomalyKind::G1a,
-            Finding::Unexpected(_) => AnomalyKind::Unexpected,
+            Finding::Unexpected(_) | Finding::Premature { .. } => AnomalyKind::Unexpected,
             Finding::NonmonotonicSend(_) => AnomalyKind::NonmonotonicSend,
             Finding::PollOutOfOrder { polls, skipped } => {
                 match (polls.is_within_one_operation(), skipped) {
@@ -100,6 +102,7 @@ impl Finding {
             | Finding::Duplicate(entry, _)
             | Finding::InconsistentOffsets(entry, _)
             | Finding::AbortedRead { polled: entry, .. }
+            | Finding::Premature { polled: entry, .. }
             | Finding::Unexpected(entry) => entry.key,
             Finding::NonmonotonicSend(pair) | Finding::PollOutOfOrder { polls: pair, .. } => {
                 pair.key
@@ -121,7 +124,9 @@ impl Finding {
             Finding::Unseen(entry) | Finding::NotPolled(entry) | Finding::Unexpected(entry) => {
                 (entry.operation(), entry.operation())
             }
-            Finding::AbortedRead { polled, send } => (*send, polled.operation()),
+            Finding::AbortedRead { polled, send } | Finding::Premature { polled, send } => {
+                (*send, polled.operation())
+            }
             Finding::NonmonotonicSend(pair) | Finding::PollOutOfOrder { polls: pair, .. } => {
                 (pair.first_operation, pair.second_operation)
             }
@@ -230,6 +235,12 @@ impl EvidenceWriter<'_> {
                 "{} returned {}, which was never sent",
                 self.operation(polled.operation()),
                 self.parser.describe_record(polled.record()),
+            ),
+            Finding::Premature { polled, send } => format!(
+                "{} returned {}, which was sent only later, by {}",
+                self.operation(polled.operation()),
+                self.parser.describe_record(polled.record()),
+                self.operation(send),
             ),
             Finding::NonmonotonicSend(sends) => self.nonmonotonic_send(sends),
             Finding::PollOutOfOrder { polls, skipped } => self.poll_out_of_order(polls, skipped),

@@ -163,6 +163,22 @@ fn detects_failed_and_unsent_values() {
 }
 
 #[test]
+fn poll_may_overlap_the_send_of_its_value_but_not_precede_it() {
+    let mut log = Log::default();
+    log.poll(1, &json!({"9": [[0, 1]]}));
+    log.poll(2, &json!({"9": [[0, 1]]}));
+    log.send(0, "9", 1, 0);
+    assert_eq!(log.anomaly_kinds(), ["unexpected"]);
+
+    // The poll that was invoked first need not be the first to complete.
+    log.0[0].span = ok(0, 21);
+    assert_eq!(log.anomaly_kinds(), ["unexpected"]);
+
+    log.0[1].span = ok(10, 21);
+    assert_eq!(log.kinds(), kinds([]));
+}
+
+#[test]
 fn rereading_requires_a_seek() {
     let mut log = Log::default();
     for (value, offset) in [(1, 0), (2, 1)] {
@@ -192,6 +208,8 @@ enum Step {
         process: u64,
         skip_offset: u8,
         rewind: bool,
+        /// Return the value of the next step from the end of this key.
+        guess: Option<u8>,
     },
 }
 
@@ -204,11 +222,17 @@ fn step() -> impl Strategy<Value = Step> {
         duplicate,
         reuse_offset,
     });
-    let poll = (0..3_u64, 0..12_u8, rarely());
-    let poll = poll.prop_map(|(process, skip_offset, rewind)| Step::Poll {
+    let poll = (
+        0..3_u64,
+        0..12_u8,
+        rarely(),
+        prop::option::weighted(0.1, 0..2_u8),
+    );
+    let poll = poll.prop_map(|(process, skip_offset, rewind, guess)| Step::Poll {
         process,
         skip_offset,
         rewind,
+        guess,
     });
     prop_oneof![send, poll]
 }
@@ -239,6 +263,7 @@ fn simulate(steps: &[Step]) -> Log {
                 process,
                 skip_offset,
                 rewind,
+                guess,
             } => {
                 let mut polled = serde_json::Map::new();
                 for (key, entries) in stored.iter().enumerate() {
@@ -246,7 +271,10 @@ fn simulate(steps: &[Step]) -> Log {
                     let start = if rewind { 0 } else { *next };
                     let is_returned =
                         |entry: &&(i64, u64)| entry.0 >= start && entry.0 != i64::from(skip_offset);
-                    let list: Vec<_> = entries.iter().filter(is_returned).copied().collect();
+                    let mut list: Vec<_> = entries.iter().filter(is_returned).copied().collect();
+                    if guess == Some(key as u8) {
+                        list.push((entries.len() as i64, value + 1));
+                    }
                     let end = list.iter().map(|entry| entry.0 + 1).max();
                     *next = end.unwrap_or(0).max(*next);
                     polled.insert(key.to_string(), json!(list));
@@ -317,6 +345,22 @@ fn naive_anomalies(log: &Log) -> BTreeSet<String> {
             .any(|entry| entry.0 == sent.0 && entry.1 >= sent.1)
         {
             found.insert("lost-write");
+        }
+    }
+    // The history is sequential, so a value must be among those of the earlier sends.
+    let mut earlier_sends = 0;
+    let mut remaining_polls = polls.iter();
+    for op in &log.0 {
+        earlier_sends += usize::from(op.f == "send");
+        if op.f == "poll" {
+            let is_sent = |entry| {
+                sent()
+                    .take(earlier_sends)
+                    .any(|sent| same_value(entry, sent))
+            };
+            if !remaining_polls.next().unwrap().1.iter().all(is_sent) {
+                found.insert("unexpected");
+            }
         }
     }
     // The distance between the highest offsets of two values, ignoring gaps.

@@ -121,13 +121,14 @@ impl SetFindings {
             }
         }
 
+        let completion_ranks = history.completion_ranks();
         let mut acknowledged_lost = 0;
         for (value, &omissions) in ledger.values().zip(&finals.omissions) {
             if omissions > 0 {
                 acknowledged_lost += usize::from(ledger.entry(value).acked.is_some());
                 found.add_missing(ledger, value, omissions as usize, &finals.counts);
             }
-            found.check_first_read(history, ledger, value);
+            found.check_first_read(history, &completion_ranks, ledger, value);
         }
 
         let fewest_reads = history
@@ -176,7 +177,13 @@ impl SetFindings {
     }
 
     /// Checks that an add can explain the first read of `value`.
-    fn check_first_read(&mut self, history: &History, ledger: &Ledger, value: ValueId) {
+    fn check_first_read(
+        &mut self,
+        history: &History,
+        completion_ranks: &[Option<Index>],
+        ledger: &Ledger,
+        value: ValueId,
+    ) {
         let entry = ledger.entry(value);
         let Some(read) = entry.first_read else {
             return;
@@ -187,8 +194,11 @@ impl SetFindings {
             (None, None) => self.unexpected.push(sighting),
             (None, Some(failed)) => self.failed.push((sighting, failed)),
             (Some(sent), _) => {
-                let sent_at = history.operations[sent.get()].invoked;
-                if history.operations[read.get()].completed < Some(sent_at) {
+                // Timestamps tie if an operation is invoked as soon as another completes.
+                let completed_before_add = history.operations[sent.get()].prior_completions;
+                if completion_ranks[read.get()]
+                    .is_some_and(|rank| rank.get() < completed_before_add)
+                {
                     self.unexpected.push(sighting);
                 }
             }

@@ -206,6 +206,21 @@ fn value_can_vanish_after_surviving_a_restart() {
 }
 
 #[test]
+fn order_of_events_decides_if_a_read_ends_when_its_value_is_sent() {
+    let mut builder = base_history(1);
+    builder.read(0, Main, ok(20, 30), &[0, 1]);
+    builder.add(0, 1, ok(30, 32));
+    add_final_reads(&mut builder, &[&[0, 1]]);
+    let mut history = builder.build();
+    let validity = |history: &History| check(history, &RULES).validity;
+    assert_eq!(validity(&history), Validity::Valid);
+
+    let add = history.operations.iter_mut().rfind(|each| each.f == "add");
+    add.unwrap().prior_completions += 1;
+    assert_eq!(validity(&history), Validity::Invalid);
+}
+
+#[test]
 fn value_read_before_being_sent_is_unexpected() {
     let mut builder = base_history(1);
     add_final_reads(&mut builder, &[&[0, 9]]);

@@ -242,10 +242,9 @@ impl ListChecker<'_> {
     fn check_read(&mut self, step: usize, order: &ListOrder) {
         let log = self.log;
         let versions = &mut *self.versions;
-        let key = log.steps[step].key;
         let list = log.values(step);
         if list.is_empty() {
-            versions.by_step[step] = Some(versions.initial(key));
+            versions.by_step[step] = Some(versions.initial(log.steps[step].key));
             return;
         }
 
@@ -259,8 +258,8 @@ impl ListChecker<'_> {
             self.anomalies.add(AnomalyKind::IncompatibleOrder, || {
                 incompatible(log, step, longest)
             });
-            list.iter()
-                .filter_map(|&value| versions.find(key, value))
+            versions
+                .read_by(log, step)
                 .find(|&version| versions[version].aborted)
         };
 

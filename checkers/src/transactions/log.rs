@@ -86,6 +86,8 @@ pub(super) struct TransactionLog {
     pub interned: ValueTable,
     /// The number of anomalies of each kind to describe.
     pub max_examples: usize,
+    /// `true` if timestamps confirm that the events are in real-time order.
+    pub is_timed: bool,
     values: Vec<ValueId>,
 }
 
@@ -97,6 +99,7 @@ impl TransactionLog {
             steps: Vec::new(),
             interned: ValueTable::default(),
             max_examples: MAX_EXAMPLES,
+            is_timed: false,
             values: Vec::new(),
         }
     }
@@ -184,6 +187,12 @@ impl TransactionLog {
             .transactions
             .partition_point(|transaction| transaction.first_step as usize <= step);
         u32::try_from(after - 1).expect("fewer than 2^32 transactions")
+    }
+
+    /// Returns `true` if a read of `value` may stand for a register that was never written. In many
+    /// languages, an unset number defaults to 0.
+    pub(super) fn may_be_unset(&self, value: ValueId) -> bool {
+        self.data == DataType::Registers && self.interned.text(value) == "0"
     }
 
     /// Returns the name of a transaction in messages, such as `T7`.

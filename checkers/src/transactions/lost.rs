@@ -77,8 +77,9 @@ pub(super) fn find(history: &History, analysis: &Analysis, models: &[Model]) -> 
         };
 
         let applied = reads.applied_append(log, &analysis.versions, append);
-        let is_overwritten = versions_read(log, &analysis.versions, append.last_read)
-            .filter_map(|version| analysis.versions[version].writer)
+        let is_overwritten = analysis
+            .versions
+            .writers(log, append.last_read)
             .any(|later| log.transaction(append.writer).completed < log.transaction(later).invoked);
         let kind = match applied {
             Some(_) => AnomalyKind::PartialCommit,
@@ -172,7 +173,10 @@ impl<'a> Witnesses<'a> {
     fn later_read_in_session(&self, append: &MissingAppend) -> Option<usize> {
         let process = self.log.transaction(append.writer).process;
         let read = *self.reads.last_by_process.get(&(append.key, process))?;
-        let is_missed = !versions_read(self.log, self.versions, read).contains(&append.version);
+        let is_missed = !self
+            .versions
+            .read_by(self.log, read)
+            .contains(&append.version);
         (is_missed && begins_after(self.log, read, append.writer)).then_some(read)
     }
 }
@@ -245,7 +249,7 @@ impl Reads {
                     .last_by_process
                     .insert((key, transaction.process), step);
 
-                for version in versions_read(log, versions, step) {
+                for version in versions.read_by(log, step) {
                     reads.is_read[version.get()] |= versions[version].writer != Some(reader);
                     reads.is_in_final_read[version.get()] |= is_final;
                 }
@@ -292,7 +296,7 @@ impl Reads {
             let last_read = self.last(log.steps[step].key)?;
             let reader = log.transaction_of(last_read);
             let is_later = reader == missed_by || begins_after(log, last_read, missed_by);
-            (is_later && versions_read(log, versions, last_read).contains(&version))
+            (is_later && versions.read_by(log, last_read).contains(&version))
                 .then_some(AppliedAppend { step, reader })
         })
     }
@@ -306,18 +310,6 @@ fn appends(
 ) -> impl Iterator<Item = (usize, VersionId)> {
     log.writes_of(transaction)
         .filter_map(|step| Some((step, versions.by_step[step]?)))
-}
-
-/// Returns the version of each element of the list that the step `read` returned.
-fn versions_read(
-    log: &TransactionLog,
-    versions: &Versions,
-    read: usize,
-) -> impl Iterator<Item = VersionId> {
-    let key = log.steps[read].key;
-    log.values(read)
-        .iter()
-        .filter_map(move |&value| versions.find(key, value))
 }
 
 /// Returns `true` if the transaction of `step` was invoked after `earlier` had committed.
@@ -407,7 +399,7 @@ fn fractured_reads(
         // These are the missing appends of the other transactions that `reader` observed.
         let missed = log
             .reads_of(reader)
-            .flat_map(|read| versions_read(log, versions, read))
+            .flat_map(|read| versions.read_by(log, read))
             .filter_map(|version| by_writer.get(&versions.expect_writer(version)))
             .flatten()
             .filter(|append| append.writer != reader);
@@ -416,7 +408,7 @@ fn fractured_reads(
                 .reads_of(reader)
                 .find(|&read| log.steps[read].key == append.key);
             if let Some(read) = read
-                && !versions_read(log, versions, read).contains(&append.version)
+                && !versions.read_by(log, read).contains(&append.version)
             {
                 fractured.insert(append.version, read);
             }

@@ -55,6 +55,7 @@ pub(super) fn parse_history(
     data: DataType,
 ) -> (TransactionLog, Option<Malformed>) {
     let mut log = TransactionLog::new(data);
+    log.is_timed = !history.untimed;
     let mut malformed = None;
     let completion_ranks = history.completion_ranks();
 

@@ -79,8 +79,7 @@ fn resolve_read(log: &TransactionLog, versions: &Versions, read: usize) -> Optio
     };
 
     match versions.find(key, value) {
-        // In many languages an unset number defaults to 0, so accept 0 as the initial value.
-        None if log.interned.text(value) == "0" => Some(versions.initial(key)),
+        None if log.may_be_unset(value) => Some(versions.initial(key)),
         written => written,
     }
 }

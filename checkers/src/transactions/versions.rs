@@ -257,16 +257,26 @@ impl Versions {
         self.earlier_steps[step].last_write.map(Index::get)
     }
 
+    /// Returns the version of each value that the step `read` returned, if it has one.
+    pub(super) fn read_by(
+        &self,
+        log: &TransactionLog,
+        read: usize,
+    ) -> impl Iterator<Item = VersionId> {
+        let key = log.steps[read].key;
+        log.values(read)
+            .iter()
+            .filter_map(move |&value| self.find(key, value))
+    }
+
     /// Returns the transactions that wrote the values which the step `read` returned.
     pub(super) fn writers(
         &self,
         log: &TransactionLog,
         read: usize,
     ) -> impl Iterator<Item = TransactionId> {
-        let key = log.steps[read].key;
-        log.values(read)
-            .iter()
-            .filter_map(move |&value| self[self.find(key, value)?].writer)
+        self.read_by(log, read)
+            .filter_map(|version| self[version].writer)
     }
 }
 

@@ -1,11 +1,11 @@
 //! Anomalies that do not depend on the order of transactions: aborted reads (G1a), intermediate
-//! reads (G1b) and lost updates.
+//! reads (G1b), reads of values that did not exist yet, and lost updates.
 
 use swelkie_protocol::text::list;
 
 use super::evidence::{Anomalies, Evidence};
 use super::log::{TransactionId, TransactionLog};
-use super::versions::{VersionId, VersionRead, Versions};
+use super::versions::{Version, VersionId, VersionRead, Versions};
 use crate::history::Outcome;
 use crate::kinds::AnomalyKind;
 use crate::verdict::MAX_EXAMPLES;
@@ -13,8 +13,13 @@ use crate::verdict::MAX_EXAMPLES;
 /// The maximum number of transactions that the text of a lost update names.
 const MAX_NAMED_UPDATERS: usize = 4;
 
-/// Reports the intermediate reads and lost updates of committed transactions.
+/// Reports the premature reads, intermediate reads and lost updates of committed transactions.
 pub(super) fn check(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
+    // A history without timestamps may list its transactions in any order, as Elle's examples do.
+    // Only the models that respect real time rely on that order.
+    if log.is_timed {
+        report_premature_reads(log, versions, anomalies);
+    }
     report_intermediate_reads(log, versions, anomalies);
     report_lost_updates(log, versions, anomalies);
 }
@@ -24,6 +29,41 @@ fn committed_steps(log: &TransactionLog) -> impl Iterator<Item = (TransactionId,
     log.ids()
         .filter(|&id| log.transaction(id).outcome == Outcome::Ok)
         .flat_map(|id| log.steps_of(id).map(move |step| (id, step)))
+}
+
+/// Reports each read of a value that no client had asked to write when the reader completed.
+///
+/// A model without real time would let the writer precede the reader. But the node cannot have got
+/// the value from that writer, and in Adya's histories, every read follows the write that it
+/// observes. The value is therefore `unexpected` in every model, as it is in a run that ends earlier.
+fn report_premature_reads(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
+    // The first transaction that tried to write each version. It differs from the version's writer
+    // if it failed and was retried.
+    let mut first_writers = vec![None; versions.len()];
+    for writer in log.ids() {
+        for step in log.writes_of(writer) {
+            if let Some(version) = versions.find(log.steps[step].key, log.values(step)[0]) {
+                first_writers[version.get()].get_or_insert(writer);
+            }
+        }
+    }
+
+    for (reader, step) in committed_steps(log) {
+        if log.steps[step].is_write {
+            continue;
+        }
+        for version in versions.read_by(log, step) {
+            if let Some(writer) = first_writers[version.get()]
+                && log.transaction(reader).completed < log.transaction(writer).invoked
+                && !log.may_be_unset(log.values(step)[0])
+            {
+                anomalies.add(AnomalyKind::Unexpected, || {
+                    premature_read(log, step, &versions[version], writer)
+                });
+                break;
+            }
+        }
+    }
 }
 
 fn report_intermediate_reads(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
@@ -82,6 +122,23 @@ pub(super) fn aborted_read(
         log.name(writer)
     );
     Evidence::new(text, log.steps[step].key, vec![writer, reader])
+}
+
+fn premature_read(
+    log: &TransactionLog,
+    step: usize,
+    version: &Version,
+    writer: TransactionId,
+) -> Evidence {
+    let reader = log.transaction_of(step);
+    let text = format!(
+        "{} read key {} and observed {}, but completed before its writer {} was invoked",
+        log.name(reader),
+        log.format_key(step),
+        version.format_value(log),
+        log.name(writer)
+    );
+    Evidence::new(text, log.steps[step].key, vec![reader, writer])
 }
 
 fn intermediate_read(

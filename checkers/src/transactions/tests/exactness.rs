@@ -168,7 +168,8 @@ fn compare_with_oracle(data: DataType) {
     // For each model, how often it holds, and how often only its exact check finds a violation.
     let mut counts = [(0, 0); DEFINITIONS.len()];
     for seed in 0..history_count() {
-        let log = random_history(data, seed);
+        let mut log = random_history(data, seed);
+        log.is_timed = seed % 2 == 0;
         let first_stage = Analysis::new(&log);
         let statuses: Vec<Status> = Model::all().map(|model| status(&log, model)).collect();
         let status_of = |wanted| statuses[Model::all().position(|model| model == wanted).unwrap()];

@@ -168,6 +168,10 @@ impl Execution<'_> {
     fn returns(&self, index: usize, read: usize, seen: Set) -> bool {
         let log = self.log;
         let key = self.log.steps[read].key;
+        // Whatever the commit order, a node knows only the requests that it has received.
+        let is_known = |writer: usize| {
+            !log.is_timed || log.transactions[writer].invoked < log.transactions[index].completed
+        };
         let values = |seen: Set| {
             let others = self
                 .writes
@@ -180,6 +184,13 @@ impl Execution<'_> {
                 .chain(own.map(|step| &log.values(step)[0]))
         };
         let result = log.values(read);
+        let mut sources = self
+            .writes
+            .iter()
+            .filter(|write| write.1 == key && result.contains(&write.2));
+        if !sources.all(|write| is_known(write.0)) {
+            return false;
+        }
         match log.data {
             DataType::Registers => values(seen).next_back() == result.first(),
             // A read returns a version of the list, so it cannot skip an append.

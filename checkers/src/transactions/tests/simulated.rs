@@ -251,6 +251,7 @@ pub(super) fn history(
 
 fn to_log(data: DataType, finished: &[(Running, Outcome, u32)]) -> TransactionLog {
     let mut log = TransactionLog::new(data);
+    log.is_timed = true;
     for (index, (running, outcome, completed)) in finished.iter().enumerate() {
         log.begin(
             index,

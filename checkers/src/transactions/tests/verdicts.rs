@@ -3,8 +3,8 @@
 use itertools::Itertools as _;
 
 use crate::history::{History, Value};
-use crate::testing::{HistoryBuilder, ok};
-use crate::transactions::{DataType, check, check_with_budget};
+use crate::testing::{HistoryBuilder, fail, ok};
+use crate::transactions::{DataType, Model, check, check_with_budget};
 use crate::{Metric, Validity, Verdict};
 
 use super::model;
@@ -70,6 +70,63 @@ fn reports_the_weakest_violated_model() {
             .iter()
             .map(|anomaly| anomaly.kind.as_str());
         assert_eq!(kinds.collect_vec(), ["fractured-read"], "{name}");
+    }
+}
+
+#[test]
+fn read_before_the_invocation_of_its_write_is_unexpected_in_every_model() {
+    let steps = |text: &str| Value::Json(text.into());
+    for (data, read, write) in [
+        (DataType::Registers, r#"[["r",1,7]]"#, r#"[["w",1,7]]"#),
+        // The premature element is not the last one.
+        (
+            DataType::Lists,
+            r#"[["append",1,8],["r",1,[7,8]]]"#,
+            r#"[["append",1,7]]"#,
+        ),
+    ] {
+        let history = |invoked| {
+            let mut builder = HistoryBuilder::new(1);
+            builder.operation(0, "txn", steps(read), ok(0, 2), steps(read));
+            builder.operation(0, "txn", steps(write), ok(invoked, 4), steps(write));
+            builder.build()
+        };
+        for model in Model::all() {
+            assert_eq!(check(&history(1), data, &[model]).validity, Validity::Valid);
+
+            let verdict = check(&history(3), data, &[model]);
+            assert_eq!(verdict.validity, Validity::Invalid, "{}", model.name());
+            assert_eq!(verdict.anomalies[0].kind, "unexpected");
+            assert_eq!(
+                verdict.anomalies[0].text.lines().next().unwrap(),
+                "T0 read key 1 and observed 7, but completed before its writer T1 was invoked"
+            );
+        }
+
+        let untimed = History {
+            untimed: true,
+            ..history(3)
+        };
+        let validity = |name| check(&untimed, data, &[model(name)]).validity;
+        assert_eq!(validity("serializable"), Validity::Valid);
+        assert_eq!(validity("strict-serializable"), Validity::Invalid);
+    }
+}
+
+#[test]
+fn early_read_may_have_another_source_than_the_later_write() {
+    // The sources are a failed attempt of the same write, and the default of an unset register.
+    for (attempted, value) in [(7, 7), (7, 0)] {
+        let write = |value| Value::Json(format!(r#"[["w",1,{value}]]"#).into());
+        let read = Value::Json(format!(r#"[["r",1,{value}]]"#).into());
+        let mut builder = HistoryBuilder::new(1);
+        builder.operation(0, "txn", write(attempted), fail(0, 3), Value::Nothing);
+        builder.operation(0, "txn", read.clone(), ok(1, 2), read);
+        builder.operation(0, "txn", write(value), ok(4, 5), write(value));
+
+        let models = [model("read-uncommitted")];
+        let verdict = check(&builder.build(), DataType::Registers, &models);
+        assert_eq!(verdict.validity, Validity::Valid, "{value}");
     }
 }
 
