@@ -47,6 +47,27 @@ fn broadcast() {
     assert_caught("3c", "5", &[("never-retries", "lost")]);
 }
 
+/// Built-in nodes make these mistakes, because 25 Python processes are slow to simulate.
+#[test]
+fn inefficient_broadcast() {
+    let directory = tempfile::tempdir().unwrap();
+    for (challenge, node, limit) in [
+        // The grid has too many hops for 3d, and too many links for 3e.
+        ("glomers/3d efficient", "flood", "max latency"),
+        ("glomers/3e more", "flood", "messages per operation"),
+        ("glomers/3e more", "hub:down=3s", "median latency"),
+    ] {
+        let mut arguments = vec!["suite", challenge, "--builtin", node];
+        arguments.extend("--sim --seed 4 --time-limit 3 --no-store".split(' '));
+        let output = swelkie(directory.path(), &arguments);
+
+        let stdout = text(&output.stdout);
+        let is_unmet = |line: &str| line.contains(limit) && line.ends_with("not met");
+        assert!(stdout.lines().any(is_unmet), "{stdout}");
+        assert_eq!(output.status.code(), Some(1), "{stdout}");
+    }
+}
+
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn counter_without_cas() {
