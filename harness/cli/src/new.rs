@@ -67,6 +67,8 @@ struct Project {
     files: Vec<ProjectFile>,
     /// The file with a node that solves the first challenge, if the project has one.
     node_file: Option<&'static str>,
+    /// `true` if handlers run in parallel, and the compiler does not prevent data races.
+    needs_mutex: bool,
     /// Shell commands to run in the project's directory.
     next_commands: Vec<&'static str>,
 }
@@ -113,6 +115,7 @@ fn python_project() -> Project {
             ProjectFile::new("suite.toml", include_str!("../templates/python/suite.toml")),
         ],
         node_file: Some("node.py"),
+        needs_mutex: false,
         next_commands: vec![challenge_command()],
     }
 }
@@ -132,6 +135,7 @@ fn server_project() -> Project {
             ProjectFile::new("suite.toml", include_str!("../templates/server/suite.toml")),
         ],
         node_file: None,
+        needs_mutex: false,
         // Servers run only in simulation, so the suite itself sets `sim`.
         next_commands: vec!["swelkie suite suite.toml"],
     }
@@ -146,6 +150,7 @@ fn go_project() -> Project {
             ProjectFile::new("suite.toml", include_str!("../templates/go/suite.toml")),
         ],
         node_file: Some("main.go"),
+        needs_mutex: true,
         next_commands: vec!["go build", challenge_command()],
     }
 }
@@ -165,6 +170,7 @@ fn rust_project() -> Project {
             ProjectFile::new("suite.toml", include_str!("../templates/rust/suite.toml")),
         ],
         node_file: Some("src/main.rs"),
+        needs_mutex: false,
         // The suite names the binary's path, so override any target directory that the user has set.
         next_commands: vec!["cargo build --target-dir target", challenge_command()],
     }
@@ -187,6 +193,7 @@ fn strategy_project(source: Option<&str>) -> Result<Project> {
             ),
         ],
         node_file: None,
+        needs_mutex: false,
         next_commands: vec!["cargo run -- lab compare.toml"],
     })
 }
@@ -280,7 +287,12 @@ fn instructions(directory: &Path, project: &Project) -> String {
         ),
         None => String::new(),
     };
+    let races = if project.needs_mutex {
+        "\nA simulation rarely exposes a missing mutex, so also test without --sim."
+    } else {
+        ""
+    };
     format!(
-        "Created {files} in {directory}.{challenges} Next, run:\n\n  cd {directory} && {commands}\n"
+        "Created {files} in {directory}.{challenges}{races} Next, run:\n\n  cd {directory} && {commands}\n"
     )
 }

@@ -11,6 +11,11 @@
 //!
 //! Single-stepping is slow and breakpoints are free, so each node learns for only a few thousand
 //! steps.
+//!
+//! The explorer therefore misses races in code that runs long after a system call. A Go node, for
+//! example, decodes its request first. In one that wrote a map without a mutex, 8,000 or 40,000 steps
+//! never reached the write. 200,000 steps exposed the race with four of five seeds, but would add
+//! seconds to every run for each node. A live run exposes that race sooner.
 
 use std::collections::BTreeSet;
 
