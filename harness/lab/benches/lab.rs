@@ -41,7 +41,7 @@ fn million_nodes(bencher: Bencher, latency: Latency) {
 fn broadcast(bencher: Bencher, nodes: u32, latency: Latency) {
     // A fanout of ln n + 7 reaches every node in 99.9% of trials, so the number of messages
     // barely depends on the seed.
-    let fanout = (f64::from(nodes).ln() + 7.0).ceil();
+    let fanout = (libm::log(f64::from(nodes)) + 7.0).ceil();
     let conditions = Conditions::new(nodes, latency);
     let mut cluster = Cluster::new(
         &Registry::new(),

@@ -58,7 +58,7 @@ fn arrival_probability(nodes: u32, fanout: u32, loss: f64) -> f64 {
 
 fn p_reach_all_asymptotic(nodes: u32, probability: f64) -> f64 {
     let others = f64::from(nodes - 1);
-    (-others * (1.0 - probability).powf(others)).exp()
+    libm::exp(-others * libm::pow(1.0 - probability, others))
 }
 
 /// A table of ln k!, for binomial coefficients that would overflow a float.
@@ -68,7 +68,7 @@ impl LnFactorials {
     fn up_to(max: usize) -> LnFactorials {
         let mut table = vec![0.0];
         for k in 1..=max {
-            table.push(table[k - 1] + (k as f64).ln());
+            table.push(table[k - 1] + libm::log(k as f64));
         }
         LnFactorials(table)
     }
@@ -88,7 +88,7 @@ fn p_reach_all_by_probability(nodes: u32, probability: f64) -> f64 {
     }
     let nodes = nodes as usize;
     let factorials = LnFactorials::up_to(nodes);
-    let ln_missed = (1.0 - probability).ln();
+    let ln_missed = libm::log(1.0 - probability);
 
     // The probability that the graph is connected, by number of nodes.
     let mut connected = vec![0.0, 1.0];
@@ -96,7 +96,7 @@ fn p_reach_all_by_probability(nodes: u32, probability: f64) -> f64 {
         // The first node's component has k nodes, and no link to the other n − k.
         let disconnected = (1..n).map(|k| {
             let ln_ways = factorials.ln_choose(n - 1, k - 1);
-            connected[k] * (ln_ways + (k * (n - k)) as f64 * ln_missed).exp()
+            connected[k] * libm::exp(ln_ways + (k * (n - k)) as f64 * ln_missed)
         });
         connected.push(1.0 - disconnected.sum::<f64>());
     }
@@ -166,8 +166,8 @@ impl Forwarding {
         let factorials = LnFactorials::up_to(nodes);
         let arriving = (0..=fanout)
             .map(|k| {
-                let chance = (1.0 - loss).powi(k as i32) * loss.powi((fanout - k) as i32);
-                factorials.ln_choose(fanout, k).exp() * chance
+                let chance = libm::pow(1.0 - loss, k as f64) * libm::pow(loss, (fanout - k) as f64);
+                libm::exp(factorials.ln_choose(fanout, k)) * chance
             })
             .collect();
         Forwarding {
@@ -193,7 +193,7 @@ impl Forwarding {
                 let ln_ways = self.factorials.ln_choose(susceptible, gain)
                     + self.factorials.ln_choose(infected_peers, redundant)
                     - self.factorials.ln_choose(self.nodes - 1, received);
-                probability += p_received * ln_ways.exp();
+                probability += p_received * libm::exp(ln_ways);
             }
         }
         probability

@@ -380,7 +380,7 @@ mod tests {
     fn mean_and_sd(draws: &[f64]) -> (f64, f64) {
         let count = draws.len() as f64;
         let mean = draws.iter().sum::<f64>() / count;
-        let variance = draws.iter().map(|x| (x - mean).powi(2)).sum::<f64>() / (count - 1.0);
+        let variance = draws.iter().map(|x| (x - mean) * (x - mean)).sum::<f64>() / (count - 1.0);
         (mean, variance.sqrt())
     }
 
@@ -422,16 +422,16 @@ mod tests {
     #[test]
     fn quantiles_match_theory() {
         assert_deciles("100ms uniform", |p| 200.0 * p);
-        assert_deciles("100ms exponential", |p| -100.0 * (1.0 - p).ln());
+        assert_deciles("100ms exponential", |p| -100.0 * libm::log(1.0 - p));
         assert_deciles("100ms normal sd=20ms", |p| {
             100.0 + 20.0 * normal_quantile(p)
         });
-        let variance: f64 = 1.25f64.ln(); // sd is half of the mean
+        let variance = libm::log(1.25); // sd is half of the mean
         assert_deciles("100ms lognormal sd=50ms", |p| {
-            (100f64.ln() - variance / 2.0 + variance.sqrt() * normal_quantile(p)).exp()
+            libm::exp(libm::log(100.0) - variance / 2.0 + variance.sqrt() * normal_quantile(p))
         });
         assert_deciles("100ms pareto alpha=2.5", |p| {
-            60.0 * (1.0 - p).powf(-1.0 / 2.5)
+            60.0 * libm::pow(1.0 - p, -1.0 / 2.5)
         });
     }
 

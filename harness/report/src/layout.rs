@@ -107,7 +107,7 @@ fn star(nodes: usize) -> Vec<Point> {
 fn ring(nodes: usize) -> Vec<Point> {
     (0..nodes)
         .map(|node| {
-            let (sin, cos) = (TAU * node as f64 / nodes as f64).sin_cos();
+            let (sin, cos) = libm::sincos(TAU * node as f64 / nodes as f64);
             (sin, -cos)
         })
         .collect()
@@ -160,7 +160,7 @@ fn next_position(node: usize, points: &[Point], hops: &[f64]) -> Point {
         let dx = x - other_x;
         let dy = y - other_y;
         // Avoid dividing by zero if two nodes coincide.
-        let distance = dx.hypot(dy).max(1e-9);
+        let distance = libm::hypot(dx, dy).max(1e-9);
         sum_x += weight * (other_x + dx * target / distance);
         sum_y += weight * (other_y + dy * target / distance);
         weights += weight;
@@ -239,7 +239,7 @@ mod tests {
     use super::*;
 
     fn distance((ax, ay): Point, (bx, by): Point) -> f64 {
-        (ax - bx).hypot(ay - by)
+        libm::hypot(ax - bx, ay - by)
     }
 
     fn min_distance(points: &[Point]) -> f64 {

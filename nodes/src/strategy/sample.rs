@@ -319,14 +319,14 @@ pub(super) fn bernoulli(
         return;
     }
     let len = u64::from(among.len());
-    let log_miss_probability = (-probability.min(1.0)).ln_1p();
+    let log_miss_probability = libm::log1p(-probability.min(1.0));
 
     let mut index = 0u64;
     loop {
         // The number of peers before the next selected one has a geometric distribution.
         let uniform = positive_uniform(rng);
         if probability < 1.0 {
-            let skipped = uniform.ln() / log_miss_probability;
+            let skipped = libm::log(uniform) / log_miss_probability;
             index = index.saturating_add(skipped as u64);
         }
         if index >= len {
@@ -385,7 +385,7 @@ mod tests {
         let variance = expected * (1.0 - probability);
         let sum: f64 = counts
             .iter()
-            .map(|&count| (f64::from(count) - expected).powi(2) / variance)
+            .map(|&count| libm::pow(f64::from(count) - expected, 2.0) / variance)
             .sum();
         let len = counts.len() as f64;
         let bound = 6.0 * (2.0 * len).sqrt();

@@ -95,7 +95,7 @@ impl Estimate {
         let wanted = places_for(percent, 3).max(places_for(100.0 - percent, 2));
         let half_width = self.interval.half_width() * 100.0;
         let places = supported_places(half_width, wanted.min(MAX_PERCENT_PLACES));
-        let unit = 10_f64.powi(-places);
+        let unit = power_of_ten(-places);
         if percent < unit / 2.0 {
             match enclosing_unit(self.interval.high * 100.0, places) {
                 Some((unit, places)) => {
@@ -128,7 +128,7 @@ impl Estimate {
             places_for(self.value, 2)
         };
         if integer_places < 0 {
-            let unit = 10_f64.powi(-integer_places);
+            let unit = power_of_ten(-integer_places);
             return three_digits((self.value / unit).round() * unit);
         }
 
@@ -164,7 +164,7 @@ impl Estimate {
 fn enclosing_unit(distance: f64, max_places: i32) -> Option<(f64, i32)> {
     (0..=max_places)
         .rev()
-        .map(|places| (10_f64.powi(-places), places))
+        .map(|places| (power_of_ten(-places), places))
         .find(|&(unit, _)| distance <= unit)
 }
 
@@ -221,9 +221,13 @@ impl Notation {
     }
 }
 
+fn power_of_ten(exponent: i32) -> f64 {
+    libm::exp10(f64::from(exponent))
+}
+
 /// Returns the decimal exponent of the leading digit.
 fn magnitude(value: f64) -> i32 {
-    value.abs().log10().floor() as i32
+    libm::log10(value.abs()).floor() as i32
 }
 
 /// Returns the number of decimal places needed for `digits` significant digits. The result is
@@ -241,7 +245,7 @@ fn places_for(value: f64, digits: u32) -> i32 {
 /// Values within a relative 1e-9 of a step count as exact, because decimals such as 0.3 have no
 /// exact binary representation.
 fn rounded(value: f64, places: i32, direction: fn(f64) -> f64) -> f64 {
-    let scale = 10_f64.powi(places.max(0));
+    let scale = power_of_ten(places.max(0));
     let scaled = value * scale;
     if (scaled - scaled.round()).abs() < 1e-9 * scaled.abs().max(1.0) {
         return scaled.round() / scale;
@@ -257,7 +261,7 @@ fn format_places(value: f64, places: i32, notation: Notation) -> String {
     match notation {
         Notation::Plain => format!("{value:.*}", usize::try_from(places).unwrap_or(0)),
         Notation::Exponent(exponent) => {
-            let mantissa = value / 10_f64.powi(exponent);
+            let mantissa = value / power_of_ten(exponent);
             let places = usize::try_from(places + exponent).unwrap_or(0);
             format!("{mantissa:.places$}e{exponent}")
         }

@@ -10,7 +10,6 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 use statrs::distribution::{ContinuousCDF, Normal, StudentsT};
-use statrs::function::gamma::ln_gamma;
 
 #[cfg(test)]
 mod tests;
@@ -131,7 +130,7 @@ impl Proportion {
             Ordering::Less => ln_at_least(trials - successes, trials)(1.0 - probability),
             Ordering::Equal => return None,
         };
-        (ln_tail < (alpha / 2.0).ln()).then_some(side)
+        (ln_tail < libm::log(alpha / 2.0)).then_some(side)
     }
 }
 
@@ -154,7 +153,7 @@ fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
     let mut high = successes as f64 / trials as f64;
     while high - low > BISECTION_PRECISION * high {
         let middle = f64::midpoint(low, high);
-        if ln_at_least(middle) < tail.ln() {
+        if ln_at_least(middle) < libm::log(tail) {
             low = middle;
         } else {
             high = middle;
@@ -168,10 +167,10 @@ fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
 fn ln_at_least(successes: u64, trials: u64) -> impl Fn(f64) -> f64 {
     let a = successes as f64;
     let b = (trials - successes) as f64 + 1.0;
-    let ln_beta = ln_gamma(a) + ln_gamma(b) - ln_gamma(a + b);
+    let ln_beta = libm::lgamma(a) + libm::lgamma(b) - libm::lgamma(a + b);
     move |p| {
         let fraction = beta_continued_fraction(a, b, p);
-        a * p.ln() + b * (-p).ln_1p() - a.ln() - ln_beta + fraction.ln()
+        a * libm::log(p) + b * libm::log1p(-p) - libm::log(a) - ln_beta + libm::log(fraction)
     }
 }
 

@@ -57,7 +57,7 @@ fn clopper_pearson_has_nominal_coverage() {
     // Sum the exact probabilities of all outcomes whose interval misses the true value.
     for p in [0.5_f64, 0.9, 0.99, 0.037] {
         for trials in [10, 100, 300] {
-            let mut probability = (1.0 - p).powi(trials as i32);
+            let mut probability = libm::pow(1.0 - p, trials as f64);
             let mut miss_probability = 0.0;
             for successes in 0..=trials {
                 if !proportion(successes, trials)

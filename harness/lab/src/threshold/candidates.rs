@@ -104,7 +104,7 @@ impl FromStr for Candidates {
         });
         match numbers {
             [Some(min), Some(max)] if 0.0 <= min && min < max && max <= MAX_BOUND => {
-                let places = (MIN_STEPS / (max - min)).log10().ceil().max(1.0);
+                let places = libm::log10(MIN_STEPS / (max - min)).ceil().max(1.0);
                 let step = power_of_a_tenth(places as i32).max(MIN_STEP);
                 Ok(Candidates::Fractions { min, max, step })
             }
@@ -290,7 +290,7 @@ fn numeric_parameter_kind(strategy: &NodeEntry, parameter: &str) -> Result<Kind,
 /// Returns the default step between fractions: 0.001 for up to 100 nodes, and ten times smaller for
 /// each further factor of ten, because thresholds fall like ln n / n.
 fn default_step(nodes: u32) -> f64 {
-    let factors = (f64::from(nodes) / 100.0).log10().ceil().max(0.0);
+    let factors = libm::log10(f64::from(nodes) / 100.0).ceil().max(0.0);
     power_of_a_tenth(3 + factors as i32)
 }
 

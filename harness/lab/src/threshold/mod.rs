@@ -139,7 +139,7 @@ pub(crate) fn default_trials(target: f64) -> u64 {
 /// Returns the number of consecutive successes needed to establish a probability of `target`.
 #[must_use]
 pub(crate) fn min_trials(target: f64) -> u64 {
-    ((TEST_CONFIDENCE.0 / 2.0).ln() / target.ln()).ceil() as u64
+    (libm::log(TEST_CONFIDENCE.0 / 2.0) / libm::log(target)).ceil() as u64
 }
 
 /// Returns the text that stands for `parameter` in a strategy, such as `{fanout}`.

@@ -168,7 +168,7 @@ impl Planner<'_> {
         // By the Chernoff bound, which is exact for a candidate that has never failed.
         let divergence = divergence(evidence.estimate, self.search.target);
         let tail = self.search.test_confidence().0 / 2.0;
-        let needed = evidence.design_effect * -tail.ln() / divergence;
+        let needed = evidence.design_effect * -libm::log(tail) / divergence;
 
         // Growing by at least a quarter limits the number of tests, and by at most double the waste.
         let total = needed.clamp(1.25 * so_far, 2.0 * so_far).ceil() as u64;
@@ -220,7 +220,7 @@ fn grid(from: usize, to: usize, parts: usize) -> impl Iterator<Item = usize> {
 fn divergence(observed: f64, target: f64) -> f64 {
     let term = |share: f64, reference: f64| match share {
         0.0 => 0.0,
-        _ => share * (share / reference).ln(),
+        _ => share * libm::log(share / reference),
     };
     // Rounding must not make the divergence of almost equal probabilities negative.
     (term(observed, target) + term(1.0 - observed, 1.0 - target)).max(f64::MIN_POSITIVE)

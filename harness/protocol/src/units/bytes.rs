@@ -130,7 +130,7 @@ fn guess_rate_units(symbol: &str) -> Vec<&'static str> {
 pub fn exact_rate(rate: f64) -> String {
     let unit = DECIMAL_RATES
         .into_iter()
-        .find(|unit| rate >= 10f64.powi(unit.exponent))
+        .find(|unit| rate >= decimal("1", unit.exponent))
         .unwrap_or(BYTES_PER_SECOND);
     format!(
         "{}{}",

@@ -213,7 +213,7 @@ impl<'a> Swarm<'a> {
             .filter(|pattern| pattern.weights[system] > 0.0 && self.applies(pattern, cluster))
             .map(|pattern| {
                 let uniform: f64 = seed.child(pattern.name).fork("choice").random();
-                (-uniform.ln() / pattern.weights[system], pattern)
+                (-libm::log(uniform) / pattern.weights[system], pattern)
             });
         let earliest = times.min_by(|(first, _), (second, _)| first.total_cmp(second));
         earliest.map_or(&PATTERNS[0], |(_, pattern)| pattern)

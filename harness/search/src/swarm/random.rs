@@ -11,7 +11,7 @@ use crate::trial::two_digits;
 
 /// Draws a number from `range` whose logarithm is uniformly distributed.
 pub(super) fn log_uniform(rng: &mut Rng, range: &Range<f64>) -> f64 {
-    range.start * (range.end / range.start).powf(rng.random())
+    range.start * libm::pow(range.end / range.start, rng.random())
 }
 
 pub(super) fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {

@@ -53,7 +53,7 @@ const FLOWS: [&str; 3] = ["push", "pull", "push-pull"];
 /// Returns the expected fraction of uninformed nodes after a round, given the fraction before it
 /// (CSL-89-1, section 1.3).
 fn next_uninformed_fraction(flow: &str, fraction: f64, nodes: f64) -> f64 {
-    let not_contacted = (1.0 - 1.0 / (nodes - 1.0)).powf(nodes * (1.0 - fraction));
+    let not_contacted = libm::pow(1.0 - 1.0 / (nodes - 1.0), nodes * (1.0 - fraction));
     match flow {
         "push" => fraction * not_contacted,
         "pull" => fraction * fraction,

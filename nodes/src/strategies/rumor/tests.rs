@@ -333,7 +333,7 @@ fn efficiency(options: &str) -> f64 {
     }
 
     let nodes = 1000.0 * TRIALS as f64;
-    -(missed / nodes).ln() / (accepted / nodes)
+    -libm::log(missed / nodes) / (accepted / nodes)
 }
 
 #[test]

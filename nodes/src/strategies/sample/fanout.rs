@@ -297,8 +297,8 @@ mod tests {
             );
         }
         let tree = build_topology(25, |a, b| b > 0 && (b - 1) / 2 == a);
-        for probability in [0.8, 0.9, 0.95f64] {
-            let target = probability.powi(24);
+        for probability in [0.8, 0.9, 0.95] {
+            let target = libm::pow(probability, 24.0);
             all_reached(probability, &tree).assert_near(
                 target,
                 0.0,

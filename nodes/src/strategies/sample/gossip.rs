@@ -171,6 +171,6 @@ mod tests {
             })
             .collect();
         // The origin always forwards, and the last node does not need to.
-        Mean::from_samples(&reached).assert_near(0.9f64.powi(8), 0.0, "a line of 10");
+        Mean::from_samples(&reached).assert_near(libm::pow(0.9, 8.0), 0.0, "a line of 10");
     }
 }

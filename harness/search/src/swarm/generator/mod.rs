@@ -421,7 +421,7 @@ impl Generator<'_> {
                 Period::FromStart(offsets) => followed.at + offset(offsets),
                 Period::FromEnd(offsets) => {
                     let offset = match shared.event.trigger {
-                        Trigger::Time => offset(offsets) * self.rng.random::<f64>().powi(2),
+                        Trigger::Time => offset(offsets) * libm::pow(self.rng.random(), 2.0),
                         // The fault would otherwise miss the first events.
                         _ => 0.0,
                     };
