@@ -9,9 +9,10 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
-use swelkie_protocol::text::{alternatives, short};
-use swelkie_protocol::units::{UnitError, exact_fraction, parse_duration, parse_percent};
+use swelkie_protocol::text::{alternatives, grouped, short, three_digits};
+use swelkie_protocol::units::{UnitError, parse_duration, parse_percent, percent, short_duration};
 
 use crate::catalog::{MEDIAN, MetricCatalog, MetricKind, nearest};
 use crate::kinds::AnomalyKind;
@@ -125,6 +126,42 @@ impl Limit {
         };
         let (Operand::Plain(bound) | Operand::Percent(bound) | Operand::Time(bound)) = self.operand;
         self.comparison.holds(measured, bound)
+    }
+
+    /// Formats `metric` in the unit of this limit, with about three digits. A value that is close to
+    /// the limit gets as many decimals as it takes to show on which side it lies.
+    ///
+    /// Durations are in milliseconds, because `980 ms` is hard to compare with `1.075 s`.
+    #[must_use]
+    pub fn format_measured(self, metric: Metric) -> String {
+        let (value, bound, unit) = match self.operand {
+            Operand::Plain(bound) => (metric.as_f64(), bound, ""),
+            Operand::Percent(bound) => (metric.as_f64() * 100.0, bound * 100.0, "%"),
+            Operand::Time(nanos) => (metric.as_f64(), nanos / 1e6, " ms"),
+        };
+
+        // The most by which the usual formats round. A percentage has two digits of its distance
+        // from 0% or 100%.
+        let rounding = match self.operand {
+            Operand::Percent(_) => (value.min(100.0 - value) / 20.0).clamp(0.0005, 0.5),
+            _ => (value / 200.0).clamp(0.005, 0.5),
+        };
+        let distance = (value - bound).abs();
+        if distance > 0.0 && distance <= rounding {
+            let is_enough = |&decimals: &u32| distance * 10_u64.pow(decimals) as f64 > 0.6;
+            let decimals = (1..=9).find(is_enough).unwrap_or(9) as usize;
+            return format!("{value:.decimals$}{unit}");
+        }
+
+        match (metric, self.operand) {
+            (_, Operand::Percent(_)) => percent(metric.as_f64()),
+            (Metric::Count(count), _) => grouped(count),
+            // Two decimals of a millisecond would be too coarse.
+            (Metric::Duration(nanos @ 1..1_000_000), _) => {
+                short_duration(Duration::from_nanos(nanos))
+            }
+            _ => format!("{}{unit}", three_digits(value)),
+        }
     }
 
     /// Returns the resolution of the metric `name` if the metric meets this limit, but was measured
@@ -363,7 +400,7 @@ impl Assertion {
             return Ok(());
         }
 
-        let measured = self.format_measured(metric);
+        let measured = self.limit.format_measured(metric);
         let text = format!("`{}` does not hold: measured {measured}", short(&self.text));
         let anomaly = Anomaly {
             metric: Some(self.name.clone()),
@@ -378,17 +415,6 @@ impl Assertion {
             Validity::Unknown,
             Anomaly::new(AnomalyKind::Assertion, text),
         )
-    }
-
-    /// Formats a measured value so that it is easy to compare with the operand.
-    fn format_measured(&self, metric: Metric) -> String {
-        let value = metric.as_f64();
-        match (metric, self.limit.operand) {
-            (Metric::Duration(_), _) => format!("{} ms", (value * 1e3).round() / 1e3),
-            (_, Operand::Percent(_)) => exact_fraction(value).to_string(),
-            // Six decimal places are enough to distinguish values that matter to a reader.
-            _ => format!("{}", (value * 1e6).round() / 1e6),
-        }
     }
 
     fn describe_unmeasured(&self, metrics: &Metrics) -> String {
@@ -630,6 +656,26 @@ mod tests {
             text,
             "`broadcast.stable-latency.p99 < 500ms` does not hold: measured 600 ms"
         );
-        assert!(evaluate("availability >= 99.9%").ends_with("measured 99%"));
+        assert!(evaluate("availability >= 99.9%").ends_with("measured 99.0%"));
+    }
+
+    #[test]
+    fn rounding_never_moves_a_value_to_the_other_side_of_its_limit() {
+        for (condition, metric, expected) in [
+            ("< 30", Metric::Number(53.831_182), "53.8"),
+            ("<= 30", Metric::Number(30.131_182), "30.1"),
+            ("<= 30", Metric::Number(30.004_2), "30.004"),
+            ("< 30", Metric::Number(29.996), "29.996"),
+            ("< 30", Metric::Number(30.0), "30"),
+            ("== 0", Metric::Number(0.002), "0.002"),
+            ("< 5", Metric::Count(12_345), "12,345"),
+            ("< 1s", Metric::Duration(1_234_567_890), "1,235 ms"),
+            ("<= 1s", Metric::Duration(1_000_200_000), "1000.2 ms"),
+            (">= 80%", Metric::Number(0.798), "79.8%"),
+            (">= 80%", Metric::Number(0.612_3), "61%"),
+        ] {
+            let assertion: Assertion = format!("metric {condition}").parse().unwrap();
+            assert_eq!(assertion.limit().format_measured(metric), expected);
+        }
     }
 }

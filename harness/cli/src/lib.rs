@@ -46,6 +46,7 @@ mod serve;
 mod show;
 mod shrink;
 mod signals;
+mod stale;
 mod suite;
 mod sweep;
 mod terminal;
@@ -192,12 +193,33 @@ impl Cli {
     /// Parses `arguments`, which start with the name of the program.
     fn parse_with(arguments: &[OsString], registry: &Registry) -> Result<Cli, clap::Error> {
         let mut definition = Cli::definition(registry);
+        let arguments = &with_help_flag(&definition, arguments);
         flags::reject_dashes(&definition, arguments)?;
         let matches = definition
             .try_get_matches_from_mut(arguments)
             .map_err(|error| flags::suggest_counterpart(error, &definition, arguments))?;
         Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))
     }
+}
+
+/// Reads `help` in the place of a subcommand as `--help`, so `help lab run` is `lab run --help`.
+///
+/// The subcommand that clap offers for this would appear in every list of commands.
+fn with_help_flag(definition: &clap::Command, arguments: &[OsString]) -> Vec<OsString> {
+    let mut rewritten = arguments.to_vec();
+    let mut command = definition;
+    for (index, argument) in arguments.iter().enumerate().skip(1) {
+        if argument == "help" && command.has_subcommands() {
+            rewritten.remove(index);
+            rewritten.push("--help".into());
+            break;
+        }
+        match command.find_subcommand(argument) {
+            Some(subcommand) => command = subcommand,
+            None => break,
+        }
+    }
+    rewritten
 }
 
 /// Parses the arguments and runs the command. Returns the exit status.

@@ -7,17 +7,25 @@ use clap::Subcommand;
 use swelkie::{ExitStatus, Harness};
 use swelkie_faults::FaultKind;
 use swelkie_nodes::registry::{Guarantees, Kind, NodeEntry, Registry, TopologyUse};
+use swelkie_protocol::text::unknown;
 
+use super::error::{bail_usage, usage_error};
 use super::flags::workload_parser;
 use super::print;
 
 /// The subcommands of `swelkie list`.
 #[derive(Subcommand, Debug)]
 pub(crate) enum Topic {
-    /// List the built-in nodes
-    Nodes,
-    /// List the gossip strategies and their parameters
-    Strategies,
+    /// List the built-in nodes, or describe one
+    Nodes {
+        /// The node: echo, raft, …
+        name: Option<String>,
+    },
+    /// List the gossip strategies and their parameters, or describe one
+    Strategies {
+        /// The strategy: flood, sample, …
+        name: Option<String>,
+    },
     /// Explain the protocol and list the workloads, or show the messages of one workload
     Workloads {
         /// The workload: echo, broadcast, …
@@ -30,18 +38,34 @@ pub(crate) enum Topic {
         #[arg(value_parser = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"])]
         name: Option<String>,
     },
-    /// List the fault kinds that --nemesis accepts
-    Faults,
+    /// List the fault kinds that --nemesis accepts, or describe one
+    Faults {
+        /// The kind: partition, kill, …
+        name: Option<String>,
+    },
 }
 
 /// Prints the list to stdout.
 pub(crate) fn run(topic: &Topic, harness: &Harness) -> Result<ExitStatus> {
     let text = match topic {
-        Topic::Nodes => nodes(harness),
-        Topic::Strategies => strategies(harness),
+        Topic::Nodes { name: None } => nodes(harness),
+        Topic::Strategies { name: None } => strategies(harness),
+        // `--builtin` takes both, so users need not know which list has a name.
+        Topic::Nodes { name: Some(name) } | Topic::Strategies { name: Some(name) } => {
+            let mut out = String::new();
+            describe(harness.registry.get(name).map_err(usage_error)?, &mut out);
+            out
+        }
         Topic::Workloads { name } => workloads(name.as_deref()).to_owned(),
         Topic::Services { name } => services(name.as_deref()).to_owned(),
-        Topic::Faults => faults(&harness.program_name()),
+        Topic::Faults { name: None } => faults(&harness.program_name()),
+        Topic::Faults { name: Some(name) } => {
+            let Some(kind) = FaultKind::parse(name) else {
+                let names = FaultKind::ALL.map(FaultKind::name);
+                bail_usage!("{}", unknown("fault kind", name, names));
+            };
+            describe_fault(kind)
+        }
     };
     print(&text)?;
     Ok(ExitStatus::Success)
@@ -158,7 +182,7 @@ In a schedule file, a fault can also react to the run:
 fn faults(program: &str) -> String {
     let mut out = String::new();
     for kind in FaultKind::ALL {
-        let _ = writeln!(out, "{kind}\n    {}", kind.doc());
+        out.push_str(&describe_fault(kind));
     }
     out.push_str(REACTIVE_KEYS);
     let _ = write!(
@@ -167,6 +191,10 @@ fn faults(program: &str) -> String {
          Use a schedule:    {program} test -w broadcast --builtin flood --faults faults.toml\n",
     );
     out
+}
+
+fn describe_fault(kind: FaultKind) -> String {
+    format!("{kind}\n    {}\n", kind.doc())
 }
 
 /// Appends the summary, guarantees and parameters of a node to `out`.

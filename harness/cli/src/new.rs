@@ -15,8 +15,9 @@ use swelkie::ExitStatus;
 use swelkie_drivers::traced;
 use swelkie_report::shell::quote;
 
+use super::arguments::default_store;
 use super::error::{bail_usage, usage_error};
-use super::print;
+use super::{print, terminal};
 
 /// The text at the end of `swelkie new --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -25,6 +26,8 @@ Examples:
   swelkie new my-node --language go
   swelkie new my-cluster --server
   swelkie new my-strategy --strategy";
+
+const GITIGNORE: &str = ".gitignore";
 
 /// The runtime of both Python nodes and adapters.
 const PYTHON_RUNTIME: &str = include_str!("../templates/python/runtime.py");
@@ -65,6 +68,8 @@ enum Language {
 /// The files of a new project, and how to try it.
 struct Project {
     files: Vec<ProjectFile>,
+    /// The pattern of the files that building or running the node creates, for `.gitignore`.
+    build_products: &'static str,
     /// The file with a node that solves the first challenge, if the project has one.
     node_file: Option<&'static str>,
     /// `true` if handlers run in parallel, and the compiler does not prevent data races.
@@ -114,6 +119,7 @@ fn python_project() -> Project {
             ProjectFile::new("runtime.py", PYTHON_RUNTIME),
             ProjectFile::new("suite.toml", include_str!("../templates/python/suite.toml")),
         ],
+        build_products: "__pycache__/",
         node_file: Some("node.py"),
         needs_mutex: false,
         next_commands: vec![challenge_command()],
@@ -134,6 +140,7 @@ fn server_project() -> Project {
             ),
             ProjectFile::new("suite.toml", include_str!("../templates/server/suite.toml")),
         ],
+        build_products: "__pycache__/",
         node_file: None,
         needs_mutex: false,
         // Servers run only in simulation, so the suite itself sets `sim`.
@@ -149,6 +156,7 @@ fn go_project() -> Project {
             ProjectFile::new("go.mod", include_str!("../templates/go/go.mod")),
             ProjectFile::new("suite.toml", include_str!("../templates/go/suite.toml")),
         ],
+        build_products: "/node",
         node_file: Some("main.go"),
         needs_mutex: true,
         next_commands: vec!["go build", challenge_command()],
@@ -169,6 +177,7 @@ fn rust_project() -> Project {
             ),
             ProjectFile::new("suite.toml", include_str!("../templates/rust/suite.toml")),
         ],
+        build_products: "/target/",
         node_file: Some("src/main.rs"),
         needs_mutex: false,
         // The suite names the binary's path, so override any target directory that the user has set.
@@ -192,6 +201,7 @@ fn strategy_project(source: Option<&str>) -> Result<Project> {
                 include_str!("../templates/strategy/compare.toml"),
             ),
         ],
+        build_products: "/target/",
         node_file: None,
         needs_mutex: false,
         next_commands: vec!["cargo run -- lab compare.toml"],
@@ -226,7 +236,7 @@ fn toml_string(text: &str) -> String {
 /// Writes the project, and prints the command that tries it.
 pub(crate) fn run(arguments: &NewArguments) -> Result<ExitStatus> {
     let directory = &arguments.directory;
-    let project = match arguments.language {
+    let mut project = match arguments.language {
         _ if arguments.strategy => strategy_project(arguments.source.as_deref())?,
         _ if arguments.server => server_project(),
         Language::Python => python_project(),
@@ -236,6 +246,19 @@ pub(crate) fn run(arguments: &NewArguments) -> Result<ExitStatus> {
 
     // Check all files first, so that a refusal leaves no partial project.
     refuse_to_overwrite(directory, &project)?;
+
+    // A new repository often has this file already, which is no reason to refuse.
+    let store = format!("/{}/", default_store());
+    if directory.join(GITIGNORE).symlink_metadata().is_ok() {
+        terminal::note(&format!(
+            "keeping your {GITIGNORE}, which should list {store} and {}",
+            project.build_products
+        ));
+    } else {
+        let patterns = format!("{store}\n{}\n", project.build_products);
+        project.files.push(ProjectFile::new(GITIGNORE, patterns));
+    }
+
     for file in &project.files {
         let path = directory.join(file.path);
         create_file(&path, file)

@@ -4,8 +4,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use swelkie::{ExitStatus, Harness};
+use itertools::Itertools as _;
+use swelkie::replay::Execution;
+use swelkie::{ExitStatus, Harness, Variable};
 use swelkie_protocol::text::list;
+use swelkie_report::shell::quote;
+use swelkie_report::summary::{SummaryWriter, safe};
 use swelkie_store::archive::{self, Archive};
 
 use super::error::{bail_usage, usage_error};
@@ -156,7 +160,8 @@ fn format_names(names: &[&String]) -> String {
     }
 }
 
-/// Returns `harness` with the environment of a stored run, and warns if a part of it is unusable here.
+/// Returns `harness` with the environment of a stored run that is about to be executed. Says what the
+/// run executes, and warns if a part of its environment is unusable here.
 ///
 /// # Errors
 /// Returns an error if the initial data of the run is gone.
@@ -176,6 +181,38 @@ pub(crate) fn restore_environment(run: &Archive, harness: &Harness) -> Result<Ha
             list(&replaced, replaced.len()).escape_debug()
         ));
     }
-    environment::warn_about_dropped([&swelkie::internal::stored_spec(run)], &restored);
+    let spec = swelkie::internal::stored_spec(run);
+    announce(&Execution::new(&spec, &restored));
+    environment::warn_about_dropped([&spec], &restored);
     Ok(restored)
+}
+
+/// Prints what a stored run executes to stderr.
+///
+/// The run may be someone else's, so nothing is abridged: the omitted part could be the harmful one.
+pub(crate) fn announce(execution: &Execution) {
+    if execution.commands.is_empty() {
+        return;
+    }
+
+    let mut out = SummaryWriter::new(false);
+    for words in &execution.commands {
+        out.fact_unwrapped("command", &safe(&words.iter().map(quote).join(" ")));
+    }
+    if !execution.variables.is_empty() {
+        let variables = execution.variables.iter().map(format_variable).join(" ");
+        out.fact_unwrapped("variables", &safe(&variables));
+    }
+    for directory in &execution.directories {
+        out.fact_unwrapped("directory", &safe(&quote(directory)));
+    }
+    anstream::eprintln!("{}", out.into_text());
+}
+
+/// Formats a variable as for `--env`. A value that is passed on may be a secret, and is not shown.
+fn format_variable(variable: &Variable) -> String {
+    match &variable.value {
+        Some(value) => format!("{}={}", quote(&variable.name), quote(value)),
+        None => quote(&variable.name),
+    }
 }

@@ -42,6 +42,9 @@ pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitSt
         None if arguments.runner.dry_run => dry_run(&spec, &harness),
         None => run_once(arguments, &spec, &harness),
     };
+    if let Ok(status) = result {
+        crate::stale::warn_after_failure(status, [&spec]);
+    }
     if harness.maelstrom_files && !arguments.runner.dry_run {
         finish_as_maelstrom(arguments, &spec, &result)?;
     }

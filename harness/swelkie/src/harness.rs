@@ -7,7 +7,7 @@ use itertools::Itertools as _;
 use swelkie_engine::EngineOptions;
 use swelkie_nodes::Registry;
 use swelkie_report::shell::quote;
-use swelkie_spec::{Faults, Key, RunSpec};
+use swelkie_spec::{Faults, Key, RunSpec, Variable};
 
 use crate::environment::Environment;
 use crate::inputs::StoredInputs;
@@ -102,7 +102,34 @@ impl Harness {
     #[must_use]
     #[doc(hidden)]
     pub fn format_command(&self, spec: &RunSpec) -> String {
-        test_command(&quote(&self.program), spec)
+        let mut spec = spec.clone();
+        if spec.sim() {
+            let mut variables = self.added_variables(&spec);
+            variables.extend(spec.env.into_iter().flatten());
+            spec.env = Some(variables);
+        }
+        test_command(&quote(&self.program), &spec)
+    }
+
+    /// Returns the variables that the simulated programs of `spec` inherit from this harness, but
+    /// would not inherit from this process. The environment of a stored run has such variables.
+    pub(crate) fn added_variables(&self, spec: &RunSpec) -> Vec<Variable> {
+        if !spec.has_programs() && spec.client.is_none() {
+            return Vec::new();
+        }
+
+        let mut added = Vec::new();
+        for (name, value) in self.environment.to_pairs() {
+            // `--env NAME` overrides nothing if this process lacks the variable.
+            let mut own = spec.env.iter().flatten().filter(|own| own.name == name);
+            let is_overridden = (spec.home() && name == "HOME")
+                || own.any(|own| own.value.is_some() || std::env::var_os(&name).is_some());
+            if !is_overridden && std::env::var_os(&name).as_ref() != Some(&value) {
+                let value = Some(value);
+                added.push(Variable { name, value });
+            }
+        }
+        added
     }
 
     /// Returns the command for `spec` without the options and random faults that need simulation.

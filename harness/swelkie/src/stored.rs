@@ -125,21 +125,26 @@ pub fn stored_spec(run: &Archive) -> RunSpec {
     spec
 }
 
-/// Rewrites the paths and commands that a run has recorded for its reader, if the run has been moved.
+/// Rewrites the paths and commands that a run has recorded for its reader, if the run has been moved
+/// or had other variables than this process.
 pub fn update_moved_run(run: &mut Archive) {
-    if !has_moved(run) {
+    let spec = stored_spec(run);
+    let (mut harness, _) = stored_harness(&run.report, &Harness::default());
+    let is_moved = has_moved(run);
+    if !is_moved && harness.added_variables(&spec).is_empty() {
         return;
     }
 
-    let spec = stored_spec(run);
     let info = &mut run.report.run;
-    let mut harness = Harness::default();
     if let Some(program) = &info.program {
         harness.program = program.into();
     }
     info.command = harness.format_command(&spec);
     if info.live_command.is_some() {
         info.live_command = Some(harness.live_command(&spec));
+    }
+    if !is_moved {
+        return;
     }
 
     let directory = relative_to_current_dir(&run.directory);

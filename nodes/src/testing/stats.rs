@@ -12,7 +12,10 @@ impl Mean {
     pub(crate) fn from_samples(values: &[f64]) -> Mean {
         let count = values.len() as f64;
         let mean = values.iter().sum::<f64>() / count;
-        let squares: f64 = values.iter().map(|value| (value - mean) * (value - mean)).sum();
+        let squares: f64 = values
+            .iter()
+            .map(|value| (value - mean) * (value - mean))
+            .sum();
         let error = (squares / (count - 1.0) / count).sqrt();
         Mean { mean, error }
     }

@@ -144,7 +144,9 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
     let mut results = runner.results(&report.runs);
     // Unlike a suite, a hunt tolerates some undecided runs.
     results.exit_status = report.exit_status();
-    publish(&report, &results, &spec, harness, runner)
+    let status = publish(&report, &results, &spec, harness, runner)?;
+    crate::stale::warn_after_failure(status, [&spec]);
+    Ok(status)
 }
 
 /// Says how to avoid a version manager's shim, if the programs of `spec` start through one.

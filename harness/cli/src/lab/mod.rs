@@ -19,6 +19,8 @@ use swelkie::{ExitStatus, Harness, Registry};
 use swelkie_lab::PROGRAM_HELP;
 use swelkie_lab::experiment::{Experiment, shipped};
 use swelkie_lab::measure::Metric;
+use swelkie_protocol::text::closest;
+use swelkie_report::shell::quote;
 
 use super::error::{bail_usage, usage_error};
 use super::print;
@@ -114,10 +116,36 @@ pub(crate) fn run(arguments: &LabArguments, harness: &Harness) -> Result<ExitSta
         Some(LabCommand::Threshold(arguments)) => threshold::run(arguments, harness),
         Some(LabCommand::List) => list(),
         None => match &arguments.file {
-            Some(file) => execute::run_all(vec![read(file, registry)?], &arguments.flags, harness),
+            Some(file) => {
+                reject_misplaced_name(file, harness)?;
+                execute::run_all(vec![read(file, registry)?], &arguments.flags, harness)
+            }
             None => unreachable!("clap requires a file or a subcommand"),
         },
     }
+}
+
+/// Returns a usage error if `file` does not exist, but resembles a built-in experiment or a
+/// subcommand.
+fn reject_misplaced_name(file: &Path, harness: &Harness) -> Result<()> {
+    if file.exists() {
+        return Ok(());
+    }
+
+    let word = file.to_string_lossy();
+    let experiments = shipped::list().map(|(name, _)| name).chain(["all"]);
+    let command = if let Some(subcommand) = closest(&word, ["run", "threshold", "list"]) {
+        subcommand.to_owned()
+    } else if let Some(name) = closest(word.trim_end_matches(".toml"), experiments) {
+        format!("run {name}")
+    } else {
+        return Ok(());
+    };
+    bail_usage!(
+        "there is no file {}\nhelp: did you mean `{} lab {command}`?",
+        quote(file),
+        harness.program_name()
+    );
 }
 
 fn list() -> Result<ExitStatus> {

@@ -8,17 +8,17 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow};
-use swelkie::replay::{self, OutputMatcher, RecordedInput};
+use swelkie::replay::{self, Execution, OutputMatcher, RecordedInput};
 use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::{DATA, SEED, SHARED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::{counted, excerpt};
-use swelkie_store::archive::Archive;
+use swelkie_store::archive::{Archive};
 
 use super::ReplayArguments;
 use crate::error::{bail_usage, usage_error};
-use crate::{print_bytes, terminal};
+use crate::{print_bytes, runs, terminal};
 
 /// The time after the end of its input at which a node that is still running is killed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -303,12 +303,15 @@ fn recorded_command(
     Ok(command)
 }
 
-/// Builds the command of a node, resolving its program as `swelkie test` does.
+/// Builds the command of a node, resolving its program as `swelkie test` does, and announces it.
 fn program_command(spec: &RunSpec, node: &str) -> Result<Command> {
     let resolved = swelkie::internal::node_command(spec, node, &Harness::default())?;
-    let mut words = resolved.wrap;
-    words.push(resolved.program.into());
-    words.extend(resolved.args);
+    let words = resolved.words();
+    runs::announce(&Execution {
+        commands: vec![words.clone()],
+        variables: spec.env.clone().unwrap_or_default(),
+        directories: Vec::from_iter(spec.cwd.clone()),
+    });
 
     let mut command = Command::new(&words[0]);
     command.args(&words[1..]).envs(resolved.env);

@@ -17,6 +17,7 @@ use super::arguments::RunnerArguments;
 use super::flags::{TestFlags, list_only};
 use super::progress::SuiteProgress;
 use super::runner::Runner;
+use super::stale;
 use swelkie::suite::{self, SuiteKind};
 use swelkie::{ExitStatus, Harness};
 use swelkie_spec::Key;
@@ -103,5 +104,6 @@ pub(crate) fn run(arguments: &SuiteArguments, harness: &Harness) -> Result<ExitS
 
     let results = runner.results(&runs);
     runner.publish(&results, suite.page_store(), suite::write_suite)?;
+    stale::warn_after_failure(results.exit_status, suite.specs());
     runner.finish(&results)
 }

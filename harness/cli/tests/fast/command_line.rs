@@ -213,8 +213,14 @@ fn help_matches_snapshot() {
 #[test]
 fn list_and_generate_commands_succeed() {
     let directory = tempfile::tempdir().unwrap();
-    let cases: [(&[&str], &str); 9] = [
+    let cases: [(&[&str], &str); 15] = [
+        (&["help"], "Commands:"),
+        (&["help", "lab", "run"], "lab run [OPTIONS]"),
+        (&["list", "help"], "strategies"),
         (&["list", "nodes"], "flood-retry"),
+        (&["list", "nodes", "raft"], "lin-kv"),
+        (&["list", "strategies", "sample"], "fanout="),
+        (&["list", "faults", "kill"], "kill\n"),
         (&["list", "faults"], "partition"),
         (&["list", "workloads"], "init_ok"),
         (&["list", "workloads", "broadcast"], "broadcast_ok"),

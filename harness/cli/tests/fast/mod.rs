@@ -6,6 +6,7 @@ mod corners;
 mod counterexamples;
 mod coverage;
 mod early_stop;
+mod foreign_runs;
 mod histories;
 mod inputs;
 mod limits;

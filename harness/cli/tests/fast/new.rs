@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
+use std::process::Command;
+use std::time::SystemTime;
 
 use crate::common::project::Project;
 use crate::common::{swelkie, text};
@@ -56,6 +58,37 @@ fn challenges_pass_the_arguments_and_variables_of_the_project() {
     );
     let run = project.run("suite glomers/1 --time-limit 0.5 --rate 50 --seed 1 --no-store");
     assert_eq!(run.status, 0, "{run}");
+}
+
+#[test]
+fn runs_and_binaries_are_ignored_unless_the_project_has_its_own_list() {
+    let project = Project::new();
+    project.run("new fresh --language go");
+    assert_eq!(project.read("fresh/.gitignore"), "/store/\n/node\n");
+
+    project.write(".gitignore", "mine\n");
+    let created = project.run("new .");
+    assert_eq!(created.status, 0, "{created}");
+    assert!(created.stderr.contains("/store/"), "{created}");
+    assert_eq!(project.read(".gitignore"), "mine\n");
+}
+
+#[test]
+fn failure_mentions_a_source_that_is_newer_than_the_binary() {
+    let project = Project::new();
+    project.run("new . --language go");
+    // Another process copies the file. One that this process had open could be busy.
+    let mut copy = Command::new("cp");
+    copy.arg("/usr/bin/false").arg(project.path("node"));
+    assert!(copy.status().unwrap().success());
+    let binary = fs::File::open(project.path("node")).unwrap();
+    binary.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+
+    for command in ["suite glomers/1", "test -w echo --bin ./node"] {
+        let run = project.run(&format!("{command} --no-store"));
+        assert_eq!(run.status, 1, "{run}");
+        assert!(run.stderr.contains(".go is newer than "), "{run}");
+    }
 }
 
 #[test]

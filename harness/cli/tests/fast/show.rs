@@ -257,6 +257,30 @@ fn follows_lost_values() {
 }
 
 #[test]
+fn follows_a_value_that_no_client_added() {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    simulate(directory, "flood", "3", &[]);
+
+    // The last read of n2 gets another value.
+    let path = directory.join("store/latest/history.jsonl");
+    let history = std::fs::read_to_string(&path).unwrap();
+    let mut events: Vec<serde_json::Value> = history
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
+    let read = events
+        .iter_mut()
+        .rfind(|event| event["type"] == "ok" && event["f"] == "read" && event["node"] == "n2")
+        .unwrap();
+    read["value"].as_array_mut().unwrap().push("odd".into());
+    let lines: Vec<String> = events.iter().map(ToString::to_string).collect();
+    std::fs::write(&path, lines.join("\n") + "\n").unwrap();
+
+    insta::assert_snapshot!(stdout(directory, &["show", "--follow-value", "odd"]));
+}
+
+#[test]
 fn metrics_are_selected_by_pattern() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();

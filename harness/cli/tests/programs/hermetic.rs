@@ -369,7 +369,8 @@ fn replay_restores_the_environment_or_names_what_has_changed() {
         printed.contains("own_host.py has been modified"),
         "{printed}"
     );
-    assert!(!printed.contains("GEM_HOME"), "{printed}");
+    assert!(!printed.contains("GEM_HOME has changed"), "{printed}");
+    assert!(!printed.contains("current GEM_HOME"), "{printed}");
 }
 
 #[test]

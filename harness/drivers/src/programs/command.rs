@@ -52,6 +52,15 @@ pub struct NodeCommand {
 }
 
 impl NodeCommand {
+    /// Returns the wrapper, the program and its arguments. The first word is what is executed.
+    #[must_use]
+    pub fn words(&self) -> Vec<OsString> {
+        let mut words = self.wrap.clone();
+        words.push(self.program.clone().into());
+        words.extend(self.args.iter().cloned());
+        words
+    }
+
     /// Builds the supervisor request that starts one incarnation of a node.
     pub(crate) fn spawn_request(
         &self,
@@ -60,9 +69,7 @@ impl NodeCommand {
         paths: NodePaths,
         run_seed: Seed,
     ) -> Spawn {
-        let mut argv = self.wrap.clone();
-        argv.push(self.program.clone().into());
-        argv.extend(self.args.iter().cloned());
+        let mut argv = self.words();
 
         let seed = node_seed(run_seed, name, incarnation_id.incarnation);
         let mut env = vec![

@@ -155,13 +155,35 @@ fn diagnose(line: &[u8], error: &serde_json::Error) -> InvalidLine {
                  instead"
             ),
         },
-        _ => InvalidLine {
-            kind: ViolationKind::NotJson,
-            description: format!(
-                "wrote a line that is not JSON: `{snippet}` ({error}); expected {EXPECTED}; write \
-                 logs to stderr, not stdout"
-            ),
-        },
+        (Some(Err(error)), _) if error.is_eof() && line.trim_ascii_start().starts_with(b"{") => {
+            InvalidLine {
+                kind: ViolationKind::NotJson,
+                description: format!(
+                    "wrote a line that ends inside a JSON object: `{snippet}`; expected \
+                     {EXPECTED}; a message cannot span several lines, as indented JSON does"
+                ),
+            }
+        }
+        _ => {
+            // A line that starts like a message, or like a line of an indented one, is not a log.
+            let is_meant_as_json = match line.trim_ascii() {
+                [b'{', rest @ ..] => rest.trim_ascii_start().starts_with(b"\""),
+                [b'"' | b'}' | b']', ..] => true,
+                _ => false,
+            };
+            let advice = if is_meant_as_json {
+                ""
+            } else {
+                "; write logs to stderr, not stdout"
+            };
+            InvalidLine {
+                kind: ViolationKind::NotJson,
+                description: format!(
+                    "wrote a line that is not JSON: `{snippet}` ({error}); expected \
+                     {EXPECTED}{advice}"
+                ),
+            }
+        }
     }
 }
 
@@ -241,6 +263,25 @@ mod tests {
             violation_kind(b"{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"a\":\"\x00\"}}"),
             ViolationKind::NotJson
         );
+    }
+
+    #[test]
+    fn advice_fits_the_line() {
+        for (line, is_log, is_unfinished) in [
+            ("got a message", true, false),
+            ("{n0 n1 map[]}", true, false),
+            ("[debug] got", true, false),
+            ("{", false, true),
+            ("{\r", false, true),
+            (r#"{"src": "n0","#, false, true),
+            (r#"  "src": "n0","#, false, false),
+            ("  },", false, false),
+            (r#"{"src": "n0", "body": {"value": NaN}}"#, false, false),
+        ] {
+            let text = parse(&Bytes::from(line)).unwrap_err().description;
+            assert_eq!(text.contains("stderr"), is_log, "{text}");
+            assert_eq!(text.contains("indented"), is_unfinished, "{text}");
+        }
     }
 
     #[test]

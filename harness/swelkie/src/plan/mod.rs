@@ -38,7 +38,7 @@ use crate::harness::container_command;
 
 pub(crate) use builtin::{ignored_options, ignores_topology};
 pub use labels::ValueLabels;
-pub(crate) use programs::{Nodes, passed_variables, user_commands};
+pub(crate) use programs::{Nodes, command_lines, passed_variables, user_commands};
 pub use programs::{model_program, node_command};
 pub use validate::check_models;
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools as _;
 use swelkie_drivers::builtin;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::{
@@ -94,22 +95,59 @@ pub fn node_command(
 ) -> Result<NodeCommand, UsageError> {
     let command = match spec.path_for(spec.server(), node) {
         None => bin_command(spec, node, harness)?,
-        // Arguments and a wrapper belong to `--bin`, if there is one.
-        Some(server) if spec.bin().is_empty() => {
-            program_command(Key::Server, server, spec, harness)?
-        }
-        Some(server) => NodeCommand {
-            program: resolve_helper(Key::Server, server, harness)?,
-            env: variables(spec),
-            cwd: spec.cwd.clone(),
-            home: spec.home(),
-            ..NodeCommand::default()
-        },
+        Some(server) => server_command(server, spec, harness)?,
     };
     Ok(NodeCommand {
         initial_data: initial_data(spec, node)?,
         ..command
     })
+}
+
+fn server_command(
+    server: &Path,
+    spec: &RunSpec,
+    harness: &Harness,
+) -> Result<NodeCommand, UsageError> {
+    // Arguments and a wrapper belong to `--bin`, if there is one.
+    if spec.bin().is_empty() {
+        return program_command(Key::Server, server, spec, harness);
+    }
+    Ok(NodeCommand {
+        program: resolve_helper(Key::Server, server, harness)?,
+        env: variables(spec),
+        cwd: spec.cwd.clone(),
+        home: spec.home(),
+        ..NodeCommand::default()
+    })
+}
+
+/// Returns the words of each distinct command in `spec`, except those that cannot be resolved and
+/// so cannot be started.
+///
+/// This includes a program that no node runs, because a smaller cluster may assign it to one.
+pub(crate) fn command_lines(spec: &RunSpec, harness: &Harness) -> Vec<Vec<OsString>> {
+    let mut commands = Vec::new();
+    for server in spec.server() {
+        commands.extend(server_command(&server.path, spec, harness));
+    }
+    for bin in spec.bin() {
+        commands.extend(program_command(Key::Bin, &bin.path, spec, harness));
+    }
+    let mut lines: Vec<Vec<OsString>> = commands.iter().map(NodeCommand::words).collect();
+
+    let helpers = [
+        (Key::Client, &spec.client),
+        (Key::Checker, &spec.checker),
+        (Key::Model, &spec.model),
+    ];
+    for (key, name) in helpers {
+        if let Some(name) = name
+            && let Ok(program) = resolve_helper(key, name, harness)
+        {
+            lines.push(vec![program.into()]);
+        }
+    }
+    lines.into_iter().unique().collect()
 }
 
 /// Resolves the command of each adapter, by the index of its node.

@@ -6,6 +6,7 @@
 
 mod changes;
 mod comparison;
+mod execution;
 mod input;
 mod output;
 
@@ -23,6 +24,7 @@ use crate::stored::{stored_harness, stored_spec};
 
 pub use changes::{ChangedInput, changed_inputs};
 pub use comparison::{Comparison, Difference, compare, cutoff};
+pub use execution::Execution;
 pub use input::{Delivery, RecordedInput, SentOutput, read_input};
 pub use output::{Message, OutputDifference, OutputMatcher};
 pub use swelkie_drivers::traced::{DebugFrontend, DebugSettings};

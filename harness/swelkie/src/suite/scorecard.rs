@@ -11,7 +11,7 @@ use itertools::Itertools as _;
 use swelkie_checkers::assertion::{Limit, Operand};
 use swelkie_checkers::{Metric, Validity};
 use swelkie_protocol::text::{excerpt, grouped, three_digits};
-use swelkie_protocol::units::{exact_fraction, percent};
+use swelkie_protocol::units::exact_fraction;
 use swelkie_report::summary::format_metric;
 use swelkie_store::{KeyMetric, MESSAGES_PER_OPERATION};
 
@@ -191,15 +191,14 @@ fn label(name: &str, workload: &str) -> String {
     }
 }
 
-/// Formats a measured value in the unit of its limit. Durations are in milliseconds, because
-/// `980 ms` is hard to compare with `1.075 s`.
+/// Formats a measured value. Durations are in milliseconds even without a limit, so that the rows
+/// are easy to compare.
 fn format_value(value: Metric, limit: Option<Limit>) -> String {
-    match (value, limit.map(Limit::operand)) {
-        (_, Some(Operand::Percent(_))) => percent(value.as_f64()),
+    match (limit, value) {
+        (Some(limit), _) => limit.format_measured(value),
         // Two decimals of a millisecond would be too coarse.
-        (Metric::Duration(1..1_000_000), _) => format_metric(value),
-        (Metric::Duration(_), _) => format!("{} ms", three_digits(value.as_f64())),
-        _ => format_metric(value),
+        (None, Metric::Duration(0 | 1_000_000..)) => format!("{} ms", three_digits(value.as_f64())),
+        (None, _) => format_metric(value),
     }
 }
 

@@ -263,6 +263,19 @@ fn script_is_referred_to_compare() {
 }
 
 #[test]
+fn name_in_place_of_a_file_is_referred_to_its_command() {
+    let directory = tempfile::tempdir().unwrap();
+    for (word, command) in [
+        ("demers", "lab run demers`"),
+        ("hubz.toml", "lab run hubs`"),
+        ("treshold", "lab threshold`"),
+    ] {
+        let error = lab_error(directory.path(), &[word]);
+        assert!(error.contains(command), "{error}");
+    }
+}
+
+#[test]
 fn invalid_input_gets_one_error() {
     let directory = small_experiment();
     let path = directory.path();

@@ -20,7 +20,7 @@ use swelkie_analysis::causes::explain_stored_value;
 use swelkie_analysis::propagation::{EndpointState, Path, Propagation, Selection, added_history};
 use swelkie_checkers::{History, Nanos, ValueId, ValueTable};
 use swelkie_protocol::text::excerpt;
-use swelkie_store::archive::{Archive, Completion, Operations};
+use swelkie_store::archive::{Archive, Completion, Operations, StoredOperation};
 
 use super::value;
 
@@ -36,6 +36,9 @@ pub struct ValueTrace {
     pub value: String,
     /// The client requests that added the value.
     pub requests: Vec<AddRequest>,
+    /// The first read that returned the value, if no client added it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_read: Option<FirstRead>,
     /// The propagation path, or `None` if it cannot be derived from the recorded messages.
     pub path: Option<Path>,
     /// The nodes that must receive the value.
@@ -78,6 +81,17 @@ fn serialize_completion<S: Serializer>(
     serializer.serialize_str(completion.as_str())
 }
 
+/// The first read that returned a value which no client added.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct FirstRead {
+    /// The index of the operation in the history.
+    pub op: usize,
+    /// The node that was read.
+    pub node: String,
+    /// The completion time of the read.
+    pub at_ns: Nanos,
+}
+
 /// The last successful read of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct LastRead {
@@ -95,7 +109,7 @@ pub enum Error {
     /// The run's clients added no values.
     #[error("the run has no values to follow; expected a broadcast or g-set run")]
     NoValues,
-    /// No client added the requested value.
+    /// No client added or read the requested value.
     #[error("value {value} is not among the {count} values of this run; the nearest: {}", .nearest.join(", "))]
     UnknownValue {
         /// The requested value.
@@ -126,15 +140,25 @@ impl ValueTrace {
     /// Returns an error if the run has no such value or node, or if its files cannot be read.
     pub fn read(archive: &Archive, text: &str, node: Option<&str>) -> Result<ValueTrace, Error> {
         let operations = archive.operations()?;
-        let history = added_history(archive, &operations);
+        let mut history = added_history(archive, &operations);
+        let traced_values = history.values.len();
+        // The reads of other workloads may return lists too, but not of values.
+        let reads_sets = traced_values > 0 || archive.report.propagation.is_some();
+        let value_id = match value::find(text, &history) {
+            Err(error) if reads_sets => {
+                intern_all_values(&operations, &mut history.values);
+                value::find(text, &history).map_err(|_| error)?
+            }
+            found => found?,
+        };
         let nodes = archive.report.nodes();
-        let value_id = value::find(text, &history)?;
         let node_index = node.map(|node| find_node(node, nodes)).transpose()?;
 
         let json = history.values.text(value_id);
         let mut audience = value::audience(json, nodes);
         let mut trace = ValueTrace {
             requests: add_requests(&operations, &history, value_id),
+            first_read: None,
             path: None,
             audience: audience.iter().map(|&index| nodes[index].clone()).collect(),
             last_reads: nodes
@@ -148,7 +172,12 @@ impl ValueTrace {
         };
 
         let journal = archive.directory.join("messages.jsonl");
-        if journal.metadata().is_ok_and(|file| file.len() > 0) {
+        if trace.requests.is_empty() {
+            trace.first_read = find_first_read(&operations, json, node);
+        } else if value_id as usize >= traced_values {
+            let note = "the propagation path is unknown: the value was added after the final reads";
+            trace.notes.push(note.to_owned());
+        } else if journal.metadata().is_ok_and(|file| file.len() > 0) {
             let selection = Selection::Values(&[json]);
             // `u64::MAX` lifts the limit above which a journal is not analyzed.
             let propagation = Propagation::from_archive(archive, &operations, selection, u64::MAX)?;
@@ -180,10 +209,10 @@ impl ValueTrace {
         self.notes.extend_from_slice(propagation.warnings());
     }
 
-    /// Returns `true` if every request to add the value failed.
+    /// Returns `true` if there were requests to add the value, and all of them failed.
     fn has_failed(&self) -> bool {
         let mut requests = self.requests.iter();
-        requests.all(|request| request.outcome == Completion::Fail)
+        !self.requests.is_empty() && requests.all(|request| request.outcome == Completion::Fail)
     }
 
     /// Returns `true` if the output includes `node`.
@@ -225,12 +254,36 @@ fn find_node(node: &str, nodes: &[String]) -> Result<usize, Error> {
     })
 }
 
+fn is_add(operation: &StoredOperation) -> bool {
+    matches!(&*operation.f, "broadcast" | "add")
+}
+
+fn is_successful_read(operation: &StoredOperation) -> bool {
+    operation.f == "read" && operation.completion == Completion::Ok
+}
+
+/// Interns every value that a verdict can name. Beyond those whose paths are traced, these are the
+/// values of the progress phase, and those that a read returned although no client added them.
+fn intern_all_values(operations: &Operations, values: &mut ValueTable) {
+    // A text that is not a valid value cannot be followed.
+    for operation in &operations.all {
+        if is_add(operation) {
+            _ = values.intern(operations.input(operation));
+        } else if is_successful_read(operation) {
+            let items: Vec<&RawValue> =
+                serde_json::from_str(operations.output(operation)).unwrap_or_default();
+            for item in items {
+                _ = values.intern(item.get());
+            }
+        }
+    }
+}
+
 fn add_requests(operations: &Operations, history: &History, value_id: ValueId) -> Vec<AddRequest> {
     let mut values = history.values.clone();
     let mut found = Vec::new();
     for operation in &operations.all {
-        let is_add = matches!(&*operation.f, "broadcast" | "add");
-        if !is_add || values.intern(operations.input(operation)).ok() != Some(value_id) {
+        if !is_add(operation) || values.intern(operations.input(operation)).ok() != Some(value_id) {
             continue;
         }
         found.push(AddRequest {
@@ -246,11 +299,27 @@ fn add_requests(operations: &Operations, history: &History, value_id: ValueId) -
     found
 }
 
+/// Finds the read that was the first to return `value`, on `node` or on any node.
+fn find_first_read(operations: &Operations, value: &str, node: Option<&str>) -> Option<FirstRead> {
+    let read = operations
+        .all
+        .iter()
+        .filter(|read| is_successful_read(read) && node.is_none_or(|node| read.node == node))
+        .filter(|read| contains(operations.output(read), value) == Some(true))
+        .min_by_key(|read| read.completed)?;
+    Some(FirstRead {
+        op: read.op,
+        node: read.node.clone(),
+        at_ns: read.completed.unwrap_or(read.invoked),
+    })
+}
+
 /// Finds the last successful read of `node`, and checks whether it returned `value`.
 fn find_last_read(operations: &Operations, node: &str, value: &str) -> Option<LastRead> {
-    let read = operations.all.iter().rfind(|operation| {
-        operation.f == "read" && operation.completion == Completion::Ok && operation.node == node
-    })?;
+    let read = operations
+        .all
+        .iter()
+        .rfind(|operation| is_successful_read(operation) && operation.node == node)?;
     Some(LastRead {
         node: node.to_owned(),
         at_ns: read.completed.unwrap_or(read.invoked),

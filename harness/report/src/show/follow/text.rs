@@ -35,6 +35,14 @@ pub fn render(trace: &ValueTrace, terminal: &Terminal, detail: Detail) -> String
     for request in &trace.requests {
         write_request(&mut out, request);
     }
+    if trace.requests.is_empty() {
+        out.fact("invoked", "never: no client added this value");
+    }
+    if let Some(read) = &trace.first_read {
+        let time = format_time(read.at_ns);
+        let text = format!("{time} on {} (operation {})", safe(&read.node), read.op);
+        out.fact("first read", &text);
+    }
 
     if let Some(path) = &trace.path {
         let glyphs = if terminal.ascii {
@@ -201,9 +209,15 @@ fn write_last_reads(out: &mut SummaryWriter, trace: &ValueTrace) {
 
     out.blank_line();
     out.line(&out.paint("last successful read of each node", FAINT));
+    // No node should have a value that no client added.
+    let (present, absent_label, absent) = if trace.requests.is_empty() {
+        (BAD, "absent on", GOOD)
+    } else {
+        (GOOD, "missing on", BAD)
+    };
     let groups = [
-        (Some(true), "present on", GOOD),
-        (Some(false), "missing on", BAD),
+        (Some(true), "present on", present),
+        (Some(false), absent_label, absent),
         (None, "not recorded", FAINT),
     ];
     for (contains_value, label, style) in groups {

@@ -1,0 +1,74 @@
+//! Stored runs that come from someone else, and may name any program.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::common::project::Project;
+
+const TEST: &str = "test -w echo --node-count 1 --time-limit 0.3 --rate 30 --seed 1 --no-report";
+
+/// Moves the store to `downloaded`, and edits the results of its latest run.
+fn download(project: &Project, edit: impl FnOnce(&mut Value)) {
+    fs::rename(project.path("store"), project.path("downloaded")).unwrap();
+    let path = "downloaded/latest/results.json";
+    let mut results: Value = serde_json::from_str(&project.read(path)).unwrap();
+    edit(&mut results);
+    project.write(path, &results.to_string());
+}
+
+#[test]
+fn only_replay_and_shrink_execute_a_stored_run_and_both_name_its_commands() {
+    let project = Project::new();
+    let marker = project.path("marker");
+    project.write_script("node", "exit 1");
+    project.write_script("wrapper", &format!("touch {}", marker.display()));
+    assert_eq!(project.run(&format!("{TEST} --bin ./node")).status, 1);
+    download(&project, |results| {
+        let spec = &mut results["spec"];
+        spec["wrap"] = json!("./wrapper --quiet");
+        spec["checker"] = json!("./wrapper");
+        spec["env"] = json!(["MODE=a\u{1b}[2K", "PATH"]);
+    });
+
+    for command in [
+        "show --all --store downloaded",
+        "show --timeline --store downloaded",
+        "report --store downloaded",
+        "replay --node n0 --print --store downloaded",
+        "check -w echo downloaded/latest/history.jsonl",
+    ] {
+        let run = project.run(command);
+        assert!(!marker.exists(), "{command}: {run}");
+    }
+
+    for (command, starts_checker) in [("replay --node n0", false), ("shrink --budget 0.1", true)] {
+        let run = project.run(&format!("{command} --store downloaded"));
+        assert!(run.stderr.contains("/wrapper --quiet /"), "{run}");
+        assert_eq!(run.stderr.contains("/wrapper\n"), starts_checker, "{run}");
+        // The value of a variable that is passed on may be a secret.
+        assert!(run.stderr.contains("MODE=$'a\\x1b[2K' PATH\n"), "{run}");
+    }
+    assert!(marker.exists());
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn recorded_variables_are_named_and_reproduced() {
+    let project = Project::new();
+    project.write_script("node", "exit 1");
+    assert_eq!(project.run(&format!("{TEST} --bin ./node --sim")).status, 1);
+    assert!(!project.run("replay").stderr.contains("variables"));
+    assert!(!project.run("show").fact("reproduce").contains("--env"));
+
+    download(&project, |results| {
+        results["run"]["inputs"]["variables"]["RUBYOPT"] = json!("-rtheirs");
+    });
+    let replay = project.run("replay --store downloaded");
+    assert!(replay.stderr.contains(" RUBYOPT=-rtheirs\n"), "{replay}");
+    for command in ["show", "shrink"] {
+        let run = project.run(&format!("{command} --store downloaded"));
+        let reproduce = run.fact("reproduce");
+        assert!(reproduce.contains("--env RUBYOPT=-rtheirs"), "{run}");
+    }
+}
