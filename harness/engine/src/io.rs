@@ -7,7 +7,7 @@ use bytes::Bytes;
 use swelkie_checkers::{Class, Crash};
 use swelkie_protocol::{
     Body, CallPhase, Corruption, CrashPoint, Damage, DiskCall, DiskError, FailedCall, Intact,
-    NodeId, Seed, Suitability, socket,
+    NodeId, Seed, Suitability, Unsynced, socket,
 };
 
 use crate::process::{IncarnationId, ProcessId};
@@ -270,9 +270,9 @@ pub enum Output {
     Kill {
         /// The process.
         process: ProcessId,
-        /// `true` to simulate a power failure, which may undo unsynced changes. The process may
-        /// already be down.
-        power_loss: bool,
+        /// The fate of unsynced changes, if this is a power failure. The process may then already be
+        /// down.
+        power_loss: Option<Unsynced>,
     },
     /// Skew the process's clocks, for the current and all later incarnations.
     SetClock {

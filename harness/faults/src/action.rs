@@ -2,7 +2,7 @@
 
 use swelkie_network::{LinkFault, Links};
 
-use crate::kinds::{FaultEffect, FaultKind, ProcessFault, Termination};
+use crate::kinds::{FaultEffect, FaultKind, ProcessFault};
 use crate::operator::Request;
 
 /// The effect of a fault together with its targets.
@@ -43,7 +43,7 @@ impl Action {
     pub fn is_power_failure(&self) -> bool {
         match self {
             Action::Link { .. } | Action::Operator { .. } => false,
-            Action::Process { fault, .. } => fault.termination() == Some(Termination::PowerLoss),
+            Action::Process { fault, .. } => matches!(fault, ProcessFault::Power(_)),
         }
     }
 

@@ -107,7 +107,7 @@ fn process_parameters(fault: &ProcessFault) -> Option<String> {
         | ProcessFault::Stop
         | ProcessFault::Pause
         | ProcessFault::Restart
-        | ProcessFault::Power => None,
+        | ProcessFault::Power(_) => None,
         ProcessFault::Clock {
             ahead,
             behind,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault};
-use swelkie_protocol::{Corruption, DamageMode, Synced};
+use swelkie_protocol::{Corruption, DamageMode, Synced, Unsynced};
 
 use crate::disk_errors::DiskErrors;
 use crate::keyword::Keyword;
@@ -84,8 +84,8 @@ pub enum ProcessFault {
     Pause,
     /// Sends SIGKILL and restarts the node immediately.
     Restart,
-    /// Like `Kill`, but also undoes some unsynced changes.
-    Power,
+    /// Like `Kill`, but also undoes unsynced changes.
+    Power(Unsynced),
     /// Skews the node's clocks.
     Clock {
         /// The offset that is added to the time of day.
@@ -108,8 +108,19 @@ pub enum Termination {
     Graceful,
     /// SIGKILL.
     Forced,
-    /// SIGKILL, after which some unsynced changes are undone.
-    PowerLoss,
+    /// SIGKILL, after which unsynced changes are undone.
+    PowerLoss(Unsynced),
+}
+
+impl Termination {
+    /// Returns the fate of unsynced changes, or `None` if the power stays on.
+    #[must_use]
+    pub fn power_loss(self) -> Option<Unsynced> {
+        match self {
+            Termination::PowerLoss(unsynced) => Some(unsynced),
+            Termination::Graceful | Termination::Forced => None,
+        }
+    }
 }
 
 impl ProcessFault {
@@ -121,7 +132,7 @@ impl ProcessFault {
                 Some(Termination::Forced)
             }
             ProcessFault::Stop => Some(Termination::Graceful),
-            ProcessFault::Power => Some(Termination::PowerLoss),
+            ProcessFault::Power(unsynced) => Some(Termination::PowerLoss(*unsynced)),
             ProcessFault::Pause | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => None,
         }
     }
@@ -134,7 +145,7 @@ impl ProcessFault {
             ProcessFault::Kill
             | ProcessFault::Stop
             | ProcessFault::Pause
-            | ProcessFault::Power
+            | ProcessFault::Power(_)
             | ProcessFault::Clock { .. }
             | ProcessFault::DiskError(_)
             | ProcessFault::Corrupt(_) => false,
@@ -151,7 +162,7 @@ impl ProcessFault {
     /// Returns `true` if the fault works only on programs that run in simulation.
     fn requires_simulation(&self) -> bool {
         match self {
-            ProcessFault::Power
+            ProcessFault::Power(_)
             | ProcessFault::Clock { .. }
             | ProcessFault::DiskError(_)
             | ProcessFault::Corrupt(_) => true,
@@ -393,8 +404,7 @@ impl FaultKind {
                 "kill",
                 "Send SIGKILL, and restart the node when the fault ends.",
                 ProcessFault::Kill,
-            )
-            .optional(&["power"]),
+            ),
             FaultKind::Stop => KindSpec::process(
                 "stop",
                 "Send SIGTERM, and restart the node when the fault ends.",
@@ -413,8 +423,9 @@ impl FaultKind {
             FaultKind::Power => KindSpec::process(
                 "power",
                 "Kill the node and discard unsynced writes (simulated programs only).",
-                ProcessFault::Power,
-            ),
+                ProcessFault::Power(Unsynced::Random),
+            )
+            .optional(&["unsynced"]),
             FaultKind::Clock => KindSpec::process(
                 "clock",
                 "Skew the node's clocks until the fault ends (simulated programs only).",
@@ -618,7 +629,7 @@ impl FaultEffect {
             FaultEffect::Process(ProcessFault::Stop) => FaultKind::Stop,
             FaultEffect::Process(ProcessFault::Pause) => FaultKind::Pause,
             FaultEffect::Process(ProcessFault::Restart) => FaultKind::Restart,
-            FaultEffect::Process(ProcessFault::Power) => FaultKind::Power,
+            FaultEffect::Process(ProcessFault::Power(_)) => FaultKind::Power,
             FaultEffect::Process(ProcessFault::Clock { .. }) => FaultKind::Clock,
             FaultEffect::Process(ProcessFault::DiskError(_)) => FaultKind::DiskError,
             FaultEffect::Process(ProcessFault::Corrupt(_)) => FaultKind::Corrupt,

@@ -8,7 +8,7 @@ use std::num::{NonZeroU32, NonZeroU64};
 
 use swelkie_network::{EndpointSet, LinkFault, Links};
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
-use swelkie_protocol::{CallPhase, Synced};
+use swelkie_protocol::{CallPhase, Synced, Unsynced};
 
 use crate::action::Action;
 use crate::cluster::{Participants, group_by_side};
@@ -331,7 +331,8 @@ fn set_process_parameters(table: &mut FaultTable, fault: &ProcessFault) {
         | ProcessFault::Stop
         | ProcessFault::Pause
         | ProcessFault::Restart
-        | ProcessFault::Power => {}
+        | ProcessFault::Power(Unsynced::Random) => {}
+        ProcessFault::Power(unsynced) => table.unsynced = Some(unsynced),
         ProcessFault::Clock {
             ahead,
             behind,

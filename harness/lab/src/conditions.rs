@@ -117,7 +117,7 @@ impl Conditions {
         match effect {
             ProcessFault::Kill
             | ProcessFault::Stop
-            | ProcessFault::Power
+            | ProcessFault::Power(_)
             | ProcessFault::Corrupt(_)
             | ProcessFault::Pause => {}
             ProcessFault::Restart | ProcessFault::Clock { .. } | ProcessFault::DiskError(_) => {

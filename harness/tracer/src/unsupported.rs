@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::process::Command;
 
-use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng, Suitability, socket};
+use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng, Suitability, Unsynced, socket};
 
 use crate::{
     ClosedStreams, CpuLimit, DebugSettings, DiskEvent, DiskFailure, Exit, LostWrites,
@@ -189,7 +189,7 @@ impl Tracer {
     pub fn inspect(&mut self, _: &Path, _: &Corruption) -> io::Result<Result<Suitability, Intact>> {
         match self.0 {}
     }
-    pub fn lose_power(&mut self, _: &Path, _: &mut Rng) -> io::Result<Vec<String>> {
+    pub fn lose_power(&mut self, _: &Path, _: Unsynced, _: &mut Rng) -> io::Result<Vec<String>> {
         match self.0 {}
     }
     pub fn run(&mut self, _: usize, _: u64, _: u64, _: &mut dyn FnMut() -> bool) -> Stop {

@@ -161,6 +161,17 @@ fn power_failure_names_the_undone_rename() {
 
 #[test]
 #[ignore = "slow"]
+fn power_failure_can_be_made_to_lose_all_unsynced_changes() {
+    let schedule = crash_at("power", "unsynced-send") + "unsynced = 'lost'";
+    for seed in 1..=8 {
+        let run = durable("no-dir-sync").schedule(&schedule);
+        let report = run.with(|options| options.seed = Some(Seed(seed))).report();
+        assert_eq!(report.validity, Validity::Invalid, "seed {seed}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn changes_stay_unsynced_after_a_kill() {
     // The power fails while the node is down, or after it has restarted.
     for downtime in ["500ms", "100ms"] {

@@ -282,7 +282,6 @@ fn only_power_failure_loses_unsynced_writes() {
     for (fault, arguments, valid) in [
         ("kind = \"kill\"", &[][..], true),
         ("kind = \"power\"", &[][..], false),
-        ("kind = \"kill\"\npower = true", &[][..], false),
         ("kind = \"power\"", &["sync"][..], true),
         ("kind = \"power\"", &["O_SYNC"][..], true),
         // `O_SYNC` applies to a descriptor, not to the file.

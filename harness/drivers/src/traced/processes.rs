@@ -9,7 +9,7 @@ use rand::Rng as _;
 use swelkie_engine::{
     ASSERTION_MARKERS, Exit, IncarnationId, Input, Output, ProcessId, ProcessInput, ProcessKind,
 };
-use swelkie_protocol::{Body, Corruption, NodeId, Seed, Time};
+use swelkie_protocol::{Body, Corruption, NodeId, Seed, Time, Unsynced};
 use swelkie_tracer::{DiskFailure, DiskSettings, RandomSource, Tracee, Watch};
 
 use super::driver::Driver;
@@ -374,15 +374,15 @@ impl Driver<'_> {
         }
     }
 
-    fn kill(&mut self, process_id: ProcessId, power_loss: bool) -> Result<(), Error> {
+    fn kill(&mut self, process_id: ProcessId, power_loss: Option<Unsynced>) -> Result<(), Error> {
         // The power can also fail while the node is down.
         let process = self.nodes[process_id].process.take();
         if let Some(process) = &process {
             self.tracer.kill(process.tracer_index);
             self.discard_failed_writes(process_id)?;
         }
-        if power_loss {
-            self.lose_power(process_id)?;
+        if let Some(unsynced) = power_loss {
+            self.lose_power(process_id, unsynced)?;
         }
 
         // Output that was written just before the kill is still delivered.
@@ -415,8 +415,8 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Undoes a part of the unsynced changes of a node that is down.
-    fn lose_power(&mut self, process_id: ProcessId) -> Result<(), Error> {
+    /// Undoes some or all of the unsynced changes of a node that is down.
+    fn lose_power(&mut self, process_id: ProcessId, unsynced: Unsynced) -> Result<(), Error> {
         self.remove_volatile_files(Some(process_id));
 
         let state = &mut self.nodes[process_id];
@@ -440,7 +440,10 @@ impl Driver<'_> {
         // The tracer rebuilds the surviving files in an empty directory.
         let wipe = true;
         let undone = create_data_dir(data_dir, wipe)
-            .and_then(|()| self.tracer.lose_power(data_dir, &mut state.power_rng))
+            .and_then(|()| {
+                self.tracer
+                    .lose_power(data_dir, unsynced, &mut state.power_rng)
+            })
             .map_err(|error| Error::with_path("failed to restore the files in", data_dir, error))?;
         if !undone.is_empty() {
             self.report_event(process_id, ProcessInput::ChangesUndone(undone));

@@ -71,7 +71,7 @@ impl Engine {
             Output::Start { id, .. } => (id.process, true),
             Output::Kill {
                 process,
-                power_loss: true,
+                power_loss: Some(_),
             } => (process, false),
             _ => return,
         };

@@ -349,7 +349,7 @@ impl Fleet {
             exiting.push(process);
             cx.output(Output::Kill {
                 process,
-                power_loss: false,
+                power_loss: None,
             });
         }
         if node.is_some() && !self.is_first_startup {

@@ -105,10 +105,11 @@ impl Fleet {
         };
 
         // An earlier incarnation may have left unsynced changes.
-        if takedown.termination == Termination::PowerLoss && self.process(node).starts > 0 {
+        let power_loss = takedown.termination.power_loss();
+        if power_loss.is_some() && self.process(node).starts > 0 {
             cx.output(Output::Kill {
                 process,
-                power_loss: true,
+                power_loss,
             });
         }
         result
@@ -125,10 +126,9 @@ impl Fleet {
         if is_graceful {
             cx.output(Output::Terminate { process });
         } else {
-            let power_loss = takedown.termination == Termination::PowerLoss;
             cx.output(Output::Kill {
                 process,
-                power_loss,
+                power_loss: takedown.termination.power_loss(),
             });
         }
 
@@ -169,7 +169,7 @@ impl Fleet {
         if std::mem::take(&mut self.process_mut(node).is_stopping) {
             cx.output(Output::Kill {
                 process: ProcessId::of_node(node),
-                power_loss: false,
+                power_loss: None,
             });
         }
     }

@@ -38,7 +38,7 @@ impl Nemesis {
 
         for &node in nodes {
             match fault {
-                ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power => {
+                ProcessFault::Kill | ProcessFault::Stop | ProcessFault::Power(_) => {
                     let result = fleet.hold_down(node, self.takedown(index, fault), cx);
                     self.note_takedown(index, node, result);
                 }
@@ -96,7 +96,7 @@ impl Nemesis {
             match fault {
                 ProcessFault::Kill
                 | ProcessFault::Stop
-                | ProcessFault::Power
+                | ProcessFault::Power(_)
                 | ProcessFault::Corrupt(_) => {
                     fleet.release(node, cx);
                 }

@@ -22,7 +22,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use swelkie_network::{Latency, LinkFault};
 use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
-use swelkie_protocol::{CrashPoint, DamageMode, DiskError, FallibleCall, FileGlob};
+use swelkie_protocol::{CrashPoint, DamageMode, DiskError, FallibleCall, FileGlob, Unsynced};
 
 use crate::disk_errors::DiskErrors;
 use crate::kinds::{FaultKind, ProcessFault};
@@ -216,8 +216,8 @@ pub struct FaultTable {
     pub forever: Option<bool>,
     /// If true, the nodes restart with empty data directories. Overrides `--wipe`.
     pub wipe: Option<bool>,
-    /// If true, the kill is a power failure. Equivalent to `kind = "power"`.
-    pub power: Option<bool>,
+    /// The fate of unsynced changes in a power failure. `random` by default.
+    pub unsynced: Option<Unsynced>,
     /// If true, the run can be valid even if this fault never fires.
     pub optional: Option<bool>,
 }
@@ -407,7 +407,7 @@ impl FaultTable {
             grudge: selector.grudge,
             forever: None,
             wipe: None,
-            power: None,
+            unsynced: None,
             optional: None,
         }
     }

@@ -162,12 +162,11 @@ fn read_effect(table: &FaultTable) -> Result<FaultEffect, Diagnostic> {
             LinkFault::Bandwidth(rate.0).into()
         }
         FaultKind::Reset => LinkFault::Reset.into(),
-        FaultKind::Kill if table.power == Some(true) => ProcessFault::Power.into(),
         FaultKind::Kill => ProcessFault::Kill.into(),
         FaultKind::Stop => ProcessFault::Stop.into(),
         FaultKind::Pause => ProcessFault::Pause.into(),
         FaultKind::Restart => ProcessFault::Restart.into(),
-        FaultKind::Power => ProcessFault::Power.into(),
+        FaultKind::Power => ProcessFault::Power(table.unsynced.unwrap_or_default()).into(),
         FaultKind::Clock => read_clock(table)?.into(),
         FaultKind::Operator => FaultEffect::Operator(table.request.clone()),
         FaultKind::DiskError => {

@@ -54,7 +54,7 @@ fn check_process_fault(fault: &ProcessFault) -> Result<(), Diagnostic> {
         | ProcessFault::Stop
         | ProcessFault::Pause
         | ProcessFault::Restart
-        | ProcessFault::Power
+        | ProcessFault::Power(_)
         | ProcessFault::Corrupt(_) => Ok(()),
         ProcessFault::DiskError(errors) => check_probability(errors.probability),
         ProcessFault::Clock { drift, .. } if Drift(drift).is_in_range() => Ok(()),

@@ -241,7 +241,7 @@ fn draw_crash_point(
         // Killing a process does not lose its unsynced writes, so only disk calls are of interest.
         // After a power loss, it also matters what the node sent before it synced.
         ProcessFault::Kill | ProcessFault::Restart => CrashPoint::Call,
-        ProcessFault::Power => CrashPoint::Any,
+        ProcessFault::Power(_) => CrashPoint::Any,
         ProcessFault::Stop
         | ProcessFault::Pause
         | ProcessFault::Clock { .. }

@@ -406,7 +406,7 @@ fn origin_and_kind_do_not_depend_on_the_name() {
     let plan = plan(
         r#"fault = [
             { name = "random-kill-1", kind = "pause", targets = "n0" },
-            { kind = "kill", power = true, targets = "n0" },
+            { kind = "power", targets = "n0" },
             { kind = "one-way", from = "n0" },
             { kind = "one-way", from = "busiest" },
             { kind = "partition" },

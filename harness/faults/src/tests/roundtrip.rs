@@ -225,6 +225,7 @@ pub(super) fn any_fault() -> impl Strategy<Value = String> {
             FaultKind::Kill | FaultKind::Stop | FaultKind::Power if forever => {
                 "forever = true\n".to_owned()
             }
+            FaultKind::Power => "unsynced = 'lost'\n".to_owned(),
             FaultKind::Clock => format!("ahead = \"{at}ns\"\ndrift = \"{percent}\"\n"),
             FaultKind::Corrupt if forever => {
                 "file = 'wal/*.log'\noffset = -3\nbits = 0x81\nsynced = true\n".to_owned()

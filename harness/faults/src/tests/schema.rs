@@ -71,7 +71,8 @@ fn example(key: &str) -> &'static str {
         "skip" | "count" => "2",
         "on" => "{ sent = { type = 'vote' }, from = 'n0', to = 'clients', skip = 1, times = 2 }",
         "optional" | "fifo" | "synced" => "true",
-        "forever" | "power" | "wipe" => "true",
+        "forever" | "wipe" => "true",
+        "unsynced" => "'lost'",
         "link" => "[]",
         _ => panic!("add an example for `{key}`"),
     }

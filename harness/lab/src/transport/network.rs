@@ -363,7 +363,7 @@ impl NetworkTransport {
         match fault {
             ProcessFault::Kill
             | ProcessFault::Stop
-            | ProcessFault::Power
+            | ProcessFault::Power(_)
             | ProcessFault::Corrupt(_) => {
                 self.kill(members, node, kill);
             }
@@ -409,7 +409,7 @@ impl NetworkTransport {
                     match fault {
                         ProcessFault::Kill
                         | ProcessFault::Stop
-                        | ProcessFault::Power
+                        | ProcessFault::Power(_)
                         | ProcessFault::Corrupt(_) => {
                             self.end_kill(members, node);
                         }

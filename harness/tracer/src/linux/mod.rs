@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng, Suitability};
+use swelkie_protocol::{CallPhase, Corruption, Damage, Intact, Rng, Suitability, Unsynced};
 
 use crate::{
     ClosedStreams, CpuLimit, DiskEvent, DiskSettings, Exit, Load, LostWrites, Nondeterminism,
@@ -504,11 +504,16 @@ impl Tracer {
     ///
     /// # Errors
     /// Returns an error if a file or directory cannot be created.
-    pub fn lose_power(&mut self, directory: &Path, rng: &mut Rng) -> io::Result<Vec<String>> {
+    pub fn lose_power(
+        &mut self,
+        directory: &Path,
+        unsynced: Unsynced,
+        rng: &mut Rng,
+    ) -> io::Result<Vec<String>> {
         let Some(disk) = self.disks.get_mut(directory) else {
             return Ok(Vec::new());
         };
-        let undone = disk.lose_power(rng)?;
+        let undone = disk.lose_power(unsynced, rng)?;
         self.inodes.restore_directory(directory);
         Ok(undone)
     }

@@ -41,7 +41,7 @@ impl Engine {
     pub(super) fn kill(&mut self, node: usize) {
         self.push_output(Output::Kill {
             process: ProcessId(node),
-            power_loss: false,
+            power_loss: None,
         });
     }
 

@@ -364,7 +364,7 @@ fn damage(
 mod tests {
     use std::fs;
 
-    use swelkie_protocol::{FileGlob, Seed};
+    use swelkie_protocol::{FileGlob, Seed, Unsynced};
     use tempfile::TempDir;
 
     use super::*;
@@ -624,7 +624,10 @@ mod tests {
         let directory = fixture.directory.path();
         fs::remove_dir_all(directory).unwrap();
         fs::create_dir(directory).unwrap();
-        fixture.disk.lose_power(&mut Seed(1).rng()).unwrap();
+        fixture
+            .disk
+            .lose_power(Unsynced::Random, &mut Seed(1).rng())
+            .unwrap();
         assert_eq!(fs::read(directory.join("log")).unwrap(), damaged);
     }
 }

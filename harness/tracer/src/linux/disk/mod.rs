@@ -26,8 +26,8 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-use swelkie_protocol::Rng;
 use swelkie_protocol::text::excerpt;
+use swelkie_protocol::{Rng, Unsynced};
 
 use crate::{DiskFailure, UnmodeledStorage};
 use contents::Contents;
@@ -325,8 +325,12 @@ impl Disk {
 
     /// Writes what survives a power failure to the directory, which must be empty, and starts
     /// afresh from that state. Returns distinct descriptions of the changes that were undone.
-    pub(crate) fn lose_power(&mut self, rng: &mut Rng) -> io::Result<Vec<String>> {
-        let survivors = std::mem::take(&mut self.model).lose_power(rng);
+    pub(crate) fn lose_power(
+        &mut self,
+        unsynced: Unsynced,
+        rng: &mut Rng,
+    ) -> io::Result<Vec<String>> {
+        let survivors = std::mem::take(&mut self.model).lose_power(unsynced, rng);
         tree::rebuild(&self.directory, &survivors)?;
         *self = Disk {
             initial_files: self.untouched_files(),
@@ -369,7 +373,8 @@ mod tests {
         assert_eq!(disk.unmodeled(), Some(expected));
 
         fs::remove_dir_all(directory.path()).unwrap();
-        disk.lose_power(&mut Seed(1).rng()).unwrap();
+        disk.lose_power(Unsynced::Random, &mut Seed(1).rng())
+            .unwrap();
         assert_eq!(fs::read(path("new/log")).unwrap(), b"one");
         assert_eq!(fs::read(path("old.tmp")).unwrap(), b"two");
         assert!(!path("old").exists());
@@ -411,7 +416,11 @@ mod tests {
         log.write_all_at(b"two", 0).unwrap();
         fs::remove_dir_all(directory.path()).unwrap();
         fs::create_dir(directory.path()).unwrap();
-        assert!(disk.lose_power(&mut Seed(1).rng()).unwrap().is_empty());
+        assert!(
+            disk.lose_power(Unsynced::Random, &mut Seed(1).rng())
+                .unwrap()
+                .is_empty()
+        );
 
         for name in ["sub/log", "twin", "current"] {
             assert_eq!(fs::read(path(name)).unwrap(), b"one", "{name}");

@@ -194,7 +194,7 @@ fn describe_losses(writes: &[FailedWrite], name: &Path) -> Vec<LostWrites> {
 mod tests {
     use std::fs;
 
-    use swelkie_protocol::Seed;
+    use swelkie_protocol::{Seed, Unsynced};
     use tempfile::TempDir;
 
     use super::*;
@@ -248,7 +248,9 @@ mod tests {
             assert_eq!(self.disk.unmodeled(), None);
             let path = self.directory.path().join("log");
             fs::remove_file(&path).unwrap();
-            self.disk.lose_power(&mut Seed(1).rng()).unwrap();
+            self.disk
+                .lose_power(Unsynced::Random, &mut Seed(1).rng())
+                .unwrap();
             fs::read(path).unwrap()
         }
     }

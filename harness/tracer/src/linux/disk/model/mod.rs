@@ -22,7 +22,7 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 
 use rand::RngExt as _;
-use swelkie_protocol::Rng;
+use swelkie_protocol::{Rng, Unsynced};
 
 use super::contents::Contents;
 use describe::describe_lost_writes;
@@ -384,8 +384,11 @@ impl Model {
     }
 
     /// Draws the outcome of a power failure.
-    pub(super) fn lose_power(mut self, rng: &mut Rng) -> Survivors {
-        let survival = Survival::draw(rng);
+    pub(super) fn lose_power(mut self, unsynced: Unsynced, rng: &mut Rng) -> Survivors {
+        let survival = match unsynced {
+            Unsynced::Random => Survival::draw(rng),
+            Unsynced::Lost => Survival::Nothing,
+        };
         self.commit_prefix(survival.prefix(self.journal.len(), rng));
 
         // The operations that remain in the journal are lost.

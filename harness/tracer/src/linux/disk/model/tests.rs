@@ -120,7 +120,7 @@ impl Machine {
     }
 
     fn lose_power(&mut self, seed: u64) -> Survivors {
-        std::mem::take(&mut self.model).lose_power(&mut Seed(seed).rng())
+        std::mem::take(&mut self.model).lose_power(Unsynced::Random, &mut Seed(seed).rng())
     }
 }
 
