@@ -6,7 +6,8 @@ but not if a hunt misses a bug. Needs Python 3.11, pip, Cargo and, for servers, 
 ZooKeeper needs libzookeeper-java from Debian 12.
 """
 
-import argparse, functools, json, os, re, shlex, shutil, signal, statistics, subprocess, sys, tempfile, tomllib
+import argparse, functools, json, math, os, re, shlex, shutil, signal, statistics, subprocess, sys
+import tempfile, time, tomllib
 from collections import Counter
 from operator import itemgetter
 from pathlib import Path
@@ -21,6 +22,7 @@ WORK = TARGET / "published-bugs"
 # The runs of a hunt have consecutive seeds, which must not overlap with those of the next hunt.
 SEED_SPACING = 10_000
 INCOMPLETE = 2
+POLL_SECONDS = 0.1
 
 def pip_install(directory, *packages):
     if not directory.exists():
@@ -86,64 +88,78 @@ def node_flags(bug, variant, version=None):
 def command(subcommand, *flags):
     return [options.swelkie, subcommand, "--json", "--store", WORK / "store", *flags]
 
+def cpu_seconds(process):
+    """Return the CPU time of a process and of the descendants that it has reaped."""
+    fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(") ")[2].split()
+    # These are `utime`, `stime`, `cutime` and `cstime` in proc_pid_stat(5).
+    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+
 # Bugs of the same version share their hunts.
 @functools.cache
-def run_hunt(*flags, until):
-    """Return the exit status of a hunt and its results. Interrupt it once it has the causes in `until`."""
-    with tempfile.TemporaryFile() as output:
-        process = subprocess.Popen(command("hunt", *flags), stdout=output, stderr=subprocess.PIPE, text=True)
-        progress = ""
-        for line in process.stderr:
-            progress += line
-            if until and all(re.search(cause, progress) for cause in until):
-                process.terminate()
-                until = ()
+def run_hunt(*flags, causes, stops_early):
+    """Return the exit status of a hunt, its results, and the CPU seconds until each of the `causes`.
 
-        if process.wait() not in (0, 1, INCOMPLETE, 128 + signal.SIGTERM):
+    The hunt is interrupted at the end of `--budget` and, if it `stops_early`, once it has all causes.
+    """
+    times = {}
+    with tempfile.TemporaryFile() as output, tempfile.NamedTemporaryFile() as errors:
+        process = subprocess.Popen(command("hunt", *flags), stdout=output, stderr=errors)
+        while process.poll() is None:
+            time.sleep(POLL_SECONDS)
+            used = cpu_seconds(process)
+            progress = Path(errors.name).read_text()
+            for cause in causes:
+                if re.search(cause, progress):
+                    times.setdefault(cause, used)
+            if used >= options.budget or (stops_early and len(times) == len(set(causes))):
+                process.terminate()
+                process.wait()
+
+        if process.returncode not in (0, 1, INCOMPLETE, 128 + signal.SIGTERM):
+            progress = Path(errors.name).read_text()
             sys.exit(f"error: `swelkie hunt` exited with {process.returncode}\n{progress}")
         output.seek(0)
-        return process.returncode, json.load(output)
+        return process.returncode, json.load(output), times
 
-def hunt(name, bug, variant, index, until=()):
-    """Return the exit status of a hunt, and its finding of the bug or `None`, and its number of runs."""
-    seed = index * SEED_SPACING
-    flags = ["--nemesis", bug["nemesis"]] if "nemesis" in bug else []
-    flags += [f"--seed={seed}", *options.hunt_flags.split(), *node_flags(bug, variant)]
-    status, report = run_hunt(*flags, until=until)
-
-    coverage = report["coverage"]
-    causes = ", ".join(finding["cause"] for finding in report["findings"])
-    summary = f"{causes or 'nothing'} in {coverage['runs']} runs, {coverage['undecided']} undecided"
-    print(f"{name}, {variant}, seed {seed}: {summary}", file=sys.stderr)
-
-    matches = (finding for finding in report["findings"] if re.fullmatch(bug["cause"], finding["cause"]))
-    return status, next(matches, None), coverage["runs"]
-
-def measure(name, bug):
-    """Print the row of a bug. Return `False` if the fixed version has the finding, or was not tested."""
+def hunt(name, bug, variant, index, stops_early=False):
+    """Return the exit status of a hunt, its finding of the bug or `None`, and the CPU seconds until then."""
     release = itemgetter("library", "buggy")
     causes = tuple(other["cause"] for other in bugs.values() if release(other) == release(bug))
 
+    seed = index * SEED_SPACING
+    flags = ["--nemesis", bug["nemesis"]] if "nemesis" in bug else []
+    flags += [f"--seed={seed}", *options.hunt_flags.split(), *node_flags(bug, variant)]
+    status, report, times = run_hunt(*flags, causes=causes, stops_early=stops_early)
+
+    coverage = report["coverage"]
+    found = ", ".join(finding["cause"] for finding in report["findings"])
+    summary = f"{found or 'nothing'} in {coverage['runs']} runs, {coverage['undecided']} undecided"
+    print(f"{name}, {variant}, seed {seed}: {summary}", file=sys.stderr)
+
+    matches = (finding for finding in report["findings"] if re.fullmatch(bug["cause"], finding["cause"]))
+    return status, next(matches, None), times.get(bug["cause"], math.inf)
+
+def measure(name, bug):
+    """Print the row of a bug. Return `False` if the fixed version has the finding, or was not tested."""
     # Only the first finding is minimized, and only its seed is repeated on the fixed version.
     findings = {}
-    runs = []
+    times = []
     for index in range(1, options.seeds + 1):
-        _, finding, count = hunt(name, bug, "buggy", index, until=causes if findings or options.quick else ())
+        _, finding, seconds = hunt(name, bug, "buggy", index, stops_early=bool(findings) or options.quick)
+        times.append(seconds if finding else math.inf)
         if finding:
             findings[index] = finding
-            runs.append(count)
     first = min(findings, default=1)
 
+    # A miss ranks above every find.
+    median = statistics.median_high(times)
     patterns = Counter(finding["pattern"] for finding in findings.values())
-    if options.quick:
-        detail = str(statistics.median_high(runs)) if runs else ""
-    else:
-        detail = findings[first]["minimized"] if findings else ""
     cells = [
         bug.get("name", f"{bug['library']} {bug['buggy']}"),
         f"[{bug['summary']}]({bug['reference']})" if "reference" in bug else bug["summary"],
         f"{len(findings)} of {options.seeds}",
-        detail,
+        f"{median:.0f} s" if median < math.inf else "",
+        findings[first]["minimized"] if findings and not options.quick else "",
         ", ".join(pattern for pattern, _ in patterns.most_common()),
     ]
     print("|", " | ".join(cells), "|", flush=True)
@@ -177,7 +193,8 @@ parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("swelkie", help="measure this binary")
 parser.add_argument("filter", nargs="?", default="", help="select the bugs whose names match")
 parser.add_argument("--seeds", type=int, default=5, help="hunt this many times for each bug")
-parser.add_argument("--hunt-flags", default="", help="add flags, as in --hunt-flags='--budget 20s'")
+parser.add_argument("--budget", type=float, default=math.inf, help="end each hunt after this many CPU seconds")
+parser.add_argument("--hunt-flags", default="", help="add flags, as in --hunt-flags='--jobs 1'")
 parser.add_argument("--profile", default="release", help="build nodes with this Cargo profile")
 parser.add_argument("--quick", action="store_true", help="end each hunt at its finding, and skip the fixed versions")
 parser.add_argument("--examples", action="store_true", help="run each bug's example, and no hunts")
@@ -191,8 +208,8 @@ if not bugs:
     parser.error(f"no bug matches `{options.filter}`")
 
 if not options.examples:
-    print(f"| System | Bug | Found | {'Median runs' if options.quick else 'Minimized run'} | Found by |")
-    print("|---|---|---|---|---|")
+    print("| System | Bug | Found | Median CPU time | Minimized run | Found by |")
+    print("|---|---|---|---|---|---|")
 check = check_example if options.examples else measure
 if failed := [name for name, bug in bugs.items() if not check(name, bug)]:
     sys.exit(f"error: unexpected results for {', '.join(failed)}")

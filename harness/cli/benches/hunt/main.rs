@@ -4,6 +4,7 @@
 //! cargo build --release --examples -p swelkie-nodes
 //! cargo bench -p swelkie-cli --bench hunt
 //! cargo bench -p swelkie-cli --bench hunt -- --shrink 30 --seeds 1 'paxos|figure-8'
+//! cargo bench -p swelkie-cli --bench hunt -- --without patterns
 //! SWELKIE_BIN=/path/to/older/swelkie cargo bench -p swelkie-cli --bench hunt
 //! ```
 //!
@@ -59,7 +60,7 @@ struct Options {
     /// Multiply the timers of the nodes by this factor
     #[arg(long, value_name = "FACTOR", default_value_t = 1.0)]
     timer_scale: f64,
-    /// Switch off these rows of the generator
+    /// Switch off these rows of the generator. Without `patterns`, only random runs remain: the control
     #[arg(long, value_name = "ROWS", value_delimiter = ',')]
     without: Vec<String>,
     /// Use the whole budget, to count the failing runs of each pattern
