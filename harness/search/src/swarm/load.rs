@@ -116,13 +116,9 @@ impl Swarm<'_> {
         extent
     }
 
-    /// Returns the extent of a simple stage that lasts for a number of operation scales.
-    pub(super) fn simple_extent(self, scales: f64) -> Extent {
-        self.extent(
-            scales * self.operation_scale(),
-            60.0,
-            self.message_scale() / 20.0,
-        )
+    /// Returns the extent of a simple stage, in which nothing is drawn.
+    pub(super) fn simple_extent(self, length: f64, operations: f64) -> Extent {
+        self.extent(length, operations, self.message_scale() / 20.0)
     }
 
     /// Returns an extent with one operation per latency, so that several are in progress at any time.

@@ -32,21 +32,22 @@ mod tests;
 use std::time::Duration;
 
 use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
 use swelkie_checkers::availability::Availability;
 use swelkie_engine::Rate;
 use swelkie_faults::format::{Document, FaultTable, Selection};
 use swelkie_faults::{Change, FaultKind, Request, ScheduleSpec};
 use swelkie_network::{LatencyShape, node_names};
 use swelkie_protocol::units::HumanDuration;
-use swelkie_protocol::{Rng, Seed};
+use swelkie_protocol::{Rng, Seed, Unsynced};
 use swelkie_spec::{Concurrency, Key, LatencyDistribution, RunSpec};
 use swelkie_workloads::Keys;
 
-use self::generator::{Cluster, Faults, MAX_CLOCK_STEP, Setting};
+use self::generator::{ALL_NODES, Cluster, Faults, MAX_CLOCK_STEP, Setting};
 use self::load::Extent;
 use self::pattern::{Load, Pattern, System};
 use self::random::{log_uniform, pick, pick_weighted, round_time};
-use self::table::{BACKGROUNDS, BLACKOUT, CONTENTION, PATTERNS};
+use self::table::{BACKGROUNDS, BUSY, CONTENTION, PATTERNS};
 use super::profile::{BACKLOG_OPERATIONS, FailedRun, Profile};
 
 /// The options whose defaults a hunt replaces.
@@ -108,6 +109,17 @@ const LATE_FAULTS_CHANCE: f64 = 0.6;
 /// The probability that a run of simulated programs also preempts their threads (`--explore`).
 const EXPLORE_CHANCE: f64 = 0.1;
 
+/// The name of the runs whose faults are those of `--nemesis`, instead of a pattern's.
+const RANDOM: &str = "random";
+const BLACKOUT: &str = "blackout";
+/// The name that switches all patterns off, which leaves the random runs as a control.
+const ALL_PATTERNS: &str = "patterns";
+/// One seed in this many has a random run, whatever the table says. No change to the table can
+/// therefore starve a bug that `swelkie test --nemesis` finds easily.
+const RANDOM_PERIOD: u64 = 5;
+/// Each kind is active for half of a random run, so with more kinds the cluster would hardly work.
+const MAX_RANDOM_KINDS: usize = 4;
+
 /// A stage of a hunt. The simple stages come first, so that the first failure is easy to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -115,7 +127,7 @@ pub(super) enum Stage {
     FaultFree,
     /// The profiling run that has failed, if any.
     Profiling,
-    /// One run with a single fault.
+    /// One run with random faults of a single kind.
     Single(FaultKind),
     /// One run in which all nodes lose power at once, if they store data.
     Blackout,
@@ -129,8 +141,8 @@ impl Stage {
         match self {
             Stage::FaultFree => "fault-free".to_owned(),
             Stage::Profiling => "profiling".to_owned(),
-            Stage::Single(kind) => format!("one {kind}"),
-            Stage::Blackout => BLACKOUT.name.to_owned(),
+            Stage::Single(kind) => format!("only {kind}"),
+            Stage::Blackout => BLACKOUT.to_owned(),
             Stage::Swarm => "swarm".to_owned(),
         }
     }
@@ -165,7 +177,7 @@ impl<'a> Swarm<'a> {
     pub(super) fn stages(self) -> Vec<Stage> {
         let node_count = self.nodes(SMALL_CLUSTER).len();
         let mut stages = vec![Stage::FaultFree, Stage::Profiling];
-        for kind in [FaultKind::Kill, FaultKind::Partition] {
+        for kind in [FaultKind::Kill, FaultKind::Partition, FaultKind::Pause] {
             if self.is_available(kind, node_count) {
                 stages.push(Stage::Single(kind));
             }
@@ -179,7 +191,7 @@ impl<'a> Swarm<'a> {
 
     /// Returns `true` if the nodes have the data that a [`Stage::Blackout`] tests.
     pub(super) fn needs_blackout(self) -> bool {
-        self.has_disk() && self.is_enabled(BLACKOUT.name)
+        self.has_disk()
     }
 
     /// Draws the run with `seed`.
@@ -193,17 +205,31 @@ impl<'a> Swarm<'a> {
             {
                 self.draw_pattern(&CONTENTION, stage, seed)
             }
-            (Stage::FaultFree | Stage::Profiling, _) => self.draw_simple(None, seed),
-            (Stage::Single(kind), _) => self.draw_simple(Some(kind), seed),
-            (Stage::Blackout, _) => self.draw_pattern(&BLACKOUT, stage, seed),
-            (Stage::Swarm, _) => self.draw_pattern(self.choose_pattern(seed), stage, seed),
+            (Stage::FaultFree | Stage::Profiling, _) => self.draw_fault_free(seed),
+            (Stage::Single(kind), _) => self.draw_random(Some(kind), seed),
+            (Stage::Blackout, _) => self.draw_blackout(seed),
+            (Stage::Swarm, _) => self.draw_swarm(seed),
         }
+    }
+
+    /// Draws a run of a pattern, or else one with random faults.
+    fn draw_swarm(self, seed: Seed) -> Draw {
+        let is_random = seed.0.is_multiple_of(RANDOM_PERIOD) && self.is_enabled(RANDOM);
+        if !is_random && let Some(pattern) = self.choose_pattern(seed) {
+            let draw = self.draw_pattern(pattern, Stage::Swarm, seed);
+            // The table lacks some of the kinds to which the user may have limited the hunt.
+            let has_faults = draw.spec.faults.is_some() || !draw.kinds.is_empty();
+            if has_faults || self.given.nemesis.is_none() {
+                return draw;
+            }
+        }
+        self.draw_random(None, seed)
     }
 
     /// Chooses among the patterns that apply by weighted rendezvous hashing: each draws an
     /// exponential time at the rate of its weight, and the earliest wins. Unlike one draw from all
     /// weights, this lets a pattern take seeds from the others without moving seeds between them.
-    fn choose_pattern(self, seed: Seed) -> &'static Pattern {
+    fn choose_pattern(self, seed: Seed) -> Option<&'static Pattern> {
         let nodes = self.nodes(self.unusual_size(seed).unwrap_or(SMALL_CLUSTER));
         let cluster = self.cluster(seed, &nodes, None);
         let system = self.system() as usize;
@@ -216,11 +242,12 @@ impl<'a> Swarm<'a> {
                 (-libm::log(uniform) / pattern.weights[system], pattern)
             });
         let earliest = times.min_by(|(first, _), (second, _)| first.total_cmp(second));
-        earliest.map_or(&PATTERNS[0], |(_, pattern)| pattern)
+        earliest.map(|(_, pattern)| pattern)
     }
 
     fn applies(self, pattern: &Pattern, cluster: Cluster) -> bool {
-        if !self.is_enabled(pattern.name) || !self.allows_load(&pattern.load) {
+        let is_enabled = self.is_enabled(pattern.name) && self.is_enabled(ALL_PATTERNS);
+        if !is_enabled || !self.allows_load(&pattern.load) {
             return false;
         }
         // Only transactions are worth more than one run without faults.
@@ -280,7 +307,7 @@ impl<'a> Swarm<'a> {
             for row in BACKGROUNDS.iter().filter(|row| self.is_enabled(row.name)) {
                 let chance = row.chances[usize::from(pattern.is_focused)];
                 let is_preferred = matches!(row.series[0].kinds, [(kind, _)]
-                    if Some(*kind) == run.cluster.preferred_kind());
+                    if Some(*kind) == self.preferred_kind(seed));
                 if is_preferred || seed.child(row.name).fork("choice").random_bool(chance) {
                     let known = faults.tables.len();
                     run.add_row(row.name, row.series, &mut faults);
@@ -293,53 +320,78 @@ impl<'a> Swarm<'a> {
 
         let mut drawn = self.base_options(&extent, &faults);
         drawn.node_count = Some(nodes.len());
-        if stage != Stage::Blackout {
-            self.vary_options(&mut drawn, &pattern.load, &extent, rng);
-        }
+        self.vary_options(&mut drawn, &pattern.load, &extent, rng);
         let mut draw = self.finish(drawn, faults, pattern.name, seed);
         draw.spec.spares = spares.or(draw.spec.spares);
         draw.backgrounds = backgrounds;
         draw
     }
 
-    /// Draws a run with a light load, and with at most one fault on the busiest node in its middle.
-    fn draw_simple(self, kind: Option<FaultKind>, seed: Seed) -> Draw {
-        let nodes = self.nodes(SMALL_CLUSTER);
-        let extent = self.simple_extent(match kind {
-            Some(_) => 15.0,
-            None if self.given.sim() => 50.0,
-            // The search waits for the profile, and real time is expensive.
-            None => 50.0 / 3.0,
-        });
+    /// Draws an ordinary run with `--nemesis`, which has `only` one kind of fault or else a few.
+    fn draw_random(self, only: Option<FaultKind>, seed: Seed) -> Draw {
+        // The stages with one kind share their seed, but should not share their load.
+        let rng = &mut seed.child(RANDOM).fork(only.map_or("any", FaultKind::name));
+        let extent = self.draw_extent(&BUSY, rng);
 
         let mut faults = Faults::default();
-        if let Some(kind) = kind {
-            let has_busiest = self.profile.has_peer_traffic;
-            let target = if has_busiest {
-                "busiest".to_owned()
-            } else {
-                pick(&mut seed.fork("swarm"), &nodes)
-            };
-            let half = extent.end_of_faults() / 2.0;
+        let mut nodes = self.nodes(SMALL_CLUSTER);
+        if let Some(kind) = only {
             faults.kinds.insert(kind);
-            faults.tables.push(FaultTable {
-                duration: Some(HumanDuration(round_time(half.max(0.001))).into()),
-                // A fault on a named node always fires, but there may be no busiest node.
-                optional: Some(has_busiest),
-                ..FaultTable::new(kind, round_time(half), Selection::targets([target]))
-            });
+        } else {
+            nodes = self.draw_size(&BUSY, seed, rng);
+            let mut available = FaultKind::ALL.to_vec();
+            available.retain(|&kind| self.is_available(kind, nodes.len()));
+
+            let count = rng.random_range(1..=MAX_RANDOM_KINDS);
+            faults.kinds.extend(available.sample(rng, count));
+            let preferred = self.preferred_kind(seed);
+            faults
+                .kinds
+                .extend(preferred.filter(|kind| available.contains(kind)));
         }
 
         let mut drawn = self.base_options(&extent, &faults);
         drawn.node_count = Some(nodes.len());
-        self.finish(drawn, faults, "simple", seed)
+        self.vary_options(&mut drawn, &BUSY, &extent, rng);
+        self.finish(drawn, faults, RANDOM, seed)
+    }
+
+    /// Draws a run with a light load, and without faults.
+    fn draw_fault_free(self, seed: Seed) -> Draw {
+        // The search waits for the profile, and real time is expensive.
+        let scales = if self.given.sim() { 50.0 } else { 50.0 / 3.0 };
+        let extent = self.simple_extent(scales * self.operation_scale(), 60.0);
+        self.draw_simple(&extent, Faults::default(), "simple", seed)
+    }
+
+    /// Draws a run in whose middle all nodes lose power. A write that is acknowledged before it is
+    /// synced survives any lesser failure.
+    fn draw_blackout(self, seed: Seed) -> Draw {
+        let extent = self.simple_extent(20.0 * self.pace(), 200.0);
+        let at = round_time(0.6 * extent.time_limit);
+        let mut faults = Faults::default();
+        faults.kinds.insert(FaultKind::Power);
+        faults.tables.push(FaultTable {
+            duration: Some(HumanDuration(round_time(0.5 * self.scale())).into()),
+            // Otherwise, chance could keep the writes of a node that never syncs.
+            unsynced: Some(Unsynced::Lost),
+            ..FaultTable::new(FaultKind::Power, at, Selection::targets([ALL_NODES]))
+        });
+        self.draw_simple(&extent, faults, BLACKOUT, seed)
+    }
+
+    /// Completes a run of the usual cluster, in which nothing else varies.
+    fn draw_simple(self, extent: &Extent, faults: Faults, name: &'static str, seed: Seed) -> Draw {
+        let mut drawn = self.base_options(extent, &faults);
+        drawn.node_count = Some(self.nodes(SMALL_CLUSTER).len());
+        self.finish(drawn, faults, name, seed)
     }
 
     /// Returns a profiling run, with the time to recover that any other run gets.
     fn repeat(self, failed: &FailedRun) -> Draw {
         let extent = Extent {
             time_limit: failed.spec.time_limit().as_secs_f64(),
-            ..self.simple_extent(1.0)
+            ..self.simple_extent(self.operation_scale(), 60.0)
         };
         let recovery = round_time(self.recovery(&extent, &Faults::default()));
         let repeated = RunSpec {
@@ -378,11 +430,11 @@ impl<'a> Swarm<'a> {
         }
 
         let kinds = Vec::from_iter(faults.kinds);
-        if self.given.faults.is_some() && !kinds.is_empty() {
-            // A run has only one schedule. To keep the user's, add the drawn kinds as `--nemesis`.
-            let interval = self.scale() * log_uniform(&mut seed.fork("interval"), &(1.0..6.0));
+        // A run has only one schedule. To keep the user's, a pattern becomes `--nemesis` too.
+        let is_random = faults.tables.is_empty() || self.given.faults.is_some();
+        if is_random && !kinds.is_empty() {
             spec.nemesis = Some(kinds.clone());
-            spec.nemesis_interval = Some(round_time(self.gap().unwrap_or(interval)));
+            spec.nemesis_interval = Some(self.draw_interval(&kinds, seed));
         } else if !faults.tables.is_empty() {
             let document = Document {
                 fault: faults.tables,
@@ -402,6 +454,15 @@ impl<'a> Swarm<'a> {
             pattern,
             backgrounds: Vec::new(),
         }
+    }
+
+    /// Draws the `--nemesis-interval` for these `kinds`, unless the user has set it.
+    fn draw_interval(self, kinds: &[FaultKind], seed: Seed) -> Duration {
+        // The timeouts that faults must outlast lie between the two scales: the time scale also
+        // covers slow operations, whose time may be mostly queueing.
+        let scale = (self.message_scale() * self.scale()).sqrt();
+        let rng = &mut seed.child("interval").fork(kinds[0].name());
+        round_time(self.gap().unwrap_or(scale * log_uniform(rng, &(1.0..4.0))))
     }
 
     /// Returns the node's time scale.
@@ -479,6 +540,14 @@ impl<'a> Swarm<'a> {
         self.allows(kind) && suits_nodes && (node_count > 1 || kind.targets_processes())
     }
 
+    /// Returns the kind that the run with `seed` prefers. The kinds in `--nemesis` take turns, so
+    /// that each is drawn early.
+    fn preferred_kind(self, Seed(seed): Seed) -> Option<FaultKind> {
+        let named = self.given.nemesis();
+        let turn = seed.checked_rem(named.len() as u64)?;
+        Some(named[turn as usize])
+    }
+
     /// Returns `true` if the nodes use a simulated disk.
     fn has_disk(self) -> bool {
         self.given.simulates_programs() && !self.profile.is_diskless
@@ -539,8 +608,16 @@ impl<'a> Swarm<'a> {
             );
         }
 
-        let usual = pick_weighted(rng, pattern.load.nodes).max(self.min_size());
-        (self.nodes(self.unusual_size(seed).unwrap_or(usual)), None)
+        (self.draw_size(&pattern.load, seed, rng), None)
+    }
+
+    /// Draws the names of the nodes, without adding any spares.
+    fn draw_size(self, load: &Load, seed: Seed, rng: &mut Rng) -> Vec<String> {
+        if self.may_name_nodes() {
+            return self.nodes(SMALL_CLUSTER);
+        }
+        let usual = pick_weighted(rng, load.nodes).max(self.min_size());
+        self.nodes(self.unusual_size(seed).unwrap_or(usual))
     }
 
     /// Returns `true` if files or roles may fit only one number of nodes.

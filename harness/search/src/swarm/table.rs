@@ -240,6 +240,15 @@ const FOCUSED: Load = Load {
     ..STEADY
 };
 
+/// The load under random faults. Some operation is usually in progress, so that any fault can meet it.
+pub(super) const BUSY: Load = Load {
+    length: Length::Paces(12.0..25.0),
+    operations: Operations::PerPace(6.0..16.0),
+    latency: 0.04..0.12,
+    nodes: STEADY.nodes,
+    ..FOCUSED
+};
+
 /// A short run with many operations.
 const SHORT: Load = Load {
     length: Length::Paces(8.0..22.0),
@@ -291,28 +300,6 @@ pub(super) const CONTENTION: Pattern = Pattern {
         ..BURST
     },
     series: &[],
-};
-
-/// A write that is acknowledged before it is synced survives unless all of its replicas lose power.
-/// This pattern is one of the simple runs.
-pub(super) const BLACKOUT: Pattern = Pattern {
-    name: "blackout",
-    weights: [0.0; 4],
-    is_focused: true,
-    load: Load {
-        length: Length::Paces(20.0..20.0),
-        operations: Operations::PerPace(10.0..10.0),
-        latency: 0.02..0.02,
-        ..FOCUSED
-    },
-    series: &[Series {
-        kinds: &[(Power, 1.0)],
-        targets: &[All],
-        duration: Span::Scales(0.5..0.5),
-        period: Period::Times(1.0..1.0),
-        warm_up: 1.0,
-        ..OUTAGE
-    }],
 };
 
 /// The weights are those for systems with a leader, leaderless, unordered and local ones.

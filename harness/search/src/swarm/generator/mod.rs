@@ -25,7 +25,7 @@ const MAX_REPETITIONS: usize = 60;
 /// The maximum number of faults that wait for a log line. Each of them searches every line.
 const MAX_LOG_FAULTS: usize = 8;
 /// The name of the group of all nodes in a schedule.
-const ALL_NODES: &str = "nodes";
+pub(super) const ALL_NODES: &str = "nodes";
 
 /// The nodes of a run, which decide together with the profile and the options which series apply.
 #[derive(Clone, Copy)]
@@ -94,14 +94,6 @@ impl Cluster<'_> {
             }
         }
         choices
-    }
-
-    /// Returns the kind that the run prefers. The kinds in `--nemesis` take turns, so that each is
-    /// drawn early.
-    pub(super) fn preferred_kind(self) -> Option<FaultKind> {
-        let named = self.swarm.given.nemesis();
-        let turn = self.seed.0.checked_rem(named.len() as u64)?;
-        Some(named[turn as usize])
     }
 }
 
@@ -231,7 +223,8 @@ impl Generator<'_> {
     fn draw_shared<'s>(&mut self, series: &'s Series) -> Option<Shared<'s>> {
         let cluster = self.run.cluster;
         let mut choices = cluster.choices(series);
-        let is_preferred = |choice: &Choice| Some(choice.kind) == cluster.preferred_kind();
+        let preferred = cluster.swarm.preferred_kind(cluster.seed);
+        let is_preferred = |choice: &Choice| Some(choice.kind) == preferred;
         if choices.iter().any(|(choice, _)| is_preferred(choice)) {
             choices.retain(|(choice, _)| is_preferred(choice));
         }
