@@ -14,7 +14,7 @@ use swelkie_drivers::programs::{DATA, SEED, SHARED, node_seed};
 use swelkie_drivers::supervisor::{INCARNATION, NODE};
 use swelkie_protocol::NodeId;
 use swelkie_protocol::text::{counted, excerpt};
-use swelkie_store::archive::{Archive};
+use swelkie_store::archive::Archive;
 
 use super::ReplayArguments;
 use crate::error::{bail_usage, usage_error};

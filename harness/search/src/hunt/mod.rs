@@ -461,12 +461,12 @@ mod tests {
     #[test]
     fn few_runs_pass_only_if_the_user_asked_for_them() {
         let spec = RunSpec::builder("echo").builtin("echo").build();
-        // Three simple runs precede the drawn ones.
+        // Four simple runs precede the drawn ones.
         for (count, runs, missing_single_runs, is_too_few) in [
-            (None, 4, 0, true),
-            (Some(50), 4, 0, true),
-            (Some(1), 4, 0, false),
-            (Some(1), 4, 1, true),
+            (None, 5, 0, true),
+            (Some(50), 5, 0, true),
+            (Some(1), 5, 0, false),
+            (Some(1), 5, 1, true),
             (None, 10, 0, false),
             (None, 800, 1, true),
         ] {

@@ -18,16 +18,12 @@ use crate::trial::two_digits;
 
 /// The shortest run of a cluster that fails over, in time scales.
 const MIN_FAILOVER_SCALES: f64 = 8.0;
-/// The number of fault scales that a compressed run lasts.
-const FAULT_SCALES_PER_RUN: f64 = 15.0;
-/// The shortest fault scale, in time scales. Nodes must have the time to restart between crashes.
-const MIN_FAULT_SCALE: f64 = 0.1;
 
 /// The number of events below which a startup is cheap, however little the nodes do afterwards.
 const CHEAP_STARTUP_EVENTS: u64 = 10_000;
 /// The factor by which the rest of a typical run should cost more than an expensive startup.
 const WORK_PER_STARTUP: f64 = 4.0;
-/// The length of a typical run, and of the longest burst.
+/// The length of a typical run.
 const TYPICAL_PACES: f64 = 30.0;
 /// The largest factor by which an expensive startup lengthens a run.
 const MAX_LENGTHENING: f64 = 4.0;
@@ -56,16 +52,6 @@ pub(super) struct Extent {
     /// The operations per second.
     pub rate: f64,
     pub latency: f64,
-    /// The unit of the durations of faults and of the gaps between them. It is the time scale,
-    /// unless the run is too short for that.
-    pub fault_scale: f64,
-}
-
-impl Extent {
-    /// Returns a time that leaves some operations to observe the damage of the faults.
-    pub(super) fn end_of_faults(&self) -> f64 {
-        self.time_limit - (4.0 * self.fault_scale).min(self.time_limit / 3.0)
-    }
 }
 
 impl Swarm<'_> {
@@ -93,10 +79,6 @@ impl Swarm<'_> {
                 let stretch = self.profile.longest_period.as_secs_f64() / (4.0 * self.pace());
                 log_uniform(rng, paces) * stretch.max(1.0)
             }
-            Length::Latencies(latencies) => {
-                let interval = latency * log_uniform(rng, latencies);
-                (operations * interval / self.pace()).min(TYPICAL_PACES)
-            }
             Length::Saturated => return self.saturated_extent(),
         };
 
@@ -106,14 +88,7 @@ impl Swarm<'_> {
             operations = (operations * paces).max(MIN_OPERATIONS);
         }
 
-        let mut extent = self.extent(paces * self.pace(), operations, latency);
-        // A fault that is shorter than the time scale causes no failover.
-        if load.is_compressed && !self.profile.has_failover {
-            let scale = self.scale();
-            extent.fault_scale =
-                (extent.time_limit / FAULT_SCALES_PER_RUN).clamp(MIN_FAULT_SCALE * scale, scale);
-        }
-        extent
+        self.extent(paces * self.pace(), operations, latency)
     }
 
     /// Returns the extent of a simple stage, in which nothing is drawn.
@@ -135,7 +110,6 @@ impl Swarm<'_> {
             time_limit: operations * latency + 1.5 * self.profile.startup_time.as_secs_f64(),
             rate: two_digits(1.0 / latency),
             latency,
-            fault_scale: self.scale(),
         }
     }
 
@@ -175,7 +149,6 @@ impl Swarm<'_> {
                 Some(Rate::Max) | None => two_digits(rate),
             },
             latency,
-            fault_scale: scale,
         }
     }
 

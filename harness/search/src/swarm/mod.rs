@@ -1,9 +1,9 @@
 //! Draws the specification of each run of a hunt (swarm testing: Groce et al., ISSTA 2012).
 //!
 //! ```text
-//!   seed ───────────────┐
-//!   profile ────────────┼─► one pattern, some backgrounds ─► RunSpec, with a fault schedule
-//!   the user's RunSpec ─┘
+//!   seed ───────────────┐ ┌─► a few kinds of fault ──────────► RunSpec, with `--nemesis`
+//!   profile ────────────┼─┤
+//!   the user's RunSpec ─┘ └─► one pattern, some backgrounds ─► RunSpec, with a fault schedule
 //! ```
 //!
 //! | module | contents |
@@ -71,8 +71,6 @@ pub const DRAWN_OPTIONS: [Key; 16] = [
 ];
 
 /// Returns `true` if a hunt injects this kind of fault only when `--nemesis` names it.
-///
-/// A new kind also needs a series in `table.rs`.
 fn is_opt_in(kind: FaultKind) -> bool {
     match kind {
         FaultKind::Stop
@@ -97,6 +95,10 @@ fn is_opt_in(kind: FaultKind) -> bool {
     }
 }
 
+/// The kinds that get a run of their own, unless `--nemesis` names others. A hunt of a server has
+/// so few runs that chance could leave one of them out.
+const BASIC_KINDS: [FaultKind; 3] = [FaultKind::Kill, FaultKind::Partition, FaultKind::Pause];
+
 /// The usual number of nodes, which is the smallest that tolerates a failure.
 const SMALL_CLUSTER: usize = 3;
 const LARGE_CLUSTER: usize = 5;
@@ -111,6 +113,7 @@ const EXPLORE_CHANCE: f64 = 0.1;
 
 /// The name of the runs whose faults are those of `--nemesis`, instead of a pattern's.
 const RANDOM: &str = "random";
+/// The name of the run in which all nodes lose power.
 const BLACKOUT: &str = "blackout";
 /// The name that switches all patterns off, which leaves the random runs as a control.
 const ALL_PATTERNS: &str = "patterns";
@@ -177,7 +180,7 @@ impl<'a> Swarm<'a> {
     pub(super) fn stages(self) -> Vec<Stage> {
         let node_count = self.nodes(SMALL_CLUSTER).len();
         let mut stages = vec![Stage::FaultFree, Stage::Profiling];
-        for kind in [FaultKind::Kill, FaultKind::Partition, FaultKind::Pause] {
+        for &kind in self.given.nemesis.as_deref().unwrap_or(&BASIC_KINDS) {
             if self.is_available(kind, node_count) {
                 stages.push(Stage::Single(kind));
             }
@@ -288,9 +291,9 @@ impl<'a> Swarm<'a> {
         };
         let mut run = Setting {
             cluster: self.cluster(seed, &nodes, spares),
-            scale: extent.fault_scale,
+            scale: self.scale(),
             time_limit: extent.time_limit,
-            end: extent.end_of_faults(),
+            end: extent.time_limit - (4.0 * self.scale()).min(extent.time_limit / 3.0),
         };
 
         // A focused pattern may leave a cluster without a leader until it ends.
@@ -306,9 +309,7 @@ impl<'a> Swarm<'a> {
         if stage == Stage::Swarm && !pattern.series.is_empty() {
             for row in BACKGROUNDS.iter().filter(|row| self.is_enabled(row.name)) {
                 let chance = row.chances[usize::from(pattern.is_focused)];
-                let is_preferred = matches!(row.series[0].kinds, [(kind, _)]
-                    if Some(*kind) == self.preferred_kind(seed));
-                if is_preferred || seed.child(row.name).fork("choice").random_bool(chance) {
+                if seed.child(row.name).fork("choice").random_bool(chance) {
                     let known = faults.tables.len();
                     run.add_row(row.name, row.series, &mut faults);
                     if faults.tables.len() > known {
@@ -344,10 +345,6 @@ impl<'a> Swarm<'a> {
 
             let count = rng.random_range(1..=MAX_RANDOM_KINDS);
             faults.kinds.extend(available.sample(rng, count));
-            let preferred = self.preferred_kind(seed);
-            faults
-                .kinds
-                .extend(preferred.filter(|kind| available.contains(kind)));
         }
 
         let mut drawn = self.base_options(&extent, &faults);
@@ -540,14 +537,6 @@ impl<'a> Swarm<'a> {
         self.allows(kind) && suits_nodes && (node_count > 1 || kind.targets_processes())
     }
 
-    /// Returns the kind that the run with `seed` prefers. The kinds in `--nemesis` take turns, so
-    /// that each is drawn early.
-    fn preferred_kind(self, Seed(seed): Seed) -> Option<FaultKind> {
-        let named = self.given.nemesis();
-        let turn = seed.checked_rem(named.len() as u64)?;
-        Some(named[turn as usize])
-    }
-
     /// Returns `true` if the nodes use a simulated disk.
     fn has_disk(self) -> bool {
         self.given.simulates_programs() && !self.profile.is_diskless
@@ -588,14 +577,11 @@ impl<'a> Swarm<'a> {
         seed: Seed,
         rng: &mut Rng,
     ) -> (Vec<String>, Option<usize>) {
-        if self.may_name_nodes() {
-            return (self.nodes(SMALL_CLUSTER), None);
-        }
-
         // A cluster needs room to grow or to shrink.
         let changes = Vec::from_iter(self.profile.actions.iter().filter_map(Request::change));
         let has_changes = pattern.series.iter().any(|series| series.change.is_some());
-        if has_changes && !changes.is_empty() && self.given.spares.unwrap_or(0) == 0 {
+        let may_add_spares = !self.may_name_nodes() && self.given.spares.unwrap_or(0) == 0;
+        if has_changes && !changes.is_empty() && may_add_spares {
             let nodes = self.nodes(LARGE_CLUSTER);
             let most = nodes
                 .len()

@@ -1,4 +1,4 @@
-//! The columns of the [table](super::table) that all runs are drawn from.
+//! The columns of the [table](super::table) that most runs are drawn from.
 //!
 //! Times are in [time scales](crate::profile::Profile::time_scale). Ranges are sampled
 //! log-uniformly, and an entry that a list repeats is more likely.
@@ -56,8 +56,6 @@ pub(super) struct Load {
     pub nodes: &'static [(usize, f64)],
     /// `true` if the load depends on a rate at which live nodes could be overloaded.
     pub is_heavy: bool,
-    /// `true` if faults get shorter until many of them fit into the run.
-    pub is_compressed: bool,
 }
 
 pub(super) enum Length {
@@ -67,8 +65,6 @@ pub(super) enum Length {
     Scales(Range<f64>),
     /// A number of paces, or of quarters of the slowest timer's period if those are longer.
     Timers(Range<f64>),
-    /// A number of latencies for each operation.
-    Latencies(Range<f64>),
     /// The time for as many operations as the checker can take, one per latency.
     Saturated,
 }
@@ -95,7 +91,7 @@ pub(super) struct Series {
     pub one_way: f64,
     /// The probability that each fault ends when its trigger fires again.
     pub until_next: f64,
-    /// The delay of `latency`, of `reorder`, and of a `slow` that lasts throughout the run.
+    /// The delay of `reorder`, and of a `slow` that lasts throughout the run.
     pub delay: Range<f64>,
     /// The share of the messages or disk calls that are affected.
     pub percent: Range<f64>,
@@ -151,8 +147,6 @@ pub(super) enum Tier {
 pub(super) enum Target {
     /// The node at which the trigger fires, or else the busiest node, which is usually the leader.
     Subject,
-    /// The busiest node, wherever the trigger fires.
-    Busiest,
     /// The subject and, in a large cluster, usually enough random nodes for a largest minority.
     Minority,
     /// The subject and the spares.
@@ -213,7 +207,6 @@ pub(super) enum Period {
     /// The fault is armed at a uniform offset from the arming of the followed fault.
     FromStart(Range<f64>),
     /// The fault is armed at an offset from the end of the followed fault, most often close to zero.
-    /// With a trigger, it has no offset, and a delivery must come from the nodes of that fault.
     FromEnd(Range<f64>),
 }
 

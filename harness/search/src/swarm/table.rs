@@ -1,22 +1,22 @@
-//! The rows that all runs are drawn from. [`pattern`](super::pattern) describes the columns.
+//! The rows that most runs are drawn from. [`pattern`](super::pattern) describes the columns.
 //!
 //! A deep bug needs several unlikely events in a row. A run therefore has only a few series of
 //! faults, and repeats each many times. More would hide each other's effects: a restart, for example,
 //! clears the state that a long partition has built up.
 //!
-//! "Hunt" in the guide's benchmarks has the cost and the value of each row, and says how to measure
-//! them. Rows without a seeded bug of their own are for systems that the benchmark lacks.
+//! A row must find something that the [random runs](super::RANDOM) miss, or stand for a published
+//! bug. "Hunt" in the guide's benchmarks says how to measure that.
 
 use swelkie_faults::Change;
 use swelkie_faults::FaultKind::{
-    self, Bandwidth, Clock, Corrupt, DiskError, Duplicate, Hold, Kill, Latency, Loss, OneWay,
-    Operator, Partition, Pause, Power, Reorder, Reset, Restart, Slow, Stop,
+    self, Clock, Corrupt, DiskError, Duplicate, Hold, Kill, Loss, OneWay, Operator, Partition,
+    Pause, Power, Reorder, Reset, Restart, Slow, Stop,
 };
 
 use super::pattern::Message::{Common, Rare, RareRequest, RareResponse, Reply, Request, Response};
 use super::pattern::Target::{
-    All, Bridge, Busiest, Cluster, Followed, Half, Link, Minority, Others, Peer, Random, Services,
-    Stream, Subject, SubjectAndSpares, Victim,
+    All, Bridge, Cluster, Followed, Half, Link, Minority, Others, Peer, Random, Services, Stream,
+    Subject, SubjectAndSpares, Victim,
 };
 use super::pattern::Trigger::{Call, Delivered, Disk, Log, Maintenance, Sent, Time};
 use super::pattern::{
@@ -34,9 +34,6 @@ const OUTAGES: Kinds = &[
 ];
 const CUTS: Kinds = &[(Partition, 3.0), (Hold, 1.0)];
 const CRASHES: Kinds = &[(Power, 3.0), (Restart, 1.0), (Kill, 1.0), (Stop, 1.0)];
-/// Unlike a partition, a fault of the process also keeps a leader from holding on to its role
-/// through a service.
-const FAILURES: Kinds = &[(Pause, 2.0), (Kill, 2.0), (Partition, 1.0)];
 
 /// Outages that outlast the nodes' timers. Other series list only their differences from this one.
 const OUTAGE: Series = Series {
@@ -82,6 +79,13 @@ const CONDITION: Series = Series {
 const SLOW_LINKS: Series = Series {
     chance: 0.4,
     kinds: &[(Slow, 1.0)],
+    ..CONDITION
+};
+
+const DUPLICATION: Series = Series {
+    chance: 0.5,
+    kinds: &[(Duplicate, 1.0)],
+    percent: 30.0..100.0,
     ..CONDITION
 };
 
@@ -226,7 +230,6 @@ pub(super) const STEADY: Load = Load {
     grouped_clients: &[2, 4, 16, 16],
     nodes: &[(3, 0.85), (5, 0.15)],
     is_heavy: false,
-    is_compressed: false,
 };
 
 /// The load under a focused pattern.
@@ -244,7 +247,7 @@ const FOCUSED: Load = Load {
 pub(super) const BUSY: Load = Load {
     length: Length::Paces(12.0..25.0),
     operations: Operations::PerPace(6.0..16.0),
-    latency: 0.04..0.12,
+    latency: 0.03..0.12,
     nodes: STEADY.nodes,
     ..FOCUSED
 };
@@ -263,27 +266,15 @@ const FAILOVERS: Load = Load {
     ..FOCUSED
 };
 
-/// An operation takes a few latencies, so up to about ten of them overlap.
-const BURST: Load = Load {
-    length: Length::Latencies(0.4..4.0),
-    operations: Operations::Total(100.0..400.0),
-    latency: 0.015..0.12,
-    clients: &[2, 4, 8],
-    keys: &[1, 2, 3, 5],
-    grouped_clients: &[2, 2, 3, 8],
-    is_heavy: true,
-    is_compressed: true,
-    ..STEADY
-};
-
 /// This load costs as much as five to ten others, unless operations need no messages.
 const BULK: Load = Load {
     length: Length::Paces(12.0..36.0),
     operations: Operations::Total(700.0..4000.0),
     latency: 0.002..0.02,
-    keys: STEADY.keys,
+    clients: FOCUSED.clients,
     grouped_clients: &[4, 8],
-    ..BURST
+    is_heavy: true,
+    ..STEADY
 };
 
 /// Isolation may fail only once in a thousand transactions, and faults would take time from them.
@@ -296,8 +287,9 @@ pub(super) const CONTENTION: Pattern = Pattern {
         length: Length::Saturated,
         clients: &[5, 8],
         keys: &[5, 10],
+        grouped_clients: &[2, 2, 3, 8],
         nodes: &[(3, 1.0)],
-        ..BURST
+        ..BULK
     },
     series: &[],
 };
@@ -310,28 +302,6 @@ pub(super) const PATTERNS: &[Pattern] = &[
         weights: [13.0, 12.0, 21.0, 18.0],
         is_focused: false,
         load: STEADY,
-        series: MIX,
-    },
-    // Later writes can repair or hide a loss, and every crash leaves indeterminate operations, which
-    // excuse a wrong result.
-    Pattern {
-        name: "brief",
-        weights: [0.0, 5.0, 8.0, 7.0],
-        is_focused: false,
-        load: Load {
-            length: Length::Paces(4.0..14.0),
-            operations: Operations::Total(25.0..120.0),
-            is_heavy: true,
-            ..STEADY
-        },
-        series: MIX,
-    },
-    // Races need operations that overlap on one key.
-    Pattern {
-        name: "burst",
-        weights: [2.0, 4.0, 10.0, 9.0],
-        is_focused: false,
-        load: BURST,
         series: MIX,
     },
     // Thousands of operations reach snapshots and full buffers. A node that has been away needs a
@@ -358,27 +328,6 @@ pub(super) const PATTERNS: &[Pattern] = &[
                 chance: 0.8,
                 ..MAINTENANCE_CRASHES
             },
-        ],
-    },
-    // Operations within a tick or two overflow batches, and sequence numbers if the clock steps back.
-    Pattern {
-        name: "flood",
-        weights: [0.0, 0.0, 0.6, 3.0],
-        is_focused: false,
-        load: Load {
-            length: Length::Paces(0.05..2.0),
-            ..BULK
-        },
-        series: &[
-            Series {
-                chance: 0.5,
-                ..CLOCK_STEPS
-            },
-            Series {
-                chance: 0.5,
-                ..ANY_OUTAGE
-            },
-            ANY_CRASH,
         ],
     },
     // Retries run out, tombstones are collected, and members are declared dead.
@@ -502,31 +451,6 @@ pub(super) const PATTERNS: &[Pattern] = &[
             ..OUTAGE
         }],
     },
-    // The leader fails just after a reply, and its successor at its first request. The remaining
-    // nodes know of a new term, but have learned nothing else from it.
-    Pattern {
-        name: "cascade",
-        weights: [5.0, 0.0, 0.0, 0.0],
-        is_focused: true,
-        load: FAILOVERS,
-        series: &[
-            Series {
-                kinds: FAILURES,
-                triggers: &[Sent(Reply), Sent(Reply), Sent(Response), Time],
-                targets: &[Busiest],
-                duration: Span::Scales(2.0..5.0),
-                period: Period::Durations(2.0..3.0),
-                ..OUTAGE
-            },
-            Series {
-                kinds: FAILURES,
-                triggers: &[Sent(Request)],
-                duration: Span::Scales(2.0..5.0),
-                period: Period::FromStart(0.6..1.0),
-                ..OUTAGE
-            },
-        ],
-    },
     // Nodes keep losing their quorums, and get the messages of one round during a later one. A late
     // message tests more than a lost one.
     Pattern {
@@ -567,12 +491,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
                 period: Period::Durations(1.1..1.6),
                 ..OUTAGE
             },
-            Series {
-                chance: 0.6,
-                kinds: &[(Duplicate, 1.0)],
-                percent: 30.0..100.0,
-                ..CONDITION
-            },
+            DUPLICATION,
         ],
     },
     // Every quorum of two nodes needs both. A node that an outage has left stuck then stalls the
@@ -683,38 +602,6 @@ pub(super) const PATTERNS: &[Pattern] = &[
             },
         ],
     },
-    // The leader fails as a replica returns that has yet to catch up, or as its held responses
-    // arrive. The replica must not take over, and the responses must not count.
-    Pattern {
-        name: "replica-returns",
-        weights: [6.0, 2.0, 2.0, 0.0],
-        is_focused: true,
-        load: FAILOVERS,
-        series: &[
-            Series {
-                kinds: &[(Partition, 2.0), (Hold, 2.0), (Kill, 1.0), (Pause, 1.0)],
-                triggers: &[Sent(Response), Sent(Response), Sent(Response), Time],
-                targets: &[Subject, Subject, Subject, Random],
-                duration: Span::Scales(2.0..10.0),
-                period: Period::Durations(1.6..2.4),
-                warm_up: 1.0,
-                ..OUTAGE
-            },
-            Series {
-                kinds: &[
-                    (Restart, 2.0),
-                    (Power, 2.0),
-                    (Kill, 2.0),
-                    (Pause, 1.0),
-                    (Partition, 1.0),
-                ],
-                triggers: &[Time, Delivered(Response)],
-                duration: Span::Scales(0.5..5.0),
-                period: Period::FromEnd(-1.5..1.5),
-                ..OUTAGE
-            },
-        ],
-    },
     // Members are replaced in good order, because a stale configuration is harmless until it is two
     // changes old. Later requests overlap, and some go to a leader that has just been cut off.
     Pattern {
@@ -782,7 +669,8 @@ pub(super) const PATTERNS: &[Pattern] = &[
 
 /// Most of these rows are rarer in a focused pattern, which they could disturb.
 pub(super) const BACKGROUNDS: &[Background] = &[
-    // Outages cause elections and repairs, of which loss then leaves any step unfinished.
+    // Outages cause elections and repairs, of which loss then leaves any step unfinished. This is
+    // how OmniPaxos 0.2.4 diverges.
     Background {
         name: "lossy-links",
         chances: [0.4, 0.08],
@@ -792,47 +680,19 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             ..CONDITION
         }],
     },
-    // A response is counted twice, or a request is applied twice. The copy of a write must be late
-    // to undo another write.
-    Background {
-        name: "duplication",
-        chances: [0.17, 0.1],
-        series: &[
-            Series {
-                kinds: &[(Duplicate, 1.0)],
-                percent: 30.0..100.0,
-                ..CONDITION
-            },
-            Series {
-                chance: 0.7,
-                kinds: &[(Reorder, 1.0)],
-                delay: 0.5..3.0,
-                percent: 10.0..30.0,
-                ..CONDITION
-            },
-        ],
-    },
-    // An old message undoes the effect of a newer one.
+    // An old message, or its copy, undoes the effect of a newer one. This is how Yrs loses updates.
     Background {
         name: "reordering",
         chances: [0.3, 0.15],
-        series: &[Series {
-            kinds: &[(Reorder, 1.0)],
-            delay: 0.2..6.0,
-            percent: 5.0..70.0,
-            ..CONDITION
-        }],
-    },
-    // A quorum usually forms without one end of the link.
-    Background {
-        name: "slow-link",
-        chances: [0.12, 0.06],
-        series: &[Series {
-            kinds: &[(Slow, 1.0)],
-            targets: &[Link],
-            delay: 0.1..1.5,
-            ..CONDITION
-        }],
+        series: &[
+            Series {
+                kinds: &[(Reorder, 1.0)],
+                delay: 0.2..6.0,
+                percent: 5.0..70.0,
+                ..CONDITION
+            },
+            DUPLICATION,
+        ],
     },
     // Timestamps, leases and identifiers depend on clocks. One node's clocks also drift.
     Background {
@@ -862,21 +722,6 @@ pub(super) const BACKGROUNDS: &[Background] = &[
         name: "maintenance",
         chances: [0.25, 0.0],
         series: &[MAINTENANCE_CRASHES],
-    },
-    // An action meets the faults of any pattern.
-    Background {
-        name: "actions",
-        chances: [0.3, 0.3],
-        series: &[
-            Series {
-                targets: &[Cluster],
-                ..REQUESTS
-            },
-            Series {
-                targets: &[Cluster],
-                ..NEXT_REQUEST
-            },
-        ],
     },
     // A node whose request to a service times out cannot tell whether it took effect. The delay must
     // exceed a timeout that the profile does not reveal. Partitions spare services, as in Maelstrom.
@@ -915,25 +760,8 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             ..CALLS
         }],
     },
-    // The remaining rows apply only if `--nemesis` names their kind. Timeouts expire spuriously.
-    Background {
-        name: "high-latency",
-        chances: [0.3, 0.15],
-        series: &[Series {
-            kinds: &[(Latency, 1.0)],
-            delay: 0.1..1.0,
-            ..CONDITION
-        }],
-    },
-    // Queues build up behind large messages.
-    Background {
-        name: "low-bandwidth",
-        chances: [0.3, 0.15],
-        series: &[Series {
-            kinds: &[(Bandwidth, 1.0)],
-            ..CONDITION
-        }],
-    },
+    // The remaining rows apply only if `--nemesis` names their kind.
+    //
     // Only a restart shows what a node has failed to store, so one follows before later writes can
     // repair the damage. A crash of all nodes also keeps the others from repairing it.
     Background {

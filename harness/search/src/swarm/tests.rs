@@ -68,7 +68,6 @@ fn count(plans: &[Plan], predicate: fn(&Plan) -> bool) -> usize {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn seed_determines_the_run() {
     for (first, second) in plans(200, 20).iter().zip(plans(200, 20)) {
         assert_eq!(first.spec(), second.spec());
@@ -77,7 +76,6 @@ fn seed_determines_the_run() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn some_runs_of_a_queue_dequeue_only_in_the_drain() {
     let plans = plans_of(&program("queue").build(), 200, 20);
     let drain_only = count(&plans, |plan| plan.spec().drain_only == Some(true));
@@ -85,31 +83,62 @@ fn some_runs_of_a_queue_dequeue_only_in_the_drain() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn runs_vary_and_cover_every_kind() {
-    let plans = plans(200, 150);
-    let subsets: BTreeSet<_> = plans.iter().map(kinds).collect();
-    assert!(subsets.len() > 50, "{subsets:?}");
-    let covered: BTreeSet<_> = subsets.iter().flatten().collect();
-    assert_eq!(
-        covered.len(),
-        FaultKind::ALL
-            .into_iter()
-            .filter(
-                |kind| !is_opt_in(*kind) && !matches!(kind, FaultKind::Reset | FaultKind::Operator)
-            )
-            .count(),
-        "{covered:?}"
-    );
+fn every_kind_is_reachable_but_some_only_by_name() {
+    let profile = &Profile {
+        actions: vec![Request::named("compact").unwrap()],
+        has_connections: true,
+        ..profile(200)
+    };
+    let given = &program("lin-kv").build();
+    let draws = (0..300).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
+    let drawn: BTreeSet<_> = draws.flat_map(|draw| draw.kinds).collect();
+    let expected = FaultKind::ALL.into_iter().filter(|&kind| !is_opt_in(kind));
+    assert_eq!(drawn, expected.collect());
 
-    assert!((110..150).contains(&count(&plans, |plan| plan.spec().nodes().len() == 3)));
-    assert!((1..40).contains(&count(&plans, |plan| plan.spec().explore())));
-    let react_to_votes = count(&plans, |plan| plan.schedule_toml().contains("\"vote\""));
-    assert!((30..100).contains(&react_to_votes), "{react_to_votes}");
+    for kind in FaultKind::ALL {
+        let given = &program("lin-kv").nemesis([kind]).build();
+        for seed in 0..10 {
+            assert_eq!(swarm(given, profile).draw(Stage::Swarm, seed).kinds, [kind]);
+        }
+    }
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn hunt_starts_with_a_random_run_of_each_basic_or_named_kind() {
+    let named = [FaultKind::Loss, FaultKind::Latency];
+    for (given, expected) in [
+        (program("lin-kv").build(), &BASIC_KINDS[..]),
+        (program("lin-kv").nemesis(named).build(), &named),
+    ] {
+        let profile = profile(200);
+        let swarm = swarm(&given, &profile);
+        let stages = swarm
+            .stages()
+            .into_iter()
+            .filter(|&each| each != Stage::Swarm);
+        let specs = stages.map(|stage| swarm.draw(stage, 1).spec);
+        let kinds = specs.flat_map(|spec| spec.nemesis().to_vec()).collect_vec();
+        assert_eq!(kinds, expected);
+    }
+}
+
+#[test]
+fn any_few_seeds_have_a_random_run_and_the_control_has_nothing_else() {
+    let given = &program("lin-kv").build();
+    let profile = &profile(200);
+    let is_random = |spec: &RunSpec| spec.faults.is_none() && !spec.nemesis().is_empty();
+    for window in specs(given, profile).windows(RANDOM_PERIOD as usize) {
+        assert!(window.iter().any(is_random));
+    }
+
+    let control = Swarm {
+        disabled: &[ALL_PATTERNS.to_owned()],
+        ..swarm(given, profile)
+    };
+    assert!((0..20).all(|seed| is_random(&control.draw(Stage::Swarm, seed).spec)));
+}
+
+#[test]
 fn runs_stay_within_what_nodes_may_assume() {
     for plan in plans(200, 150) {
         let spec = plan.spec();
@@ -132,7 +161,6 @@ fn runs_stay_within_what_nodes_may_assume() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn times_follow_the_time_scale() {
     for (fast, slow) in plans(200, 20).iter().zip(plans(2000, 20)) {
         let ratio = slow
@@ -146,7 +174,6 @@ fn times_follow_the_time_scale() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn given_options_are_kept() {
     let allowed = [FaultKind::Pause, FaultKind::Hold];
     let time_limit = Duration::from_secs(7);
@@ -168,7 +195,6 @@ fn given_options_are_kept() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn every_draw_can_be_planned() {
     for given in [
         RunSpec::builder("broadcast").builtin("flood").sim(true),
@@ -182,7 +208,6 @@ fn every_draw_can_be_planned() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn operators_need_actions_and_client_resets_need_adapters() {
     assert_eq!(
         count(&plans(200, 40), |plan| kinds(plan)
@@ -217,7 +242,6 @@ fn operators_need_actions_and_client_resets_need_adapters() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn links_between_roles_are_cut_during_calls() {
     let mut given = program("lin-kv").build();
     given.set_nodes(["db", "web1", "web2"].map(String::from).to_vec());
@@ -230,39 +254,6 @@ fn links_between_roles_are_cut_during_calls() {
 
     given.frontends = Some(vec!["web1".into(), "web2".into()]);
     assert!(count(&plans_of(&given, 200, 40), cuts_a_call) > 2);
-}
-
-#[test]
-fn resets_need_connections() {
-    let given = &program("lin-kv").build();
-    for (has_connections, expected) in [(false, 0..1), (true, 20..50)] {
-        let profile = &Profile {
-            has_connections,
-            ..profile(200)
-        };
-        let draws = (0..100).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
-        let resets = draws.filter(|draw| draw.kinds.contains(&FaultKind::Reset));
-        assert!(expected.contains(&resets.count()));
-    }
-}
-
-#[test]
-fn many_runs_combine_partitions_with_heavy_plain_loss() {
-    let given = &program("lin-kv").build();
-    let profile = &profile(200);
-    let draws = (0..1000).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
-    let lossy = draws.filter(|draw| {
-        draw.kinds.contains(&FaultKind::Partition)
-            && fault_tables(draw).iter().any(|fault| {
-                *fault.kind.get_ref() == FaultKind::Loss
-                    && fault.pattern.is_none()
-                    && fault
-                        .probability
-                        .is_some_and(|probability| probability.0 >= 0.2)
-            })
-    });
-    let count = lossy.count();
-    assert!(count > 40, "{count}");
 }
 
 #[test]
@@ -328,28 +319,6 @@ fn operations_in(spec: &RunSpec, time: Duration) -> f64 {
 }
 
 #[test]
-fn bursts_contend_for_one_key_and_bulk_runs_are_large() {
-    let profile = Profile {
-        has_failover: false,
-        ..profile(200)
-    };
-    let given = program("lin-kv").build();
-
-    let bursts = draws_of("burst", &given, &profile);
-    let contended = bursts.iter().filter(|Draw { spec, .. }| {
-        let has_one_key = spec.clients() < 4 * spec.nodes().len();
-        has_one_key && operations_in(spec, spec.latency().mean) > 0.5
-    });
-    assert!(3 * contended.count() > bursts.len());
-
-    let bulk = draws_of("bulk", &given, &profile);
-    let large = bulk
-        .iter()
-        .filter(|Draw { spec, .. }| operations_in(spec, spec.time_limit()) > 1000.0);
-    assert!(2 * large.count() > bulk.len());
-}
-
-#[test]
 fn thirty_seeds_cover_every_size_of_cluster() {
     let specs = specs(&program("lin-kv").build(), &profile(200));
     let sizes: BTreeSet<usize> = specs[..30].iter().map(|spec| spec.nodes().len()).collect();
@@ -384,15 +353,15 @@ fn sticky_clients_do_not_improve_what_the_user_measures() {
 }
 
 #[test]
-fn clients_are_mostly_sticky_if_followers_refuse() {
-    for (rejects_requests, expected) in [(false, 0..1), (true, 130..170)] {
+fn clients_are_sticky_only_if_followers_refuse() {
+    for rejects_requests in [false, true] {
         let profile = Profile {
             rejects_requests,
             ..profile(200)
         };
         let specs = specs(&program("lin-kv").build(), &profile);
-        let sticky = specs.iter().filter(|spec| spec.sticky_clients.is_some());
-        assert!(expected.contains(&sticky.count()));
+        let is_ever_sticky = specs.iter().any(|spec| spec.sticky_clients.is_some());
+        assert_eq!(is_ever_sticky, rejects_requests);
     }
 }
 
@@ -402,8 +371,8 @@ fn every_hunt_starts_with_contention_and_transactions_return_to_it() {
         is_valid: true,
         ..profile(200)
     };
-    for (workload, operations, expected) in
-        [("lin-kv", 400.0, 0..1), ("txn-list-append", 2000.0, 40..80)]
+    for (workload, operations, returns) in
+        [("lin-kv", 400.0, false), ("txn-list-append", 2000.0, true)]
     {
         let given = &RunSpec {
             server: Some(vec![swelkie_spec::NodePath::new("/bin/cat")]),
@@ -414,8 +383,8 @@ fn every_hunt_starts_with_contention_and_transactions_return_to_it() {
         assert!(operations_in(&first, first.time_limit()) >= operations);
 
         let specs = specs(given, profile);
-        let fault_free = specs.iter().filter(|spec| spec.faults.is_none());
-        assert!(expected.contains(&fault_free.count()));
+        let is_fault_free = |spec: &RunSpec| spec.faults.is_none() && spec.nemesis.is_none();
+        assert_eq!(specs.iter().any(is_fault_free), returns);
     }
 }
 
@@ -529,19 +498,6 @@ fn has_kind(fault: &FaultTable, kind: FaultKind) -> bool {
 }
 
 #[test]
-fn names_select_distinct_streams_and_every_kind_has_a_series() {
-    let patterns = PATTERNS.iter().map(|row| (row.name, row.series));
-    let rows = patterns.chain(BACKGROUNDS.iter().map(|row| (row.name, row.series)));
-    assert!(rows.clone().map(|(name, _)| name).all_unique());
-
-    let kinds = rows
-        .flat_map(|(_, series)| series)
-        .flat_map(|series| series.kinds);
-    let kinds: BTreeSet<_> = kinds.map(|(kind, _)| *kind).collect();
-    assert_eq!(kinds, FaultKind::ALL.into());
-}
-
-#[test]
 fn removing_a_row_changes_only_the_runs_that_had_it() {
     let given = &program("lin-kv").build();
     let profile = &profile(200);
@@ -554,6 +510,11 @@ fn removing_a_row_changes_only_the_runs_that_had_it() {
         Vec::from_iter((0..40).map(|seed| swarm.draw(Stage::Swarm, seed)))
     };
     let all = draws(&[]);
+
+    // A row's name selects its random streams.
+    let patterns = PATTERNS.iter().map(|row| row.name);
+    let backgrounds = BACKGROUNDS.iter().map(|row| row.name);
+    assert!(patterns.chain(backgrounds).all_unique());
 
     for pattern in all.iter().map(|draw| draw.pattern).unique() {
         for (before, after) in all.iter().zip(draws(&[pattern.to_owned()])) {
@@ -580,33 +541,13 @@ fn removing_a_row_changes_only_the_runs_that_had_it() {
     assert!(removed > 0);
 }
 
-#[test]
-fn each_named_kind_is_drawn_early() {
-    let profile = &Profile {
-        actions: vec![Request::named("compact").unwrap()],
-        ..profile(200)
-    };
-    let given = &program("lin-kv").nemesis(FaultKind::ALL).build();
-    let draws = (0..60).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
-    let drawn: BTreeSet<_> = draws.flat_map(|draw| draw.kinds).collect();
-    assert_eq!(drawn, FaultKind::ALL.into());
-
-    for kind in FaultKind::ALL {
-        let given = &program("lin-kv").nemesis([kind]).build();
-        let draws = (0..5).map(|seed| swarm(given, profile).draw(Stage::Swarm, seed));
-        let drawn: BTreeSet<_> = draws.flat_map(|draw| draw.kinds).collect();
-        assert_eq!(drawn, [kind].into());
-    }
-}
-
 /// A hunt omits runs by their kinds, for example to spare a node that stores nothing.
 #[test]
 fn runs_inject_exactly_the_kinds_that_they_declare() {
     let given = &program("lin-kv").build();
     for seed in 0..200 {
         let draw = swarm(given, &profile(200)).draw(Stage::Swarm, seed);
-        let tables = fault_tables(&draw).iter();
-        let injected: BTreeSet<_> = tables.map(|fault| *fault.kind.get_ref()).collect();
+        let injected = kinds(&Plan::new(&draw.spec).unwrap());
         assert!(!injected.is_empty());
         assert_eq!(injected, BTreeSet::from_iter(draw.kinds), "{seed}");
     }
@@ -674,42 +615,6 @@ fn other_nodes_crash_as_the_isolated_leader_returns() {
 }
 
 #[test]
-fn leader_fails_at_a_response_of_the_returning_replica() {
-    // With frequent heartbeats, other runs would end before the replica returns.
-    let profile = Profile {
-        message_scale: Duration::from_millis(100),
-        ..profile(2000)
-    };
-    let mut triggered = 0;
-    for draw in draws_of("replica-returns", &program("lin-kv").build(), &profile) {
-        assert!(draw.spec.time_limit() >= 20 * profile.time_scale);
-        for fault in fault_tables(&draw) {
-            let (Some(outage), Some(trigger)) = (&fault.after, &fault.on) else {
-                continue;
-            };
-            let replica = NameList::from([outage.get_ref()]);
-            assert_eq!(trigger.get_ref().from, Some(replica.into()));
-            assert!(fault.at.as_ref().is_none_or(|at| at.get_ref().0.is_zero()));
-            triggered += 1;
-        }
-    }
-    assert!(triggered > 0);
-}
-
-#[test]
-fn pair_has_two_nodes_unless_the_user_has_chosen() {
-    for (given, expected) in [
-        (program("lin-kv").build(), 2),
-        (program("lin-kv").node_count(3).build(), 3),
-    ] {
-        let draws = draws_of("pair", &given, &profile(200));
-        // Every tenth seed has an unusual size in any pattern.
-        let mut usual = draws.iter().filter(|draw| draw.spec.seed().0 % 10 != 9);
-        assert!(usual.all(|draw| draw.spec.nodes().len() == expected));
-    }
-}
-
-#[test]
 fn blackout_cuts_the_power_of_all_nodes_that_store_data() {
     let given = &program("lin-kv").build();
     let diskless = Profile {
@@ -732,7 +637,7 @@ fn blackout_cuts_the_power_of_all_nodes_that_store_data() {
     let [fault] = fault_tables(&draw) else {
         panic!("the run has one fault");
     };
-    assert!(has_kind(fault, FaultKind::Power));
+    assert_eq!(fault.unsynced, Some(Unsynced::Lost));
     assert_eq!(fault.targets, Some(NameList::from(["nodes"]).into()));
 }
 
@@ -818,7 +723,9 @@ fn users_time_between_faults_rules_out_focused_patterns() {
     let mut given = program("lin-kv").build();
     given.nemesis_interval = Some(Duration::from_secs(2));
     let profile = &profile(200);
-    assert!((0..100).all(|seed| !swarm(&given, profile).choose_pattern(Seed(seed)).is_focused));
+    let mut patterns =
+        (0..100).filter_map(|seed| swarm(&given, profile).choose_pattern(Seed(seed)));
+    assert!(patterns.all(|pattern| !pattern.is_focused));
 }
 
 /// A drawn schedule is stored as a file, which must reproduce the run.
@@ -829,7 +736,7 @@ fn drawn_schedules_equal_their_files() {
     for seed in 0..50 {
         let spec = swarm(given, profile).draw(Stage::Swarm, seed).spec;
         let Some(swelkie_spec::Faults::Schedule(schedule)) = spec.faults else {
-            panic!("seed {seed} has no schedule");
+            continue;
         };
         assert_eq!(
             swelkie_faults::parse("faults.toml", &schedule.text()).unwrap(),

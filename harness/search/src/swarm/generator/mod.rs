@@ -40,7 +40,7 @@ pub(super) struct Cluster<'a> {
 /// The run that faults are drawn for.
 pub(super) struct Setting<'a> {
     pub cluster: Cluster<'a>,
-    /// The unit of the times in a series, which is at most the time scale.
+    /// The time scale, which is the unit of the times in a series.
     pub scale: f64,
     pub time_limit: f64,
     /// The time by which timed faults have ended. The remaining operations observe the damage.
@@ -222,12 +222,7 @@ impl Generator<'_> {
     /// Returns `None` if the `series` does not apply to the run.
     fn draw_shared<'s>(&mut self, series: &'s Series) -> Option<Shared<'s>> {
         let cluster = self.run.cluster;
-        let mut choices = cluster.choices(series);
-        let preferred = cluster.swarm.preferred_kind(cluster.seed);
-        let is_preferred = |choice: &Choice| Some(choice.kind) == preferred;
-        if choices.iter().any(|(choice, _)| is_preferred(choice)) {
-            choices.retain(|(choice, _)| is_preferred(choice));
-        }
+        let choices = cluster.choices(series);
         if choices.is_empty() {
             return None;
         }
@@ -413,11 +408,7 @@ impl Generator<'_> {
             let at = match &shared.series.period {
                 Period::FromStart(offsets) => followed.at + offset(offsets),
                 Period::FromEnd(offsets) => {
-                    let offset = match shared.event.trigger {
-                        Trigger::Time => offset(offsets) * libm::pow(self.rng.random(), 2.0),
-                        // The fault would otherwise miss the first events.
-                        _ => 0.0,
-                    };
+                    let offset = offset(offsets) * libm::pow(self.rng.random(), 2.0);
                     // A schedule cannot count back from an event, so an earlier start is a guess.
                     after = (offset >= 0.0).then_some(offset);
                     followed.at + (followed.duration + offset).max(0.0)

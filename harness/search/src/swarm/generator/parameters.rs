@@ -1,6 +1,5 @@
 //! Draws the parameters that are specific to a kind of fault.
 
-use std::ops::Range;
 use std::time::Duration;
 
 use itertools::Itertools as _;
@@ -9,7 +8,7 @@ use rand::seq::IndexedRandom as _;
 use swelkie_faults::format::{Drift, FaultTable};
 use swelkie_faults::{FaultKind, Request};
 use swelkie_network::Latency;
-use swelkie_protocol::units::{ByteRate, HumanDuration, Percentage};
+use swelkie_protocol::units::{HumanDuration, Percentage};
 use swelkie_protocol::{FallibleCall, Synced};
 
 use super::{Cluster, Generator, Shared, Slot};
@@ -18,7 +17,6 @@ use crate::swarm::random::{log_uniform, pick, round_time};
 
 /// The largest step of a wall clock, in time scales.
 pub(in crate::swarm) const MAX_CLOCK_STEP: f64 = 100.0;
-const BANDWIDTH_KB_PER_SECOND: Range<f64> = 1.0..100.0;
 /// The longest delay on the links of services. A message can still be in flight when the fault ends,
 /// and a restarted node must get it within the default `--init-timeout`.
 const MAX_SERVICE_DELAY: Duration = Duration::from_secs(8);
@@ -41,27 +39,19 @@ impl Generator<'_> {
         let rng = &mut self.rng;
         let percent = log_uniform(rng, &shared.series.percent).round_ties_even();
         let probability = Some(Percentage(percent / 100.0));
-        let scales = log_uniform(rng, &shared.series.delay);
-        let delay = round_time(self.run.scale * scales);
+        let delay = round_time(self.run.scale * log_uniform(rng, &shared.series.delay));
 
         match shared.kind {
             FaultKind::Loss | FaultKind::Duplicate => fault.probability = probability,
             FaultKind::Reorder => {
                 fault.probability = probability;
                 fault.delay = Some(if shared.target == Target::Services {
-                    // The node's timeouts do not shrink with the faults of a short run.
-                    let delay = round_time(cluster.swarm.scale() * scales);
                     Latency::constant(delay.min(MAX_SERVICE_DELAY))
                 } else {
                     Latency::exponential(delay)
                 });
             }
             FaultKind::Slow => fault.delay = Some(Latency::constant(delay)),
-            FaultKind::Latency => fault.latency = Some(Latency::constant(delay)),
-            FaultKind::Bandwidth => {
-                let kilobytes = log_uniform(rng, &BANDWIDTH_KB_PER_SECOND).round_ties_even();
-                fault.bandwidth = Some(ByteRate(kilobytes * 1000.0));
-            }
             FaultKind::DiskError => {
                 let call = pick(rng, &[FallibleCall::Write, FallibleCall::Sync]);
                 fault.call = Some(call);
@@ -80,6 +70,9 @@ impl Generator<'_> {
             | FaultKind::Restart
             | FaultKind::Power
             | FaultKind::Clock => {}
+            FaultKind::Latency | FaultKind::Bandwidth => {
+                unreachable!("only random runs have these")
+            }
         }
     }
 

@@ -80,14 +80,13 @@ impl Generator<'_> {
             pick(&mut self.rng, nodes)
         };
         let (subject, peer) = match shared.event.trigger {
-            Trigger::Time => (busiest.clone(), ""),
+            Trigger::Time => (busiest, ""),
             Trigger::Delivered(_) => ("receiver".to_owned(), "sender"),
             _ => ("sender".to_owned(), "receiver"),
         };
 
         let targets = match shared.target {
             Target::Subject => vec![subject],
-            Target::Busiest => vec![busiest],
             Target::Peer => vec![peer.to_owned()],
             Target::All => vec![ALL_NODES.to_owned()],
             Target::Minority => self.draw_minority(subject),

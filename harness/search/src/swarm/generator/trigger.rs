@@ -9,7 +9,7 @@ use swelkie_protocol::{CrashPoint, FallibleCall};
 
 use super::{ALL_NODES, Cluster, Generator, Shared, Slot};
 use crate::profile::{MessageKind, MessageRole};
-use crate::swarm::pattern::{Message, Period, Target, Tier, Trigger};
+use crate::swarm::pattern::{Message, Target, Tier, Trigger};
 use crate::swarm::random::{pick, pick_weighted};
 
 /// The factor by which a response is more likely to be a trigger than another message. A response
@@ -206,13 +206,6 @@ impl Generator<'_> {
         };
         if is_until_next {
             fault.until = Some(table.clone().into());
-        }
-
-        // The messages of the other nodes have kept arriving, and do not mark the return.
-        if let (Period::FromEnd(_), Trigger::Delivered(_), Some(followed)) =
-            (&shared.series.period, shared.event.trigger, slot.followed)
-        {
-            table.from = Some(NameList::from(vec![self.name_of(followed)]).into());
         }
 
         // Some events pass first, so that a fault can strike at any step of an exchange.
