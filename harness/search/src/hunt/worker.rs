@@ -65,9 +65,20 @@ impl Worker<'_> {
         };
         let mut run = self.first_trial(spec, shortened, watcher)?;
 
-        let may_lack_time = run.report.run.was_shortened || may_recover_later(&run.report);
-        if run.report.exit_status == ExitStatus::Failure && may_lack_time {
-            run.needs_confirmation = true;
+        let report = &run.report;
+        match report.exit_status {
+            ExitStatus::Failure => {
+                run.needs_confirmation = report.run.was_shortened || may_recover_later(report);
+            }
+            // The full wait may turn this into a failure, and costs as much as a confirmation.
+            ExitStatus::Inconclusive if report.run.was_shortened && !is_cut_short(report) => {
+                let kinds = report.anomalies.iter().map(|each| each.kind.to_string());
+                run.unconfirmed.extend(kinds.take(1));
+                run.needs_confirmation = !run.unconfirmed.is_empty();
+            }
+            _ => {}
+        }
+        if run.needs_confirmation {
             return Ok(run);
         }
         self.confirm(spec, run, watcher)
