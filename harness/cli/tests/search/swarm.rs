@@ -59,7 +59,7 @@ fn correct_nodes_have_no_findings() {
         let results = hunt(directory.path(), &format!("--stress-count 15 -w {node}"));
         assert_eq!(results["exit_status"], 0, "{:#}", results["findings"]);
         let coverage = &results["coverage"];
-        assert_eq!(coverage["runs"], 18);
+        assert_eq!(coverage["runs"], 19);
         assert!(coverage["faults"]["partition"].as_u64() > Some(1));
     }
 }

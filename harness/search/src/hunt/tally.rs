@@ -40,15 +40,19 @@ impl Tally {
 
     /// Returns `true` if the `first` trial of a run is worth a confirmation.
     ///
-    /// A failure that an earlier run has confirmed needs none. Of the others, the first of each cause
-    /// always gets one, so that a frequent failure cannot starve a rare one.
+    /// A failure that an earlier run has confirmed needs none. The others get one while the allowance
+    /// lasts, which it always does for the first. Stalls are frequent and expensive, and must not
+    /// starve a loss of data, so the first failure of any other cause gets one too.
     pub(super) fn should_confirm(&self, first: &JudgedRun, draw: &Draw) -> bool {
         let is_affordable =
             self.confirmation_events <= confirmation_allowance(&draw.spec, self.events);
+        let mut anomalies = first.report.anomalies.iter();
+        let is_stall = anomalies.all(|anomaly| anomaly.class.is_liveness());
+
         first.needs_confirmation
             && first.unconfirmed.iter().any(|key| {
-                self.group_of(key, draw).is_none()
-                    && (is_affordable || !self.attempted.contains(key))
+                let is_exempt = !is_stall && !self.attempted.contains(key);
+                self.group_of(key, draw).is_none() && (is_affordable || is_exempt)
             })
     }
 
@@ -113,6 +117,7 @@ impl Tally {
 
 #[cfg(test)]
 mod tests {
+    use swelkie_checkers::Anomaly;
     use swelkie_spec::RunSpec;
     use swelkie_store::report::{Report, RunInfo};
 
@@ -121,7 +126,7 @@ mod tests {
     use crate::swarm::Swarm;
 
     #[test]
-    fn refuted_failures_get_a_third_of_the_events_and_starve_no_other_cause() {
+    fn refuted_failures_get_a_third_of_the_events_and_starve_no_loss() {
         let swarm = Swarm {
             given: &RunSpec::builder("echo").sim(true).build(),
             profile: &Profile::default(),
@@ -129,7 +134,10 @@ mod tests {
         };
         let draw = swarm.draw(Stage::FaultFree, 0);
         let first_trial = |key: &str| JudgedRun {
-            report: Report::in_progress(RunSpec::default(), RunInfo::default()),
+            report: Report {
+                anomalies: vec![Anomaly::new(key, "")],
+                ..Report::in_progress(RunSpec::default(), RunInfo::default())
+            },
             failures: Vec::new(),
             unconfirmed: BTreeSet::from([key.to_owned()]),
             needs_confirmation: true,
@@ -159,5 +167,8 @@ mod tests {
 
         assert!((31..=35).contains(&(100 * tally.confirmation_events / tally.events)));
         assert_eq!(tally.unconfirmed, stall.unconfirmed);
+
+        tally.confirmation_events = tally.events;
+        assert!(!tally.should_confirm(&first_trial("unresponsive"), &draw));
     }
 }
