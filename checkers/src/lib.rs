@@ -39,30 +39,8 @@
 // A false "valid" is the worst bug that a checker can have, followed by a false "invalid".
 //
 // Each module checks one property. A workload calls the checkers that apply to it and merges their
-// verdicts. Each checker also registers its metric names in a
-// `MetricCatalog`, so that an `Assertion` on an
-// unknown metric is rejected before any node starts.
-//
-// | module | property or measurement |
-// |---|---|
-// | `set` | broadcast and g-set: every known value is on every node, permanently and once |
-// | `set_full` | Jepsen's `set-full` analysis as used by Maelstrom, for comparison |
-// | `visibility` | the time until a value is visible on every node |
-// | `unique_ids` | generated ids are unique |
-// | `logs` | logs retain every acknowledged record, once and in order |
-// | `counter` | final reads equal a possible sum of the adds |
-// | `transactions` | transactions satisfy an isolation level |
-// | `bank` | every read has the same total, and the final balances follow from the transfers |
-// | `queue` | every acknowledged item is dequeued, and no other |
-// | `linearizable` | register operations are linearizable |
-// | `model` | the operations of any API are linearizable, given its sequential specification |
-// | `echo` | replies equal requests |
-// | `liveness` | every node responds to clients until the end of the run |
-// | `availability` | enough operations succeed |
-// | `coverage` | the run exercised its workload |
-// | `stats` | operation counts and latencies |
-// | `assertion` | user-defined conditions on metrics |
-// | `node_assertions` | invariants that nodes check themselves and report on stderr |
+// verdicts. Each checker also registers its metric names in a `MetricCatalog`, so that an `Assertion`
+// on an unknown metric is rejected before any node starts.
 //
 // Checkers report what happened. `excuses` decides what the nodes are to blame for.
 
