@@ -129,9 +129,11 @@ fn explain_link_faults(
     } else if requirements.has_real_sockets && !traffic.with_services {
         "the nodes sent each other no messages, and their own sockets are not routed in a live run \
          or with --host-network"
-    } else {
+    } else if traffic.with_services {
         "the nodes sent each other no messages, and services are only partitioned by a schedule \
          that names them"
+    } else {
+        "the nodes sent each other no messages"
     })
 }
 

@@ -48,6 +48,12 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
 fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     if run.end_reason == EndReason::SafetyViolated {
         // A search needs the losses of a shortened run, in order to confirm them with a full one.
+        // The early end must therefore not excuse them.
+        for anomaly in &mut verdict.anomalies {
+            if run.was_shortened && anomaly.kind.is_loss() {
+                anomaly.class = Class::Safety;
+            }
+        }
         return verdict.reduce_to(|anomaly| {
             anomaly.is_irrefutable() || (run.was_shortened && anomaly.class == Class::Safety)
         });

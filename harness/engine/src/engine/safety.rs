@@ -67,6 +67,22 @@ impl SafetyChecks {
     }
 }
 
+/// Returns `true` if a value seems lost, and no proved violation is about that value.
+fn has_separate_loss(verdict: &Verdict) -> bool {
+    let proved = verdict
+        .anomalies
+        .iter()
+        .filter(|each| each.is_irrefutable());
+    let known: Vec<&String> = proved.filter_map(|each| each.value.as_ref()).collect();
+
+    let mut losses = verdict.anomalies.iter().filter(|each| each.kind.is_loss());
+    losses.any(|loss| {
+        loss.value
+            .as_ref()
+            .is_none_or(|value| !known.contains(&value))
+    })
+}
+
 impl Engine {
     /// Ends the run if a check is due, and finds a violation.
     pub(super) fn end_if_unsafe(&mut self, now: Time) {
@@ -139,8 +155,7 @@ impl Engine {
         }
 
         // A search is also after lost writes, which only the rest of the wait can confirm.
-        let mut anomalies = verdict.anomalies.iter();
-        if anomalies.any(|each| each.kind.is_provisional()) {
+        if has_separate_loss(&verdict) {
             self.cx.was_shortened |= is_loss_overdue;
             return is_loss_overdue;
         }

@@ -70,14 +70,14 @@ pub(super) struct Failure {
 impl Failure {
     /// Returns the failures of a run, without those that may follow from a worse one.
     ///
-    /// A violation of safety hides divergence, for whose end the hunt does not wait. Of the failures
-    /// of unavailability, one is returned if nothing worse has happened. A partial failure may be
-    /// harmless, so it hides nothing.
+    /// A violation of safety hides divergence, for whose end the hunt does not wait, but no lost
+    /// data. Of the failures of unavailability, one is returned if nothing worse has happened. A
+    /// partial failure may be harmless, so it hides nothing.
     pub(super) fn reportable(report: &Report) -> Vec<Failure> {
         let (outages, mut failures): (Vec<_>, Vec<_>) = Failure::all(report)
             .partition(|failure| failure.is_unavailability() && !failure.is_partial());
         if failures.iter().any(Failure::is_proved_unsafe) {
-            failures.retain(|failure| !failure.class.is_liveness());
+            failures.retain(|failure| failure.is_loss || !failure.class.is_liveness());
         }
         if failures.iter().all(Failure::is_partial) {
             failures.extend(outages.into_iter().min_by_key(Failure::vagueness));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use swelkie_checkers::Class;
 use swelkie_store::RunError;
 
 use super::budget::confirmation_allowance;
@@ -46,8 +47,8 @@ impl Tally {
     pub(super) fn should_confirm(&self, first: &JudgedRun, draw: &Draw) -> bool {
         let is_affordable =
             self.confirmation_events <= confirmation_allowance(&draw.spec, self.events);
-        let mut anomalies = first.report.anomalies.iter();
-        let is_stall = anomalies.all(|anomaly| anomaly.class.is_liveness());
+        let mut classes = first.report.anomalies.iter().map(|anomaly| anomaly.class);
+        let is_stall = classes.all(|class| class.is_liveness() && class != Class::Convergence);
 
         first.needs_confirmation
             && first.unconfirmed.iter().any(|key| {

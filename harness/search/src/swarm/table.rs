@@ -333,7 +333,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
     // Retries run out, tombstones are collected, and members are declared dead.
     Pattern {
         name: "long-outage",
-        weights: [1.5, 2.0, 6.0, 5.0],
+        weights: [1.5, 2.0, 12.0, 5.0],
         is_focused: false,
         load: Load {
             length: Length::Timers(40.0..160.0),

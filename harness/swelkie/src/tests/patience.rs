@@ -288,6 +288,37 @@ impl<const IS_COUNTED: bool> Node for Forgetful<IS_COUNTED> {
     }
 }
 
+/// A set that loses its third element, and returns one that nobody has added.
+#[derive(Default)]
+struct TwoBugs(Vec<Value>);
+
+impl Node for TwoBugs {
+    fn init(&mut self, _members: &[NodeId], _cx: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let body: Value = message.body.parse().unwrap();
+        if body["type"] == "read" {
+            let mut elements = self.0.clone();
+            if let Some(third) = elements.get_mut(2) {
+                *third = json!(-1);
+            }
+            cx.reply(message, &json!({"type": "read_ok", "value": elements}));
+        } else {
+            self.0.push(body["element"].clone());
+            cx.reply(message, &json!({"type": "add_ok"}));
+        }
+    }
+}
+
+#[test]
+fn violation_of_safety_hides_no_lost_element() {
+    let store = tempfile::tempdir().unwrap();
+    let hunt = hunt_of(fault_free("g-set"), &store, options::<TwoBugs>());
+    let findings = hunt.run(&()).unwrap().findings;
+    assert_eq!(findings[0].cause(), "lost/not-stored");
+    assert!(findings[0].symptoms.contains_key("unexpected"));
+}
+
 /// Returns a run of one node without faults, which lasts for three seconds.
 fn fault_free(workload: &str) -> RunSpecBuilder {
     RunSpec::builder(workload)
