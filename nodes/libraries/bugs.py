@@ -115,7 +115,8 @@ def run_hunt(*flags, causes, stops_early):
                 process.terminate()
                 process.wait()
 
-        if process.returncode not in (0, 1, INCOMPLETE, 128 + signal.SIGTERM):
+        # On a busy machine, an interrupted hunt can be ended before it has printed anything.
+        if process.returncode not in (0, 1, INCOMPLETE, 128 + signal.SIGTERM) or output.tell() == 0:
             progress = Path(errors.name).read_text()
             sys.exit(f"error: `swelkie hunt` exited with {process.returncode}\n{progress}")
         output.seek(0)

@@ -14,7 +14,7 @@
 
 use std::time::Duration;
 
-use swelkie_checkers::{Anomaly, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, Verdict};
 use swelkie_protocol::Time;
 
 use super::Engine;
@@ -67,20 +67,14 @@ impl SafetyChecks {
     }
 }
 
-/// Returns `true` if a value seems lost, and no proved violation is about that value.
+/// Returns `true` if a write seems lost, unless it is an element of a set that has provably vanished.
 fn has_separate_loss(verdict: &Verdict) -> bool {
-    let proved = verdict
-        .anomalies
-        .iter()
-        .filter(|each| each.is_irrefutable());
-    let known: Vec<&String> = proved.filter_map(|each| each.value.as_ref()).collect();
-
-    let mut losses = verdict.anomalies.iter().filter(|each| each.kind.is_loss());
-    losses.any(|loss| {
-        loss.value
-            .as_ref()
-            .is_none_or(|value| !known.contains(&value))
-    })
+    let has_vanished = |lost: &Anomaly| {
+        let mut anomalies = verdict.anomalies.iter();
+        anomalies.any(|each| each.kind == AnomalyKind::Vanished && each.value == lost.value)
+    };
+    let mut anomalies = verdict.anomalies.iter();
+    anomalies.any(|each| each.kind.is_loss() && !has_vanished(each))
 }
 
 impl Engine {
