@@ -118,7 +118,7 @@ const BLACKOUT: &str = "blackout";
 /// The name that switches all patterns off, which leaves the random runs as a control.
 const ALL_PATTERNS: &str = "patterns";
 /// One seed in this many has a random run, whatever the table says. No change to the table can
-/// therefore starve a bug that `swelkie test --nemesis` finds easily.
+/// therefore starve a bug that `--nemesis` finds easily with faults of about the time scale.
 const RANDOM_PERIOD: u64 = 5;
 /// Each kind is active for half of a random run, so with more kinds the cluster would hardly work.
 const MAX_RANDOM_KINDS: usize = 4;
