@@ -3,8 +3,7 @@
 #
 #     git tag v0.1.0 && git push origin v0.1.0
 #
-# Before the first release, register this workflow and its `pypi` environment on PyPI as the trusted
-# publisher of `swelkie`, and set `repository` in Cargo.toml for `cargo binstall`.
+# "Releasing" in harness/guide/contributing.md lists the setup that the first release needs.
 name: Release
 
 on:

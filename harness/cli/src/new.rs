@@ -29,6 +29,9 @@ Examples:
 
 const GITIGNORE: &str = ".gitignore";
 
+/// The directory of this crate within a clone of the repository.
+const CRATE_IN_CLONE: &str = "harness/cli";
+
 /// The runtime of both Python nodes and adapters.
 const PYTHON_RUNTIME: &str = include_str!("../templates/python/runtime.py");
 
@@ -48,7 +51,7 @@ pub(crate) struct NewArguments {
     #[arg(long, conflicts_with = "language")]
     strategy: bool,
     /// Make the strategy depend on this clone or Git URL of Swelkie [default: the clone that this
-    /// program was built from]
+    /// program was built from if it is here, or else this version on crates.io]
     #[arg(
         long,
         value_name = "PATH|URL",
@@ -188,7 +191,11 @@ fn rust_project() -> Project {
 /// Returns a crate that registers a strategy. `source` is the value of `--source`.
 fn strategy_project(source: Option<&str>) -> Result<Project> {
     let manifest = include_str!("../templates/strategy/Cargo.toml.in");
-    let manifest = manifest.replace("SOURCE", &dependency_source(source)?);
+    let dependency = match source {
+        Some(source) => given_dependency(source)?,
+        None => default_dependency(Path::new(env!("CARGO_MANIFEST_DIR"))),
+    };
+    let manifest = manifest.replace("SOURCE", &dependency);
     Ok(Project {
         files: vec![
             ProjectFile::new(
@@ -208,13 +215,14 @@ fn strategy_project(source: Option<&str>) -> Result<Project> {
     })
 }
 
-/// Returns the `path` or `git` key with which a manifest depends on this crate.
-fn dependency_source(source: Option<&str>) -> Result<String> {
-    let directory = match source {
-        Some(url) if url.contains("://") => return Ok(format!("git = {}", toml_string(url))),
-        Some(clone) => std::path::absolute(Path::new(clone).join("harness/cli"))?,
-        None => PathBuf::from(env!("CARGO_MANIFEST_DIR")),
-    };
+/// Returns the `git` or `path` key with which a manifest depends on this crate in `source`, a Git URL
+/// or the root of a clone.
+fn given_dependency(source: &str) -> Result<String> {
+    if source.contains("://") {
+        return Ok(format!("git = {}", toml_string(source)));
+    }
+
+    let directory = std::path::absolute(Path::new(source).join(CRATE_IN_CLONE))?;
     if !directory.join("Cargo.toml").is_file() {
         bail_usage!(
             "cannot find the source of Swelkie: {} has no Cargo.toml\n\
@@ -222,10 +230,23 @@ fn dependency_source(source: Option<&str>) -> Result<String> {
             quote(&directory)
         );
     }
-    Ok(format!(
-        "path = {}",
-        toml_string(&directory.to_string_lossy())
-    ))
+    Ok(path_dependency(&directory))
+}
+
+/// Returns the `path` or `version` key with which a manifest depends on this crate, which was
+/// compiled in the directory `built_in`.
+fn default_dependency(built_in: &Path) -> String {
+    // A wheel was built on another machine, and `cargo install` builds a published crate in a cache
+    // that Cargo may clean. Both are releases.
+    if built_in.ends_with(CRATE_IN_CLONE) && built_in.join("Cargo.toml").is_file() {
+        path_dependency(built_in)
+    } else {
+        format!("version = {}", toml_string(env!("CARGO_PKG_VERSION")))
+    }
+}
+
+fn path_dependency(directory: &Path) -> String {
+    format!("path = {}", toml_string(&directory.to_string_lossy()))
 }
 
 /// Quotes `text` for TOML, which has the same escapes as JSON.
@@ -318,4 +339,28 @@ fn instructions(directory: &Path, project: &Project) -> String {
     format!(
         "Created {files} in {directory}.{challenges}{races} Next, run:\n\n  cd {directory} && {commands}\n"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn strategy_depends_on_the_release_unless_the_clone_is_here() {
+        let root = tempfile::tempdir().unwrap();
+        let in_clone = root.path().join("swelkie/harness/cli");
+        let in_cache = root.path().join("registry/src/swelkie-cli-0.1.0");
+        let release = concat!("version = \"", env!("CARGO_PKG_VERSION"), "\"");
+        assert_eq!(default_dependency(&in_clone), release);
+
+        for directory in [&in_clone, &in_cache] {
+            fs::create_dir_all(directory).unwrap();
+            fs::write(directory.join("Cargo.toml"), "").unwrap();
+        }
+        assert_eq!(
+            default_dependency(&in_clone),
+            format!("path = \"{}\"", in_clone.display())
+        );
+        assert_eq!(default_dependency(&in_cache), release);
+    }
 }
