@@ -254,7 +254,12 @@ impl fmt::Display for FailingRun {
             [] => f.write_str("no faults")?,
             [fault] => {
                 f.write_str(&fault.summary)?;
-                if let Some(duration) = fault.duration {
+                // A fault that the time limit cuts short is shown like one without a duration.
+                let start = self.start_of(fault).unwrap_or(fault.at);
+                let remaining = self.setup.spec.time_limit().saturating_sub(start);
+                if let Some(duration) = fault.duration
+                    && duration <= remaining
+                {
                     write!(f, " for {}", exact_duration(duration))?;
                 }
                 if let Some(count) = fault
@@ -286,5 +291,36 @@ impl fmt::Display for FailingRun {
             write!(f, ", {}", fault.summary)?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use swelkie_store::report::RunInfo;
+
+    use super::*;
+    use crate::testing::Planner;
+
+    fn size_of_pause(time_limit: Duration) -> String {
+        let schedule = r#"fault = [{ kind = "pause", targets = ["n0"], at = "1s", for = "2s" }]"#;
+        let spec = RunSpec {
+            faults: Some(InputFile::from_text("faults.toml", schedule).into()),
+            ..RunSpec::builder("echo").time_limit(time_limit).build()
+        };
+        let run = FailingRun {
+            setup: Setup::plan(&spec, &Planner).unwrap(),
+            report: Report::in_progress(spec, RunInfo::default()),
+            evidence: None,
+        };
+        run.to_string()
+    }
+
+    #[test]
+    fn size_omits_a_duration_that_the_fault_did_not_last() {
+        let whole = size_of_pause(Duration::from_secs(3));
+        assert!(whole.starts_with("pause n0 for 2s, "), "{whole}");
+
+        let cut_short = size_of_pause(Duration::from_secs(2));
+        assert!(cut_short.starts_with("pause n0, "), "{cut_short}");
     }
 }
