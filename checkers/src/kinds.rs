@@ -304,6 +304,7 @@ named_kinds! {
     }
 }
 
+#[doc(hidden)]
 impl From<ViolationKind> for AnomalyKind {
     fn from(kind: ViolationKind) -> AnomalyKind {
         AnomalyKind::Violation(kind)

@@ -48,8 +48,7 @@ impl Serialize for Metric {
 }
 
 /// A serialized duration is a plain number, so it is never read back as [`Metric::Duration`].
-/// [`MetricCatalog::restore_kinds`](crate::catalog::MetricCatalog::restore_kinds) recovers the
-/// variant from the metric's name.
+// `MetricCatalog::restore_kinds` recovers the variant from the metric's name.
 impl<'de> Deserialize<'de> for Metric {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Metric, D::Error> {
         #[derive(Deserialize)]

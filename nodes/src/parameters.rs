@@ -203,6 +203,7 @@ impl Settings {
     ///
     /// Durations are in milliseconds and get the suffix `-ms`, as in `interval-ms`. `never` becomes
     /// `inf`, and fractions range from 0 to 1.
+    #[doc(hidden)]
     pub fn unitless(&self) -> impl Iterator<Item = (String, String)> {
         self.values.iter().map(|(&name, &setting)| match setting {
             Setting::Duration(value) | Setting::Period(Some(value)) => {

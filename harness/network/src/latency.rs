@@ -283,7 +283,7 @@ impl JsonSchema for Latency {
 }
 
 impl fmt::Display for Latency {
-    /// Formats the latency in the syntax of [`Latency::parse`], such as `100ms normal sd=25ms`.
+    /// Formats the latency as it is written in options, such as `100ms normal sd=25ms`.
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(&exact_duration(self.mean))?;
 

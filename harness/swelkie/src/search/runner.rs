@@ -17,6 +17,7 @@ use crate::suite::regression_test;
 /// The time for which a shortened trial waits for a write that seems lost, and at least for progress.
 const SHORT_WAIT: Duration = Duration::from_secs(5);
 
+#[doc(hidden)]
 impl Runner for Harness {
     fn plan(&self, spec: &RunSpec) -> Result<(RunSpec, ResolvedFaults), UsageError> {
         let resolved = Plan::with_harness(spec, self)?.resolved;
