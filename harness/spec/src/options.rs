@@ -50,8 +50,11 @@ macro_rules! options {
         #[derive(Clone, Debug, Default, PartialEq)]
         pub struct RunSpec {
             $(
+                // The help is plain text. As Markdown, `--sim` would be rendered with an en dash.
+                #[doc = "<p>"]
                 $(#[doc = $doc])+
-                $(#[doc = concat!("\n\nDefault: ", $default)])?
+                $(#[doc = concat!("</p><p>Default: ", $default)])?
+                #[doc = "</p>"]
                 pub $field: Option<$type>,
             )+
         }
