@@ -80,6 +80,9 @@ impl HistoryBuilder {
     }
 
     /// Records that the operation of `process` did not take effect, with the name of its `error`.
+    ///
+    /// Any name is allowed. The checkers know the names of [`CauseKind`](crate::CauseKind), such as
+    /// `precondition-failed`, but not the numeric codes.
     pub fn fail(&mut self, process: u32, error: &str) -> &mut Self {
         self.complete(process, Outcome::Fail).cause = Some(Box::new(Cause {
             kind: error.into(),
@@ -95,7 +98,8 @@ impl HistoryBuilder {
         self
     }
 
-    /// Returns the history of the events so far. It has their order, but no real times.
+    /// Returns the history of the events so far. It has their order, but no real times, so the
+    /// `time` of an anomaly is the position of an event.
     #[must_use]
     pub fn build(&self) -> History {
         History {

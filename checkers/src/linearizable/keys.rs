@@ -4,10 +4,10 @@
 //! until it is written. The value of a `read` or `write` is `[key, value]`, and that of a `cas` is
 //! `[key, [from, to]]`.
 //!
-//! Rejected operations are checked too. A read or cas that fails with error 20 implies that the value
-//! was null, and a cas that fails with error 22 implies that the value was not `from`. If the
-//! history is linearizable without them, the anomaly is `wrongly-rejected` instead of
-//! `not-linearizable`.
+//! Rejected operations are checked too. A read or cas that fails with `key-does-not-exist` implies
+//! that the value was null, and a cas that fails with `precondition-failed` implies that the value
+//! was not `from`. If the history is linearizable without them, the anomaly is `wrongly-rejected`
+//! instead of `not-linearizable`.
 //!
 //! Sets the metrics `lin-kv.key-count` and `lin-kv.invalid-key-count`, the number of keys that are
 //! not linearizable.

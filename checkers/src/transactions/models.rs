@@ -18,7 +18,8 @@ use crate::kinds::CycleOrder::{self, Data, Process, Realtime};
 use crate::kinds::Phenomenon::{G0, G1c, G2, GNonadjacent, GSingle};
 use crate::kinds::{AnomalyKind, CycleKind};
 
-/// A transactional consistency model, such as `snapshot-isolation`. The names are those of Elle.
+/// A transactional consistency model, such as `snapshot-isolation`. The names are those of Elle,
+/// and [`Model::all`] returns every model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Model(usize);
 

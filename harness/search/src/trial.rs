@@ -23,7 +23,7 @@ pub const DEFAULT_RUNS: u64 = 50;
 /// be lost.
 pub(super) const GRACE: Duration = Duration::from_secs(1);
 
-/// The resources of a hunt or of shrinking.
+/// The time and the parallelism of a search.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SearchOptions {
     /// The wall-time limit. With `None`, a hunt searches for a minute (five if it is live) or for

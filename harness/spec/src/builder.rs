@@ -14,6 +14,7 @@ use crate::values::{Concurrency, Faults, NodePath, TopologyChoice, Variable};
 
 impl RunSpec {
     /// Starts a specification of the workload with this name, such as `broadcast`.
+    /// `swelkie list workloads` lists the names, and the messages that a node must answer.
     ///
     /// The defaults are those of the command line: five nodes in a grid, and five operations per
     /// second for one minute, without faults. Only the seed differs: it is 0.

@@ -1,7 +1,9 @@
 //! A test harness for distributed systems whose nodes speak Maelstrom's protocol on stdio.
 //!
-//! This is the library behind the `swelkie` command. Use it to run the same tests from Rust. A
-//! [`RunSpec`] describes a run. [`run()`] starts the nodes, generates client operations, injects
+//! This is the library behind the `swelkie` command. Use it to run the same tests from Rust. If you
+//! only want the command, run `cargo install swelkie-cli`. Both need Linux or macOS.
+//!
+//! A [`RunSpec`] describes a run. [`run()`] starts the nodes, generates client operations, injects
 //! faults, checks the history, and returns a [`Report`]. Anomalies are part of the report. An error
 //! means that the specification is invalid or that the harness failed.
 //!
@@ -30,7 +32,7 @@
 //! # Simulation
 //!
 //! With [`sim`](RunSpecBuilder::sim), a run takes place in virtual time, and its seed determines
-//! it. Simulating a program requires Linux. Built-in nodes are simulated in process, on any platform.
+//! it. Simulating a program requires Linux. Built-in nodes are simulated in process, on macOS too.
 //!
 //! ```
 //! use swelkie::{FaultKind, RunSpec};
@@ -52,7 +54,7 @@
 //!
 //! A [`Registry`] gives names to your own [`Strategy`](strategy::Strategy) and
 //! [`Node`](nodes::Node) types, which then run like built-in nodes. A panic in a simulated node is
-//! reported as a crash of that node.
+//! reported as a crash of that node. A live run of your node needs [`Harness::node_program`].
 //!
 //! ```
 //! # use swelkie::nodes::strategies::flood::Flood as Mine;

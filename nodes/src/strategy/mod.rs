@@ -5,7 +5,7 @@
 //! ```text
 //!                      ┌─ StrategyNode<S>, a Node ─┬─ stdio process (Swelkie or Maelstrom)
 //!   S: Strategy ───────┤    JSON, any value        └─ in-process node of a simulated cluster
-//!                      └─ lab cluster: typed messages, no JSON, up to a million nodes
+//!                      └─ `swelkie lab`: typed messages, no JSON, up to a million nodes
 //! ```
 //!
 //! A strategy refers to nodes as [`Peer`]s and to broadcast values as [`Rumor`]s. Both are small

@@ -45,7 +45,7 @@ pub struct HuntOptions {
 ///
 /// The options that `spec` sets apply to every run, and the load and the faults are otherwise drawn.
 /// Its seed is the first seed, and `nemesis` limits the kinds of fault. Runs are simulated unless
-/// `sim` is `Some(false)`.
+/// `sim` is `Some(false)`. A hunt stores its findings, so `spec` must not set `no_store` or `keep`.
 ///
 /// # Errors
 /// Returns an error if the specification is invalid or the harness fails. Failures of the node are

@@ -8,7 +8,7 @@
 //! use swelkie::RunSpec;
 //! use swelkie::search::{self, HuntOptions};
 //!
-//! # let store = tempfile::tempdir()?;
+//! let store = tempfile::tempdir()?;
 //! let spec = RunSpec::builder("unique-ids").builtin("unique-ids").store(store.path()).build();
 //! let mut options = HuntOptions::default();
 //! options.stress.count = Some(3);

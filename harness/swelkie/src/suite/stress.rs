@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Seeds;
 
-/// The limits of `--stress-count` and `--stress-duration`. The default sets neither.
+/// The limits on the number of seeds and on their time. The default sets neither.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stress {
     /// The number of seeds.
