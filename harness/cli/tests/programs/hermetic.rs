@@ -385,6 +385,17 @@ fn shrink_restores_the_environment() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn merge_names_the_environment_of_a_downloaded_shard() {
+    let project = Project::new();
+    let shard = "--stress-count 1 --shard 1/1 --store on-ci --bin false";
+    project.expect(1, &format!("RUST_LOG=fail {TEST} {shard}"));
+
+    let printed = project.expect(1, "mv on-ci downloaded; swelkie merge downloaded");
+    assert!(printed.contains("--env RUST_LOG=fail"), "{printed}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn spin_loop_is_left_at_the_same_point_in_every_run() {
     let project = Project::new();
     prepare("racing/flags.c", project.path());

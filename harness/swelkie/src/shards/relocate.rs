@@ -7,6 +7,7 @@ use swelkie_store::report::Report;
 
 use super::ShardResults;
 use crate::harness::Harness;
+use crate::stored::stored_harness;
 use crate::suite::{RunOutcome, RunResult};
 
 /// The move of a store.
@@ -55,6 +56,9 @@ impl Relocation<'_> {
     }
 
     fn move_report(&self, report: &mut Report) {
+        // The shard ran in another shell, whose variables the command has to supply.
+        let (harness, _) = stored_harness(report, self.harness);
+
         let run = &mut report.run;
         let trace = run.trace.iter_mut().map(|trace| &mut trace.file);
         for path in run.directory.iter_mut().chain(&mut run.report).chain(trace) {
@@ -70,7 +74,7 @@ impl Relocation<'_> {
             self.move_input(file);
         }
         spec.store = None;
-        run.command = self.harness.format_command(spec);
+        run.command = harness.format_command(spec);
     }
 
     fn move_input(&self, file: &mut InputFile) {
