@@ -178,7 +178,8 @@ impl ValueTrace {
             let note = "the propagation path is unknown: the value was added after the final reads";
             trace.notes.push(note.to_owned());
         } else if journal.metadata().is_ok_and(|file| file.len() > 0) {
-            let selection = Selection::Values(&[json]);
+            let values = [json];
+            let selection = Selection::Values(&values);
             // `u64::MAX` lifts the limit above which a journal is not analyzed.
             let propagation = Propagation::from_archive(archive, &operations, selection, u64::MAX)?;
             trace.add_path(&propagation, value_id);
