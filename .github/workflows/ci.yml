@@ -105,7 +105,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
-      - run: cargo package --workspace --locked
+      - run: cargo publish --workspace --locked --dry-run
 
   dependencies:
     name: Dependencies

@@ -9,7 +9,7 @@ use crate::threshold::Threshold;
 
 static NEVER_STOP: AtomicBool = AtomicBool::new(false);
 
-const CONTROL: Control = Control {
+static CONTROL: Control = Control {
     jobs: 1,
     stop: &NEVER_STOP,
     progress: &|_| {},
