@@ -102,10 +102,11 @@ fn examples(page: &str) -> Vec<Example> {
     let mut examples = Vec::new();
     let mut files = BTreeMap::new();
     let parts: Vec<&str> = page.split("\n```").collect();
-    for pair in parts.chunks_exact(2) {
-        let (language, text) = pair[1].split_once('\n').expect("empty code block");
+    let (pairs, _) = parts.as_chunks::<2>();
+    for [prose, block] in pairs {
+        let (language, text) = block.split_once('\n').expect("empty code block");
         let text = format!("{text}\n");
-        let file = file_name.captures(pair[0]).map(|found| found[1].to_owned());
+        let file = file_name.captures(prose).map(|found| found[1].to_owned());
         match (language, file) {
             ("sh" | "console", _) => {
                 let creates_project = text.contains("--language python");

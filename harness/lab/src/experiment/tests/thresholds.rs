@@ -228,7 +228,8 @@ impl Program for Model {
             is_cut_off: false,
             work: 1,
         };
-        Ok(Some(run).filter(|_| !stop.load(Ordering::Relaxed)))
+        let is_canceled = stop.load(Ordering::Relaxed);
+        Ok((!is_canceled).then_some(run))
     }
 }
 

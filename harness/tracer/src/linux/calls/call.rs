@@ -171,7 +171,8 @@ impl Call {
             return None;
         }
 
-        let entries = bytes.chunks_exact(size_of::<pollfd>()).map(|entry| pollfd {
+        let (chunks, _) = bytes.as_chunks::<{ size_of::<pollfd>() }>();
+        let entries = chunks.iter().map(|entry| pollfd {
             fd: i32::from_le_bytes(field(entry, offset_of!(pollfd, fd))),
             events: i16::from_le_bytes(field(entry, offset_of!(pollfd, events))),
             revents: i16::from_le_bytes(field(entry, offset_of!(pollfd, revents))),

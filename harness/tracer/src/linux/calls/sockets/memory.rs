@@ -129,7 +129,8 @@ impl Buffers {
             return Err(Errno::INVAL);
         }
         let bytes = read_bytes(call, address, count as usize * size_of::<iovec>())?;
-        let buffers = bytes.chunks_exact(size_of::<iovec>()).map(|entry| Buffer {
+        let (entries, _) = bytes.as_chunks::<{ size_of::<iovec>() }>();
+        let buffers = entries.iter().map(|entry| Buffer {
             address: word(entry, offset_of!(iovec, iov_base)),
             len: word(entry, offset_of!(iovec, iov_len)).min(Buffers::MAX_LEN) as usize,
         });
