@@ -5,19 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 fn program() -> PathBuf {
-    // target/debug/deps/process-… → target/debug/examples/node
+    // The example is in target/debug/examples. The test's depth below target/debug depends on the
+    // version of Cargo.
     let test_binary = std::env::current_exe().unwrap();
-    let program = test_binary
-        .parent()
-        .and_then(Path::parent)
-        .unwrap()
-        .join("examples/node");
-    assert!(
-        program.exists(),
-        "{} is missing: run `cargo test`, which builds examples",
-        program.display()
-    );
-    program
+    test_binary
+        .ancestors()
+        .map(|directory| directory.join("examples/node"))
+        .find(|program| program.is_file())
+        .expect("the example `node` is missing: run `cargo test`, which builds examples")
 }
 
 /// Returns a command that runs the example with a 60 s alarm, so that no test can hang.
