@@ -476,7 +476,8 @@ fn relative_script_argument_is_resolved() {
     let directory = tempfile::tempdir().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/kafka.py");
     std::fs::copy(script, directory.path().join("my_node.py")).unwrap();
-    let line = "test -w kafka --sim --node-count 1 --time-limit 2 --bin python3 -- my_node.py none";
+    // Some seeds draw no `send` in so short a run, which is then UNKNOWN.
+    let line = "test -w kafka --sim --node-count 1 --time-limit 2 --seed 1 --bin python3 -- my_node.py none";
     let words: Vec<&str> = line.split(' ').collect();
     let output = swelkie(directory.path(), &words);
     assert_eq!(status(&output), 0, "{}", text(&output.stdout));
