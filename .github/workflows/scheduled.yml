@@ -12,7 +12,7 @@ permissions:
 jobs:
   slow-tests:
     name: Nightly tests and all runtimes
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 120
     env:
       SWELKIE_FULL_TESTS: 1
@@ -33,7 +33,7 @@ jobs:
 
   property-tests:
     name: Full-size tests with a fresh seed
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     env:
       PROPTEST_RNG_SEED: ${{ github.run_id }}
@@ -47,7 +47,7 @@ jobs:
 
   fuzz:
     name: Fuzz ${{ matrix.target }}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     strategy:
       fail-fast: false
@@ -65,9 +65,27 @@ jobs:
           name: ${{ matrix.target }}
           path: target/fuzz/${{ matrix.target }}-*
 
+  # The other jobs pin both, because a new lint or image must not stop a release.
+  newest:
+    name: Newest Rust on ${{ matrix.runner }}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { runner: ubuntu-latest, command: .ci/run }
+          - { runner: macos-latest, command: RUST_TEST_THREADS=3 cargo test --workspace --locked }
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+        with:
+          rust: stable
+      - run: ${{ matrix.command }}
+
   advisories:
     name: Security advisories
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
       - uses: actions/checkout@v5

@@ -47,7 +47,7 @@ on:
       runs-on:
         description: Runner label; must be a Linux runner
         type: string
-        default: ubuntu-latest
+        default: ubuntu-24.04
       timeout-minutes:
         description: Timeout for each job
         type: number
@@ -97,8 +97,8 @@ jobs:
       - name: Build Swelkie
         if: steps.cache.outputs.cache-hit != 'true'
         run: |
-          rustup toolchain install stable --profile minimal --no-self-update
-          cargo +stable install --locked --path harness/cli --root "$HOME/.swelkie"
+          rustup toolchain install 1.95.0 --profile minimal --no-self-update
+          cargo +1.95.0 install --locked --path harness/cli --root "$HOME/.swelkie"
 
       - name: Pass the binary to the other jobs
         uses: actions/upload-artifact@v6

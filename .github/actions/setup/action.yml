@@ -1,13 +1,20 @@
 name: Set up
-description: Installs stable Rust and Python, and prepares the runner for Swelkie's tests
+description: Installs Rust and Python, and prepares the runner for Swelkie's tests
+
+inputs:
+  rust:
+    description: The toolchain. It is pinned because warnings are denied, and each version adds some.
+    default: "1.95.0"
 
 runs:
   using: composite
   steps:
     - shell: bash
+      env:
+        TOOLCHAIN: ${{ inputs.rust }}
       run: |
-        rustup toolchain install stable --profile minimal --component clippy,rustfmt --no-self-update
-        rustup default stable
+        rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt --no-self-update
+        rustup default "$TOOLCHAIN"
     - uses: Swatinem/rust-cache@v2
     - uses: actions/setup-python@v6
       with:
