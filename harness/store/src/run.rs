@@ -37,6 +37,7 @@ impl Watcher for () {}
 
 /// An error that prevented a run from producing a report.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum RunError {
     /// The specification is invalid.
     #[error(transparent)]

@@ -111,11 +111,11 @@ fn check_machine() -> Result<ExitStatus> {
         .build();
     let report = match swelkie::run(&spec) {
         Ok(report) => report,
-        Err(RunError::Usage(error)) => return Err(error.into()),
         Err(RunError::Failed(error)) => {
             print(UNAVAILABLE)?;
             return Err(error.into());
         }
+        Err(error) => return Err(error.into()),
     };
     for warning in &report.warnings {
         terminal::warn(&warning.text);

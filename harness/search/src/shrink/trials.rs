@@ -213,7 +213,7 @@ impl<'a> Trials<'a> {
             Ok(value) => Some(value),
             // A candidate may be invalid, for example if an option names a removed node.
             Err(RunError::Usage(_)) => None,
-            Err(error @ RunError::Failed(_)) => {
+            Err(error) => {
                 lock(&self.error).get_or_insert(error);
                 None
             }
