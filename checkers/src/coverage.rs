@@ -59,6 +59,8 @@ pub enum Source {
     /// The workload generates operations at a rate.
     #[default]
     Generator,
+    /// The workload generates operations, but the schedule ends them before the time limit.
+    ShortenedGenerator,
     /// The schedule lists the operations.
     Schedule,
 }
@@ -231,6 +233,7 @@ pub fn check(
 fn tested_nothing(problem: &str, failed: usize, source: Source) -> Anomaly {
     let advice = match (failed, source) {
         (0, Source::Generator) => "increase the time limit or the rate".to_owned(),
+        (0, Source::ShortenedGenerator) => "increase `operations-until` or the rate".to_owned(),
         (0, Source::Schedule) => "list more operations in the schedule".to_owned(),
         _ => counted(failed as u64, "operation failed", "operations failed"),
     };

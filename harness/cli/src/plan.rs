@@ -1,8 +1,8 @@
 //! Formats a plan for `--dry-run`.
 
 use itertools::Itertools as _;
+use swelkie::Rate;
 use swelkie::internal::Plan;
-use swelkie::{Rate, RunSpec};
 use swelkie_protocol::text::{counted, three_digits};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::summary::{SummaryWriter, safe};
@@ -25,7 +25,7 @@ pub(crate) fn format_plan(plan: &Plan) -> String {
         "nodes",
         &format!("{} ({target}, {})", format_names(&nodes), spec.mode()),
     );
-    out.fact("operations", &format_operations(spec));
+    out.fact("operations", &format_operations(plan));
     if let Some(client) = &spec.client {
         out.fact("client", &safe(&client.to_string_lossy()));
     }
@@ -52,7 +52,9 @@ fn format_names(nodes: &[String]) -> String {
     }
 }
 
-fn format_operations(spec: &RunSpec) -> String {
+fn format_operations(plan: &Plan) -> String {
+    let spec = plan.spec();
+    let schedule = plan.schedule();
     let limit = exact_duration(spec.time_limit());
     if !spec.has_operations() {
         return format!("none for {limit}");
@@ -62,7 +64,14 @@ fn format_operations(spec: &RunSpec) -> String {
         Rate::Max => "as fast as possible".to_owned(),
     };
     let clients = counted(spec.clients() as u64, "client", "clients");
-    format!("{rate} for {limit} from {clients}")
+    match (schedule.operations.len(), schedule.operations_until) {
+        (0, None) => format!("{rate} for {limit} from {clients}"),
+        (0, Some(until)) => {
+            let until = exact_duration(until);
+            format!("{rate} for the first {until} of {limit} from {clients}")
+        }
+        (listed, _) => format!("{listed} as listed, for {limit} from {clients}"),
+    }
 }
 
 fn write_topology(out: &mut SummaryWriter, plan: &Plan, nodes: &[String]) {

@@ -99,6 +99,8 @@ pub struct FinishedRun {
     pub milestones: Milestones,
     /// The periods during which the harness was suspended. Always empty in a simulation.
     pub suspensions: Vec<Suspension>,
+    /// The time after time zero at which the schedule ends the operations, if before the time limit.
+    pub operations_until: Option<Duration>,
     /// The time that the nodes were given to recover.
     pub recovery_timeout: Duration,
     /// Number of rounds of final reads.

@@ -21,16 +21,18 @@ pub(crate) struct Entries {
     pub(crate) faults: Vec<FaultEntry>,
     pub(crate) random: Option<RandomFaults>,
     pub(crate) operations: Vec<OperationTable>,
+    pub(crate) operations_until: Option<Duration>,
 }
 
 impl Entries {
-    /// Returns `true` if there is no fault, no operation, no latency and no other network setting.
+    /// Returns `true` if nothing is said about faults, operations, latency or the network.
     pub(crate) fn is_empty(&self) -> bool {
         let network = &self.network;
         let mut latencies = network.latency.iter().chain(&network.client_latency);
         self.faults.is_empty()
             && self.random.is_none()
             && self.operations.is_empty()
+            && self.operations_until.is_none()
             && network.fifo.is_none()
             && network.all_links.is_empty()
             && network.links.is_empty()

@@ -83,6 +83,9 @@ pub struct Schedule {
     /// The operations of the clients, ordered by time. If there are none, the workload generates
     /// them.
     pub operations: Vec<ScheduledOperation>,
+    /// The time at which the workload stops generating operations, if that is before the time
+    /// limit. `None` if the operations are listed.
+    pub operations_until: Option<Duration>,
 }
 
 /// An operation that a client invokes at a given time.

@@ -52,6 +52,9 @@ impl Restriction<'_> {
         let mut restricted = Schedule {
             faults: faults.collect(),
             operations: operations.filter_map(|each| self.operation(each)).collect(),
+            operations_until: schedule
+                .operations_until
+                .filter(|&until| until < self.cluster.time_limit),
         };
         restricted.remove_orphans();
         restricted

@@ -77,8 +77,16 @@ fn push_comment(text: &mut String, lines: &str) {
     }
 }
 
-/// Appends the operations, one per line. In TOML, such a key must precede all tables.
+/// Appends the end of the operations, or their list. In TOML, such a key must precede all tables.
 fn push_operations(text: &mut String, schedule: &Schedule, cluster: &Participants) {
+    if let Some(until) = schedule.operations_until {
+        let document = Document {
+            operations_until: Some(HumanDuration(until).into()),
+            ..Document::default()
+        };
+        text.push('\n');
+        text.push_str(&document.to_toml());
+    }
     if schedule.operations.is_empty() {
         return;
     }

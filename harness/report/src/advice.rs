@@ -10,7 +10,7 @@ use swelkie_store::report::{Cause, Reason};
 pub fn for_cause(cause: &Cause) -> Option<&'static str> {
     Some(match cause.reason? {
         Reason::NotRetried => {
-            "gossip is not retried, or the retries stop too early. Resend each value until it \
+            "gossip that was dropped is resent too late, or never. Resend each value until it \
              is acknowledged, or add anti-entropy."
         }
         Reason::Overwritten => {

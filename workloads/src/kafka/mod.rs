@@ -24,7 +24,7 @@ use rand::RngExt;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 use serde_json::json;
-use swelkie_checkers::catalog::MetricCatalog;
+use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
 use swelkie_checkers::coverage::{Requests, Role};
 use swelkie_checkers::logs::{self, LaggingNode, PollResult};
 use swelkie_checkers::{
@@ -48,7 +48,12 @@ const CRASH_ONE_IN: u32 = 100;
 const ASSIGN_ONE_IN: u32 = 32;
 
 /// The number of replies without a commit that cause a warning. A single one may just be stale.
-const MIN_FORGOTTEN: u64 = 2;
+const MIN_FORGOTTEN: usize = 2;
+
+// These metrics count what is otherwise only a warning, so that a test can forbid it.
+const FORGOTTEN_COMMITS: &str = "kafka.forgotten-commits";
+const INVENTED_COMMITS: &str = "kafka.invented-commits";
+const LAGGING_NODES: &str = "kafka.lagging-nodes";
 
 pub(crate) const SEND: &str = "send";
 pub(crate) const POLL: &str = "poll";
@@ -109,6 +114,9 @@ pub(crate) struct Kafka {
     clients: FxHashMap<u64, Offsets>,
     /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
     commits: Offsets,
+    /// The number of replies that reported an offset above those `commits`. A history does not
+    /// record such offsets, so this is `None` until the workload has seen a reply itself.
+    invented_commits: Option<usize>,
     /// For each key, the acknowledged offsets that no poll has returned since.
     unpolled: Messages,
     /// The messages that every node should return: those that were acknowledged, and the others of
@@ -128,6 +136,7 @@ impl Kafka {
             highest_messages: BTreeMap::new(),
             clients: FxHashMap::default(),
             commits: Offsets::new(),
+            invented_commits: None,
             unpolled: BTreeMap::new(),
             expected: BTreeMap::new(),
             sends: 0,
@@ -389,17 +398,21 @@ fn polled_offsets(output: &Value) -> Vec<PolledLog> {
     polled
 }
 
-/// Describes a history in which nodes were asked for acknowledged commits, and never reported one.
+/// Returns one forgotten key for each reply to `list_committed_offsets` that lacks an acknowledged
+/// commit. Returns none if stale replies can explain the history.
 ///
 /// Offset 0 proves nothing either way, because many programs report it for a key without a commit.
-fn forgotten_commits(history: &History) -> Option<String> {
+fn forgotten_commits(history: &History) -> Vec<String> {
     // For each key with a commit above 0, the position of the first among the completions.
     let mut committed: BTreeMap<String, usize> = BTreeMap::new();
-    let mut unanswered = 0;
+    let mut forgotten = Vec::new();
     for (rank, (_, operation)) in history.completed().enumerate() {
-        if operation.f == POLL && operation.cause.is_none() {
+        if operation.f == POLL {
             for log in polled_offsets(&operation.output) {
-                if log.highest > 0 {
+                if log.highest <= 0 {
+                    // A node may keep the last commit rather than the highest.
+                    committed.remove(&log.key);
+                } else if operation.cause.is_none() {
                     committed.entry(log.key).or_insert(rank);
                 }
             }
@@ -410,21 +423,24 @@ fn forgotten_commits(history: &History) -> Option<String> {
             && parse::<Vec<String>>(&operation.input).is_some()
             && let Some(resumed) = parse::<Offsets>(&operation.output)
         {
-            if resumed.values().any(|&next| next > 1) {
-                return None;
+            // One of several nodes may be stale, or know only the commits of its own clients.
+            if history.nodes.len() > 1 && resumed.values().any(|&next| next > 1) {
+                return Vec::new();
             }
-            let mut commits = resumed.keys().filter_map(|key| committed.get(key));
-            unanswered += u64::from(commits.any(|&rank| rank < operation.prior_completions));
+            let lacking = resumed.into_iter().find(|(key, next)| {
+                *next <= 1
+                    && committed
+                        .get(key)
+                        .is_some_and(|&rank| rank < operation.prior_completions)
+            });
+            forgotten.extend(lacking.map(|(key, _)| key));
         }
     }
 
-    (unanswered >= MIN_FORGOTTEN).then(|| {
-        format!(
-            "list_committed_offsets never returned an offset that a client had committed, although \
-             {unanswered} requests named a key with an acknowledged commit; the clients read from \
-             the start instead"
-        )
-    })
+    if forgotten.len() < MIN_FORGOTTEN {
+        forgotten.clear();
+    }
+    forgotten
 }
 
 impl Workload for Kafka {
@@ -620,6 +636,12 @@ impl Workload for Kafka {
             // An `assign`, because a `crash` sends no request.
             _ => {
                 let reported = reported_offsets(reply.body)?;
+                // Programs use 0 or -1 for a key without a commit.
+                let is_invented = reported
+                    .iter()
+                    .any(|(key, &offset)| offset > 0 && !self.is_committed(key, offset));
+                *self.invented_commits.get_or_insert(0) += usize::from(is_invented);
+
                 let keys = parse(input).expect("the input is a list of keys");
                 json!(self.resume_offsets(keys, &reported)).to_string()
             }
@@ -726,11 +748,28 @@ impl Workload for Kafka {
 
     fn check(&self, history: &History) -> Verdict {
         let mut verdict = logs::check(history);
-        for lagging in logs::lagging_nodes(history) {
-            verdict.warn(logs::STALE_POLLS, lagging.text);
+
+        let lagging = logs::lagging_nodes(history);
+        let persistent = lagging.iter().filter(|node| node.is_persistent);
+        verdict.metrics.count(LAGGING_NODES, persistent.count());
+        for node in lagging {
+            verdict.warn(logs::STALE_POLLS, node.text);
         }
-        if let Some(text) = forgotten_commits(history) {
+
+        let forgotten = forgotten_commits(history);
+        verdict.metrics.count(FORGOTTEN_COMMITS, forgotten.len());
+        if let Some(key) = forgotten.first() {
+            let text = format!(
+                "{} replies to list_committed_offsets lacked an offset whose commit had been \
+                 acknowledged, first for key {}",
+                forgotten.len(),
+                short(key)
+            );
             verdict.warn("forgotten-commits", text);
+        }
+
+        if let Some(count) = self.invented_commits {
+            verdict.metrics.count(INVENTED_COMMITS, count);
         }
         verdict
     }
@@ -749,5 +788,8 @@ impl Workload for Kafka {
     fn register_metrics(&self, catalog: &mut MetricCatalog) {
         stats::register_metrics(catalog, &OPERATIONS);
         logs::register_metrics(catalog);
+        for name in [FORGOTTEN_COMMITS, INVENTED_COMMITS, LAGGING_NODES] {
+            catalog.add(MetricKind::Count, name);
+        }
     }
 }

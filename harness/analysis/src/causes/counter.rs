@@ -12,7 +12,7 @@ use swelkie_protocol::units::timestamp;
 use swelkie_store::report::{Cause, Reason};
 
 use super::requests::links::LinkMessage;
-use super::{Explanation, Records, group_explained};
+use super::{Explanation, MAX_BACKOFF_FACTOR, Records, group_explained};
 use crate::faults::format_faults;
 
 /// The maximum number of nodes to list by name.
@@ -158,9 +158,9 @@ fn dropped_adds(sum: &WrongSum, records: &Records) -> Option<(String, Vec<String
                 .collect(),
         };
 
-        // A peer that still tries would send again within twice its last interval.
+        // A peer that still tries may only have been waiting to send again.
         if let [.., before, last] = &peer.messages[peer.before_last_drops()..]
-            && last.sent + 2 * (last.sent - before.sent) >= sum.read.invoked
+            && last.sent + MAX_BACKOFF_FACTOR * (last.sent - before.sent) >= sum.read.invoked
         {
             return None;
         }

@@ -37,6 +37,10 @@ use requests::RequestAnalysis;
 pub use missing::explain_stored_value;
 pub(crate) use missing::explain_values;
 
+/// The most by which a sender that still retries is assumed to multiply its last wait. Backoff
+/// usually doubles it, but jitter and the ticks of a timer add to that.
+const MAX_BACKOFF_FACTOR: u64 = 4;
+
 /// The records of a run that are searched for causes.
 pub(crate) struct Records<'a> {
     /// The client history.

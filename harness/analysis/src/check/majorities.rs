@@ -186,8 +186,12 @@ fn windows_of(run: &FinishedRun) -> Vec<Window> {
 
     let milestones = &run.milestones;
     let start = milestones.zero.unwrap_or(Time::MAX).nanos();
-    let end = milestones.limit.min(milestones.end).nanos();
-    windows(&run.quorum, impairments, start..end)
+    let mut end = milestones.limit.min(milestones.end);
+    // A cluster that is no longer asked has no outage.
+    if let (Some(zero), Some(until)) = (milestones.zero, run.operations_until) {
+        end = end.min(zero + until);
+    }
+    windows(&run.quorum, impairments, start..end.nanos())
 }
 
 fn names<'a>(owned: impl IntoIterator<Item = &'a String>) -> Vec<&'a str> {

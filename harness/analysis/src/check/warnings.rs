@@ -124,6 +124,7 @@ fn explain_link_faults(
     } else if traffic.between_nodes {
         match requirements.operation_source {
             Source::Generator => "try a higher --rate or longer faults",
+            Source::ShortenedGenerator => "try a higher --rate or a later `operations-until`",
             Source::Schedule => "list more operations, or try longer faults",
         }
     } else if requirements.has_real_sockets && !traffic.with_services {
@@ -358,6 +359,7 @@ fn untested_recoveries(run: &FinishedRun, source: Source) -> impl Iterator<Item 
 
     let advice = match source {
         Source::Generator => "raise --time-limit or --rate",
+        Source::ShortenedGenerator => "raise `operations-until` in the schedule",
         Source::Schedule => "list later operations in the schedule",
     };
     is_tested.retain(|_, is_tested| !*is_tested);

@@ -92,6 +92,9 @@ impl LoadedSuite {
         if flags.spec.seed.is_some() && !runner.quiet {
             self.note_pinned_seeds(&selected);
         }
+        if !runner.quiet {
+            self.note_kept_options(&selected, &flags.spec);
+        }
 
         let project_node = match self.origin {
             Origin::Builtin { .. } => Some(project::node(&flags.spec)?),
@@ -143,6 +146,7 @@ impl LoadedSuite {
                 repeat: test.repeat,
                 expect: test.expect,
                 budget: test.budget,
+                added: test.added,
                 ..case
             });
         }
@@ -223,7 +227,11 @@ impl LoadedSuite {
     /// Returns the test with its options overridden by the command line.
     fn apply_flags(&self, written: &SuiteTest, flags: &TestFlags) -> SuiteTest {
         let mut test = written.clone();
-        test.spec = override_with(&flags.spec, &written.spec);
+        test.spec = match written.added {
+            // With another time limit, rate or number of nodes, its schedule would miss its aim.
+            Some(_) => override_with(&written.spec, &flags.spec),
+            None => override_with(&flags.spec, &written.spec),
+        };
         // `--seed` sets only the base seed. A regression test depends on the seed that it sets.
         test.spec.seed = written.spec.seed;
         test.stress = flags.stress.or(test.stress);
@@ -251,6 +259,23 @@ impl LoadedSuite {
                 "--seed does not change the seeds that tests set themselves: {}",
                 list(&pinned, MAX_NAMED_TESTS)
             ));
+        }
+    }
+
+    /// Says which of the `flags` do not override some `selected` test, because it is an added one.
+    fn note_kept_options(&self, selected: &[&str], flags: &RunSpec) {
+        let added: Vec<&SuiteTest> = self
+            .file
+            .tests
+            .iter()
+            .filter(|test| test.added.is_some() && selected.contains(&test.name.as_str()))
+            .collect();
+        let kept = Key::ALL
+            .iter()
+            .filter(|&&key| flags.is_set(key) && added.iter().any(|test| test.spec.is_set(key)))
+            .join(", ");
+        if !kept.is_empty() {
+            terminal::note(&format!("added tests (*) keep their own values of {kept}"));
         }
     }
 

@@ -674,7 +674,7 @@ fn env_flag_keeps_the_other_variables_of_the_project() {
 #[test]
 fn joint_name_selects_both_challenges() {
     let directory = tempfile::tempdir().unwrap();
-    let name = "3d+3e under partitions";
+    let name = "3d+3e long partition";
     let arguments = [
         "suite",
         "glomers/3",

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """Solves the Gossip Glomers challenges with the Python template, apart from one typical mistake.
 
-The first argument is the number of the challenge, and the optional second one names the mistake.
+The first argument is the number of the challenge, and the optional second one names the mistake,
+or an unusual design that is correct.
 """
 
+import asyncio
 import itertools
 import os
 import sys
@@ -11,7 +13,7 @@ import time
 
 sys.dont_write_bytecode = True
 sys.path.append(os.path.join(os.path.dirname(__file__), "../../templates/python"))
-from runtime import KV, Node
+from runtime import KV, Node, RPCError
 
 challenge = sys.argv[1]
 mistake = sys.argv[2] if len(sys.argv) > 2 else None
@@ -41,7 +43,7 @@ def unique_ids():
 
 
 def broadcast():
-    values, backlogs = set(), {}
+    values, backlogs, tries = set(), {}, {}
 
     @node.on("topology")
     async def topology(request):
@@ -56,7 +58,9 @@ def broadcast():
                 node.spawn(send(neighbor, list(news)))
 
     async def send(neighbor, batch):
+        tries[neighbor] = tries.get(neighbor, 0) + 1
         await node.rpc(neighbor, {"type": "gossip", "values": batch})
+        tries[neighbor] = 0
         backlogs[neighbor].difference_update(batch)
 
     @node.on("broadcast")
@@ -73,12 +77,52 @@ def broadcast():
     @node.every(0.5)
     async def retry():
         for neighbor, backlog in backlogs.items():
-            if backlog and mistake != "never-retries":
+            has_given_up = mistake == "gives-up" and tries.get(neighbor, 0) > 50
+            if backlog and mistake != "never-retries" and not has_given_up:
                 node.spawn(send(neighbor, list(backlog)))
 
     @node.on("read")
     async def read(request):
         return {"messages": list(values)}
+
+
+def through_a_leader():
+    """Solves challenges 3 and 4 with a leader, which replies only once all nodes have an update."""
+    leader = sys.argv[3]
+    updates = {}
+
+    async def deliver(peer, body):
+        for attempt in itertools.count():
+            try:
+                return await node.rpc(peer, body)
+            except RPCError:
+                await asyncio.sleep(0.1 * 2**attempt)
+
+    @node.on("topology")
+    async def topology(request):
+        pass
+
+    async def write(request):
+        value = request.body.get("message", request.body.get("delta"))
+        await deliver(leader, {"type": "submit", "id": f"{node.id}-{next(counter)}", "value": value})
+
+    node.on("broadcast")(write)
+    node.on("add")(write)
+
+    @node.on("submit")
+    async def submit(request):
+        name = next(counter) if mistake == "leader-repeats" else request.body["id"]
+        update = {"type": "update", "id": name, "value": request.body["value"]}
+        await asyncio.gather(*(deliver(peer, update) for peer in node.node_ids))
+
+    @node.on("update")
+    async def update(request):
+        updates[request.body["id"]] = request.body["value"]
+
+    @node.on("read")
+    async def read(request):
+        values = list(updates.values())
+        return {"messages": values} if challenge == "3" else {"value": sum(values)}
 
 
 async def increase(kv, key, delta):
@@ -97,7 +141,9 @@ def grow_only_counter():
 
     async def catch_up():
         """Writes a new value, which brings this node's view of seq-kv up to date."""
-        if mistake != "trusts-stale-reads":
+        if mistake == "repeats-its-barrier":
+            await kv.write(f"barrier-{node.id}", 0)
+        elif mistake != "trusts-stale-reads":
             await kv.write(f"barrier-{node.id}", next(counter))
 
     @node.on("add")
@@ -126,6 +172,8 @@ def kafka():
 
     async def entries(key, start):
         found = []
+        if mistake == "polls-only-on-n0" and node.id != "n0":
+            return found
         first = start + 1 if mistake == "polls-after-the-offset" else start
         for offset in range(first, await kv.read(name("length", key), default=0)):
             message = await kv.read(name("entry", key, offset))
@@ -142,6 +190,10 @@ def kafka():
     @node.on("commit_offsets")
     async def commit_offsets(request):
         for key, offset in request.body["offsets"].items():
+            if mistake == "discards-commits" or (mistake == "commits-odd-keys" and int(key) % 2 == 0):
+                continue
+            if mistake == "commits-the-next-offset":
+                offset += 1
             while (old := await kv.read(name("committed", key), default=-1)) < offset:
                 if await kv.cas(name("committed", key), old, offset):
                     break
@@ -185,5 +237,8 @@ def transactions():
         store.update(request.body["writes"])
 
 
-[echo, unique_ids, broadcast, grow_only_counter, kafka, transactions][int(challenge) - 1]()
+if mistake in ("leader", "leader-repeats"):
+    through_a_leader()
+else:
+    [echo, unique_ids, broadcast, grow_only_counter, kafka, transactions][int(challenge) - 1]()
 node.run()

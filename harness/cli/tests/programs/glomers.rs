@@ -6,7 +6,7 @@ use crate::common::{nodes_directory, swelkie, text};
 
 /// The challenges, as (test name prefix, suitable built-in node, official command line without the
 /// node program).
-const CHALLENGES: [(&str, &str, &str); 17] = [
+const CHALLENGES: [(&str, &str, &str); 15] = [
     ("1", "echo", "echo --node-count 1 --time-limit 10"),
     (
         "2",
@@ -34,19 +34,9 @@ const CHALLENGES: [(&str, &str, &str); 17] = [
         "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100",
     ),
     (
-        "3d under",
-        "flood",
-        "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100 --nemesis partition",
-    ),
-    (
         "3e more",
         "flood",
         "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100",
-    ),
-    (
-        "3e under",
-        "flood",
-        "broadcast --node-count 25 --time-limit 20 --rate 100 --latency 100 --nemesis partition",
     ),
     (
         "4",
@@ -127,19 +117,43 @@ fn tests_that_challenges_share_run_once() {
         names.map(|(name, _)| name.to_owned()).collect()
     };
     assert_eq!(
-        names("3", "flood")[3..],
+        names("3", "flood")[6..],
         [
             "3d efficient",
-            "3d+3e under partitions",
+            "3d+3e long partition",
+            "3d+3e burst",
             "3e more efficient"
         ]
     );
     assert_eq!(
         names("3e", "flood"),
-        ["3e more efficient", "3e under partitions"]
+        ["3e more efficient", "3e long partition", "3e burst"]
     );
-    assert_eq!(names("5", "kafka"), ["5a log", "5b+5c log on two nodes"]);
-    assert_eq!(names("5c", "kafka"), ["5c efficient log"]);
+    assert_eq!(
+        names("5", "kafka")[3..],
+        ["5b+5c log on two nodes", "5b+5c consumers", "5b+5c burst"]
+    );
+}
+
+#[test]
+fn failure_of_only_an_added_test_is_explained() {
+    // On a single node, the original test has nothing to lose. The added tests keep five.
+    let line = "suite|glomers/3c|--builtin|flood|--sim|--seed|1|--no-store";
+    let output = run_swelkie(&format!("{line}|--node-count|1"));
+    assert!(
+        output.contains("added tests (*) keep their own values of --node-count"),
+        "{output}"
+    );
+    let (_, after_verdict) = output.split_once('\n').expect(&output);
+    let (overview, _) = after_verdict.split_once("\n\nINVALID").expect(&output);
+    insta::assert_snapshot!(overview);
+
+    // The original test fails too, or does not run.
+    for flags in ["--nemesis-interval|2", "--only|3c long partition,3c burst"] {
+        let output = run_swelkie(&format!("{line}|{flags}"));
+        assert!(output.starts_with("FAILED"), "{output}");
+        assert!(!output.contains("The original"), "{output}");
+    }
 }
 
 #[test]
@@ -154,10 +168,10 @@ fn scorecard_of_one_passed_test_has_its_limits() {
 #[test]
 fn efficient_broadcast_must_survive_partitions() {
     let directory = tempfile::tempdir().unwrap();
-    for challenge in ["glomers/3d under", "glomers/3e under"] {
+    for challenge in ["glomers/3d long", "glomers/3e long"] {
         for (node, status) in [("hub", 1), ("hub-acked", 0)] {
             let mut arguments = vec!["suite", challenge, "--builtin", node];
-            arguments.extend("--sim --seed 1 --rate 5 --no-store".split(' '));
+            arguments.extend("--sim --seed 1 --no-store".split(' '));
             let output = swelkie(directory.path(), &arguments);
             assert_eq!(
                 output.status.code(),
@@ -176,7 +190,7 @@ fn intended_solutions_need_no_messages_between_nodes() {
     let counter = nodes_directory().join("service_counter.py");
     for (challenge, flag, node) in [
         ("glomers/2", "--builtin", "unique-ids"),
-        ("glomers/4", "--bin", counter.to_str().unwrap()),
+        ("glomers/4 counter", "--bin", counter.to_str().unwrap()),
     ] {
         let mut arguments = vec!["suite", challenge, flag, node];
         arguments.extend("--sim --seed 1 --rate 5 --no-store".split(' '));

@@ -1,29 +1,90 @@
-//! The mistakes of `learner.py`, which a live run catches. The simulated challenge must too.
+//! The mistakes of `learner.py`, which the simulated challenges must catch.
 
 use crate::common::{nodes_directory, swelkie, text};
 
-/// Simulates the first `seconds` of `challenge`. The node must pass, and each of its `mistakes`
-/// must cause the anomaly that is paired with it.
-fn assert_caught(challenge: &str, seconds: &str, mistakes: &[(&str, &str)]) {
+/// Simulates the tests whose names start with `test`, and returns the output. `design` has the
+/// node's arguments after the number of the challenge.
+fn simulate(test: &str, flags: &[&str], design: &str) -> String {
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("learner.py");
-    let suite = format!("glomers/{challenge}");
-    let simulate = |mistake: Option<&str>| {
-        let mut arguments = vec!["suite", &suite, "--bin", node.to_str().unwrap()];
-        arguments.extend(["--sim", "--seed", "4", "--no-store"]);
-        arguments.extend(["--time-limit", seconds, "--", &challenge[..1]]);
-        arguments.extend(mistake);
-        text(&swelkie(directory.path(), &arguments).stdout)
-    };
+    let suite = format!("glomers/{test}");
 
-    let stdout = simulate(None);
+    let mut arguments = vec!["suite", &suite, "--bin", node.to_str().unwrap()];
+    arguments.extend(["--sim", "--seed", "4", "--no-store"]);
+    arguments.extend(flags);
+    arguments.extend(["--", &test[..1]]);
+    arguments.extend(design.split_whitespace());
+    text(&swelkie(directory.path(), &arguments).stdout)
+}
+
+/// Simulates the first `seconds` of an original test. The node must pass, and each of its
+/// `mistakes` must cause the anomaly that is paired with it.
+fn assert_caught(test: &str, seconds: &str, mistakes: &[(&str, &str)]) {
+    let flags = ["--time-limit", seconds];
+    let stdout = simulate(test, &flags, "");
     assert!(stdout.starts_with("Passed"), "{stdout}");
 
     for (mistake, anomaly) in mistakes {
-        let stdout = simulate(Some(mistake));
+        let stdout = simulate(test, &flags, mistake);
         let verdict = stdout.lines().find(|line| line.starts_with("INVALID"));
         let is_caught = verdict.is_some_and(|line| line.contains(anomaly));
         assert!(is_caught, "{mistake}: {stdout}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn added_tests_catch_their_mistakes() {
+    for (test, mistake, evidence) in [
+        ("3c long", "gives-up", "INVALID: lost"),
+        ("4 long", "leader-repeats n0", "INVALID: impossible-read"),
+        ("4 long", "leader-repeats n2", "INVALID: impossible-read"),
+        ("4 idle", "trusts-stale-reads", "INVALID: wrong-sum"),
+        ("4 idle", "repeats-its-barrier", "INVALID: wrong-sum"),
+        (
+            "5a consumers",
+            "commits-odd-keys",
+            "`kafka.forgotten-commits == 0` does not",
+        ),
+        (
+            "5b consumers",
+            "discards-commits",
+            "`kafka.forgotten-commits == 0` does not",
+        ),
+        (
+            "5b consumers",
+            "commits-the-next-offset",
+            "`kafka.invented-commits == 0` does not",
+        ),
+        (
+            "5b consumers",
+            "polls-only-on-n0",
+            "`kafka.lagging-nodes == 0` does not",
+        ),
+        ("6b long", "awaits-its-peers", "INVALID: unavailable"),
+        ("6c uneven", "sends-each-write", "INVALID: G1b"),
+    ] {
+        let stdout = simulate(test, &[], mistake);
+        assert!(stdout.contains(evidence), "{mistake}: {stdout}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn added_tests_require_only_what_the_challenges_do() {
+    for (test, design) in [
+        // The clients of these nodes time out, and the nodes' waits double without a limit.
+        ("3c long", "leader n0"),
+        ("3c long", "leader n4"),
+        ("4 long", "leader n0"),
+        ("4 long", "leader n2"),
+        ("5a consumers", ""),
+        // This node does not retry its replication.
+        ("6c long", ""),
+    ] {
+        let stdout = simulate(test, &[], design);
+        assert!(stdout.starts_with("Passed"), "{design}: {stdout}");
+        assert!(!stdout.contains("warning"), "{design}: {stdout}");
     }
 }
 
@@ -37,14 +98,14 @@ fn echo_and_unique_ids() {
         ("counts-milliseconds", "duplicate-id"),
         ("reads-then-writes", "duplicate-id"),
     ];
-    assert_caught("2", "0.1", &mistakes);
+    assert_caught("2 unique", "0.1", &mistakes);
 }
 
 #[test]
 #[ignore = "slow"]
 fn broadcast() {
-    assert_caught("3b", "1", &[("never-relays", "lost")]);
-    assert_caught("3c", "5", &[("never-retries", "lost")]);
+    assert_caught("3b several", "1", &[("never-relays", "lost")]);
+    assert_caught("3c partitions", "5", &[("never-retries", "lost")]);
 }
 
 /// Built-in nodes make these mistakes, because 25 Python processes are slow to simulate.
@@ -71,7 +132,7 @@ fn inefficient_broadcast() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn counter_without_cas() {
-    assert_caught("4", "2", &[("reads-then-writes", "wrong-sum")]);
+    assert_caught("4 counter", "2", &[("reads-then-writes", "wrong-sum")]);
 }
 
 #[test]
@@ -81,7 +142,7 @@ fn counter() {
         ("ignores-failed-cas", "wrong-sum"),
         ("trusts-stale-reads", "wrong-sum"),
     ];
-    assert_caught("4", "2", &mistakes);
+    assert_caught("4 counter", "2", &mistakes);
 }
 
 #[test]
@@ -91,14 +152,14 @@ fn log() {
         ("polls-after-the-offset", "lost-write"),
         ("reads-then-writes", "inconsistent-offsets"),
     ];
-    assert_caught("5a", "0.3", &on_one_node);
+    assert_caught("5a log", "0.3", &on_one_node);
 
     let on_two_nodes = [
         ("reads-then-writes", "inconsistent-offsets"),
         ("ignores-failed-cas", "inconsistent-offsets"),
         ("keeps-own-logs", "inconsistent-offsets"),
     ];
-    assert_caught("5b", "0.3", &on_two_nodes);
+    assert_caught("5b log", "0.3", &on_two_nodes);
 }
 
 #[test]
@@ -107,5 +168,5 @@ fn transactions() {
     assert_caught("6b under", "2", &[("awaits-its-peers", "unavailable")]);
 
     let mistakes = [("awaits-each-write", "G1b"), ("sends-each-write", "G1b")];
-    assert_caught("6c", "2", &mistakes);
+    assert_caught("6c read", "2", &mistakes);
 }

@@ -43,6 +43,11 @@ impl Pacer {
         }
     }
 
+    /// Makes no operation due until a [restart](Pacer::restart).
+    pub(crate) fn stop(&mut self) {
+        self.next_invocation = Time::MAX;
+    }
+
     /// Makes an operation due at `now`, and raises the rate to at least `min_rate` per second.
     pub(crate) fn restart(&mut self, now: Time, min_rate: f64) {
         self.next_invocation = now;

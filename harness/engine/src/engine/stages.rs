@@ -37,6 +37,7 @@ pub(super) struct Stages {
     end_reason: Option<EndReason>,
 
     time_limit: Duration,
+    operations_until: Option<Duration>,
     max_operations: usize,
     recovery_config: Recovery,
     agreement: Duration,
@@ -66,6 +67,7 @@ impl Stages {
             milestones: Milestones::default(),
             end_reason: None,
             time_limit: config.time_limit,
+            operations_until: config.schedule.operations_until,
             max_operations: config.options.max_operations,
             recovery_config: config.recovery,
             agreement: config.agreement,
@@ -113,6 +115,14 @@ impl Stages {
         }
     }
 
+    /// Returns the time at which the schedule ends the generated operations, or [`Time::MAX`].
+    fn end_of_operations(&self) -> Time {
+        match (self.milestones.zero, self.operations_until) {
+            (Some(zero), Some(until)) => zero + until,
+            _ => Time::MAX,
+        }
+    }
+
     fn enter(&mut self, now: Time, stage: Stage) {
         diagnostics::log_stage(now, stage);
         self.current = stage;
@@ -153,6 +163,8 @@ impl Engine {
                 self.end_main_phase(now);
             }
             Stage::Operating if self.script.is_some() => self.invoke_scheduled(now),
+            // An operation that was due earlier, but had to wait for a client, is too late as well.
+            Stage::Operating if self.stages.end_of_operations() <= now => self.pacer.stop(),
             Stage::Operating => self.invoke_next(now),
             Stage::Recovering => match &mut self.stages.recovery {
                 Some(recovery) => {
@@ -612,6 +624,7 @@ impl Engine {
                 ..stages.milestones
             },
             suspensions: self.suspensions,
+            operations_until: stages.operations_until,
             recovery_timeout: stages.recovery_config.timeout,
             rounds: recovery.rounds,
             recovery_expired: recovery.has_expired,

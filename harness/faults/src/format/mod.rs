@@ -48,7 +48,7 @@ pub fn schema() -> serde_json::Value {
 
 /// A fault schedule: the faults to inject, with their targets and times.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
 #[schemars(title = "Swelkie fault schedule")]
 pub struct Document {
     /// Network conditions for the whole run. They override the command line.
@@ -64,6 +64,9 @@ pub struct Document {
     /// The operations of the clients. If there are any, the workload generates none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operation: Vec<OperationTable>,
+    /// The time from which the clients invoke no more operations, while the faults continue. The
+    /// time limit by default.
+    pub operations_until: Option<Spanned<HumanDuration>>,
 }
 
 impl Document {

@@ -39,6 +39,12 @@ pub(crate) fn validate_value(document: &Document) -> Result<Entries, Diagnostic>
 
 fn read_entries(document: Document) -> Result<Entries, Diagnostic> {
     check_fault_names(&document.fault)?;
+    if let Some(until) = &document.operations_until
+        && !document.operation.is_empty()
+    {
+        let message = "`operations-until` cannot be used with listed operations";
+        return Err(error_at(until.span(), message).with_help("end the list at that time instead"));
+    }
 
     let groups = document
         .groups
@@ -51,6 +57,7 @@ fn read_entries(document: Document) -> Result<Entries, Diagnostic> {
         faults: faults.collect::<Result<_, _>>()?,
         random: document.random.map(random::read).transpose()?,
         operations: document.operation,
+        operations_until: document.operations_until.map(|until| until.get_ref().0),
     })
 }
 

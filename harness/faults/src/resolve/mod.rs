@@ -149,10 +149,15 @@ impl<'a> Resolver<'a> {
         clocks::check(&self.faults, &entries.faults, &names, self.cluster)?;
 
         let operations = self.resolve_operations(&entries.operations)?;
-        Ok(self.into_plan(network, operations))
+        Ok(self.into_plan(network, operations, entries.operations_until))
     }
 
-    fn into_plan(mut self, network: NetworkPlan, operations: Vec<ScheduledOperation>) -> Plan {
+    fn into_plan(
+        mut self,
+        network: NetworkPlan,
+        operations: Vec<ScheduledOperation>,
+        operations_until: Option<Duration>,
+    ) -> Plan {
         // The sort is stable, so simultaneous faults start in file order.
         self.faults.sort_by_key(|fault| match fault.reactive.after {
             None => fault.at,
@@ -165,6 +170,7 @@ impl<'a> Resolver<'a> {
             schedule: Schedule {
                 faults: self.faults,
                 operations,
+                operations_until: operations_until.filter(|&until| until < self.cluster.time_limit),
             },
             network,
             warnings: self.warnings,

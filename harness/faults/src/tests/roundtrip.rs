@@ -85,6 +85,16 @@ fn all_keys_round_trip() {
 }
 
 #[test]
+fn end_of_operations_round_trips() {
+    let plan = plan("operations-until = '1.5s'\n[network]\nloss = '1%'");
+    assert_eq!(
+        plan.schedule.operations_until,
+        Some(Duration::from_millis(1500))
+    );
+    assert_round_trip(&plan, &cluster(5), 1);
+}
+
+#[test]
 fn operator_requests_round_trip_and_need_their_node() {
     let plan = plan(
         r#"fault = [

@@ -105,6 +105,7 @@ impl Setup {
         // An empty list would leave the choice to the generator.
         setup.spec.rate = operations.is_empty().then_some(Rate::PerSecond(0.0));
         setup.faults.plan.schedule.operations = operations;
+        setup.faults.plan.schedule.operations_until = None;
         setup
     }
 
@@ -118,11 +119,12 @@ impl Setup {
         nonzero_mean(network.latency).is_some() || nonzero_mean(network.client_latency).is_some()
     }
 
-    /// Returns `true` if the setup has any faults, listed operations or latency.
+    /// Returns `true` if the setup has any faults or latency, or lists or ends its operations.
     fn needs_schedule(&self) -> bool {
         !self.scheduled_faults().is_empty()
             || !self.faults.plan.network.permanent.is_empty()
             || !self.operations().is_empty()
+            || self.faults.plan.schedule.operations_until.is_some()
             || self.has_latency()
     }
 

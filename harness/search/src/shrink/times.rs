@@ -72,7 +72,7 @@ pub(super) fn start_earlier(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup>
     for idle in [first, first / 2] {
         let shift = round_down(idle, MIN_TIME_LIMIT);
         let mut candidate = setup.clone();
-        map_starts(&mut candidate, |at| at - shift);
+        map_starts(&mut candidate, |at| at.saturating_sub(shift));
         let limit = setup.spec.time_limit().saturating_sub(shift);
         candidates.extend(with_time_limit(&candidate, limit.max(MIN_TIME_LIMIT)));
     }
@@ -110,13 +110,16 @@ pub(super) fn round(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
     candidates
 }
 
-/// Changes the times of all faults and listed operations.
+/// Changes the times of all faults and listed operations, and the end of the generated ones.
 fn map_starts(setup: &mut Setup, change: impl Fn(Duration) -> Duration) {
     for fault in setup.scheduled_faults_mut() {
         fault.at = change(fault.at);
     }
     for operation in &mut setup.faults.plan.schedule.operations {
         operation.at = change(operation.at);
+    }
+    if let Some(until) = &mut setup.faults.plan.schedule.operations_until {
+        *until = change(*until);
     }
 }
 

@@ -118,6 +118,8 @@ impl Plan {
         if !operations.is_empty() {
             operations::validate(operations, spec, build_workload(spec, labels.clone())?)?;
             operation_source = Source::Schedule;
+        } else if faults.plan.schedule.operations_until.is_some() {
+            operation_source = Source::ShortenedGenerator;
         }
         let timeouts = Timeouts::new(spec, &*workload, &faults.plan.network, topology.as_ref())?;
         let live_latency = (!spec.sim()).then(|| latency(&faults.plan.network).mean);

@@ -97,6 +97,10 @@ pub fn warnings(runs: &[RunResult]) -> Vec<String> {
 /// Returns the [`warnings`] of `runs`, each prefixed with the name of the test. Leaves out the
 /// coverage of assertions, to which the other tests of a suite also contribute.
 pub(super) fn named_warnings(test: &TestCase, runs: &[RunResult]) -> Vec<String> {
+    // The warnings of an added test would give advice about options that the user did not choose.
+    if test.added.is_some() {
+        return Vec::new();
+    }
     weak_pass_warnings(runs)
         .into_iter()
         .chain(merge_warnings(runs).group_lines())

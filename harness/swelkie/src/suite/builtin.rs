@@ -20,8 +20,8 @@ pub fn find_builtin(name: &str) -> Option<(&'static str, &str)> {
 
 /// Returns the name of a test that stands for two tests of a built-in suite with the same options.
 ///
-/// The names start with the number of a challenge, so `3d under partitions` and `3e under
-/// partitions` become `3d+3e under partitions`.
+/// The names start with the number of a challenge, so `3d burst` and `3e burst` become
+/// `3d+3e burst`.
 #[must_use]
 pub fn joint_name(first: &str, second: &str) -> String {
     let (number, description) = first.split_once(' ').unwrap_or((first, ""));

@@ -75,6 +75,7 @@ fn write_first_failure(out: &mut SummaryWriter, test: &TestResults, run: &RunRes
             short_name(test.test),
             run.name()
         ));
+        write_addition(out, test);
     } else {
         write_heading(out, test, run);
     }
@@ -110,12 +111,20 @@ fn write_heading(out: &mut SummaryWriter, test: &TestResults, first_failure: &Ru
     );
     out.blank_line();
     out.wrapped(&heading, "FAILED  ".len());
+    write_addition(out, test);
 
     let reason = safe(first_failure.description());
     out.fact(
         "first failure",
         &format!("{}: {reason}", first_failure.name()),
     );
+}
+
+/// Says what an added test does, because the challenge does not.
+fn write_addition(out: &mut SummaryWriter, test: &TestResults) {
+    if let Some(description) = &test.test.added {
+        out.fact("added test", &safe(description));
+    }
 }
 
 fn write_command_and_files(out: &mut SummaryWriter, run: &RunResult) {

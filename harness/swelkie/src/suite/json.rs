@@ -57,6 +57,7 @@ fn test_summary(results: &TestResults, all: &Results) -> Value {
         "workload": test.spec.workload(),
         "target": test.spec.target(),
         "mode": test.spec.mode(),
+        "added": test.added,
         "expected": test.expect,
         "needs": test.needs.map(|needed| &all.suite[needed].name),
         "counts": results.counts(),

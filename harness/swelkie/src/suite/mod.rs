@@ -105,6 +105,12 @@ pub struct TestCase {
     pub needs: Option<usize>,
     /// The wall-time limit for all runs of the test together.
     pub budget: Option<Duration>,
+    /// What the test does, in sentences, if it is an addition to the original tests of a challenge.
+    ///
+    /// Such a test aims at one mistake, with options that work only together. Flags therefore do
+    /// not override those options, and a pass is shown without figures or warnings, which would
+    /// describe the unusual load rather than the node.
+    pub added: Option<String>,
 }
 
 impl TestCase {
@@ -121,6 +127,7 @@ impl TestCase {
             expect: Expectation::default(),
             needs: None,
             budget: None,
+            added: None,
         }
     }
 

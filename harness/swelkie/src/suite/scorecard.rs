@@ -72,6 +72,9 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
             String::new()
         };
         let mut name = short_name(test.test);
+        if test.test.added.is_some() {
+            name += " *";
+        }
         let ignored = ignored_options(&test.test.spec, &test.test.harness.registry);
         if let Some(remark) = describe_ignored(&ignored) {
             name += &format!(" ({remark})");
@@ -91,6 +94,11 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
 
     let titles = ["test", "expected", "result", "metric"];
     let mut table = Table::new(&titles, &["measured", "limit", ""], &rows);
+    if results.tests.iter().any(|test| test.test.added.is_some()) {
+        table
+            .notes
+            .push("*: added to the original challenge, to catch mistakes that it can miss");
+    }
     if has_several_values {
         table
             .notes
@@ -143,6 +151,8 @@ fn scores(test: &TestResults) -> Vec<Score> {
     tracked_metrics(&test.test.spec)
         .iter()
         .filter_map(|metric| score(test, metric))
+        // The figures of an added test matter only as the reason for a failure.
+        .filter(|score| test.test.added.is_none() || !score.remark.is_empty())
         .collect()
 }
 

@@ -84,6 +84,9 @@ pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
         short_duration(results.wall)
     );
     out.wrapped(&line, 2);
+    if let Some(sentence) = describe_passed_originals(results) {
+        out.line(&format!("  {sentence}"));
+    }
     for test in results.tests.iter().filter(|test| test.never_succeeded()) {
         let name = short_name(test.test);
         out.line(&format!("  {name}: no operation succeeded in any run"));
@@ -91,6 +94,33 @@ pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
     for problem in results.shard_problems {
         out.wrapped(&format!("  {}", safe(&problem.to_string())), 4);
     }
+}
+
+/// Returns a sentence if the original tests of a challenge all passed, but an added test failed.
+fn describe_passed_originals(results: &Results) -> Option<String> {
+    let (added, original): (Vec<&TestResults>, Vec<&TestResults>) = results
+        .tests
+        .iter()
+        .partition(|test| test.test.added.is_some());
+
+    // A shard may have no run of some original test.
+    let planned = results
+        .suite
+        .iter()
+        .filter(|test| test.added.is_none())
+        .count();
+    let passed = original
+        .iter()
+        .filter(|test| test.runs.iter().all(RunResult::passed))
+        .count();
+    if passed == 0 || passed < planned || added.iter().all(|test| test.counts().failed == 0) {
+        return None;
+    }
+
+    let tests = if passed == 1 { "test" } else { "tests" };
+    Some(format!(
+        "The original {tests} passed. What failed is Swelkie's addition (*)."
+    ))
 }
 
 /// Returns a sentence such as `1 of 3 tests failed, 41 of 63 runs as expected`.
@@ -172,7 +202,8 @@ fn write_details(out: &mut SummaryWriter, results: &Results) {
         .filter(|test| !is_shown_in_full(test))
         .collect();
 
-    for test in &summarized {
+    // Maelstrom does not run the added tests.
+    for test in summarized.iter().filter(|test| test.test.added.is_none()) {
         write_maelstrom_rejections(out, test);
     }
     for (index, test) in results.tests.iter().enumerate() {

@@ -15,6 +15,7 @@ use swelkie_checkers::{History, MissingValue, Nanos, Phase, Value, ValueId};
 use swelkie_store::report::Reason;
 
 use super::outages::{Outage, Outages};
+use crate::causes::MAX_BACKOFF_FACTOR;
 use crate::propagation::{Arrival, Attempts, Path, Propagation};
 
 /// The reason why a value is missing on a node, according to the journal. Each variant is described
@@ -320,7 +321,7 @@ impl<'a> Classifier<'a> {
             return (LossCause::TooLate, None);
         }
 
-        // The attempts are grouped by sender. Only the sender that tried last matters.
+        // The attempts are grouped by sender. An outage matters only for the sender that tried last.
         let Some(attempts) = endpoint
             .attempts
             .iter()
@@ -344,11 +345,17 @@ impl<'a> Classifier<'a> {
             Some(outage) if outage.restart.is_some() => (LossCause::NotResumed, Some(outage)),
             // The sender stayed down, but other nodes have the value and could take over.
             Some(_) => (LossCause::NotRetried, None),
-            None if self.misses_final_read(node, next_retry(attempts)) => {
-                (LossCause::TooLate, None)
-            }
+            None if self.may_still_retry(node, &endpoint.attempts) => (LossCause::TooLate, None),
             None => (LossCause::NotRetried, None),
         }
+    }
+
+    /// Returns `true` if any sender may have been waiting to retry at the final read of `node`.
+    fn may_still_retry(&self, node: usize, by_sender: &[Attempts]) -> bool {
+        by_sender.iter().any(|attempts| {
+            let longest_wait = MAX_BACKOFF_FACTOR * attempts.interval_ns;
+            self.misses_final_read(node, attempts.last_ns + longest_wait)
+        })
     }
 
     /// Returns the outages of the sender of `attempts` since the last of those attempts.
@@ -456,7 +463,7 @@ impl<'a> Classifier<'a> {
     }
 }
 
-/// Returns the latest time at which a sender that keeps retrying would make its next attempt.
+/// Returns the time by which a sender that keeps retrying would usually make its next attempt.
 fn next_retry(attempts: &Attempts) -> Nanos {
     // Exponential backoff doubles the interval.
     attempts.last_ns + 2 * attempts.interval_ns

@@ -203,3 +203,41 @@ fn invalid_operations_are_rejected() {
     }
     insta::assert_snapshot!(redact(&errors));
 }
+
+#[test]
+fn operations_can_end_before_the_faults() {
+    let project = Project::new();
+    // The hold keeps all clients busy at the end of the operations, so one operation is overdue.
+    project.write(
+        "early.toml",
+        "operations-until = '1s'
+         fault = [
+           { kind = 'hold', from = 'clients', to = 'nodes', at = '500ms', for = '1s' },
+           { kind = 'partition', targets = ['n0'] },
+         ]",
+    );
+    let run = project.run(
+        "test -w broadcast --builtin flood-retry --sim --seed 1 --rate 50 --time-limit 5 \
+         --faults early.toml --assert time.longest-outage<1s",
+    );
+    assert_eq!(run.status, 0, "{run}");
+
+    let events = invocations(&project);
+    let millis = |event: &Value| event["time"].as_u64().unwrap() / 1_000_000;
+    let first_final = events
+        .iter()
+        .position(|event| event["recovery"] == true)
+        .unwrap();
+    assert!((500..1000).contains(&millis(&events[first_final - 1])));
+    assert!(millis(&events[first_final]) >= 5000);
+}
+
+#[test]
+fn listed_operations_have_no_separate_end() {
+    let project = Project::new();
+    let schedule = "operations-until = '1s'\noperation = [{ at = '0s', node = 'n0', f = 'read' }]";
+    project.write("both.toml", schedule);
+    let run = project.run("test -w broadcast --builtin flood --sim --faults both.toml");
+    assert_eq!(run.status, 254, "{run}");
+    assert!(run.stderr.contains("both.toml:1:20"), "{run}");
+}

@@ -58,6 +58,9 @@ fn description(key: TableKey) -> &'static str {
             r#"The expected result: "valid", "valid-or-vacuous", "invalid", "unknown", or a table such as { validity = "invalid", kind = "lost" }"#
         }
         TableKey::Budget => r#"The time limit for all runs of the test together, such as "1m""#,
+        TableKey::Added => {
+            "What the test does, if it is an addition to the original tests of a challenge"
+        }
     }
 }
 
@@ -66,7 +69,7 @@ fn value_schema(key: TableKey, generator: &mut SchemaGenerator) -> Schema {
         TableKey::Option(key) => option_schema(key),
         TableKey::StressCount => generator.subschema_for::<Count>(),
         TableKey::StressDuration | TableKey::Budget => generator.subschema_for::<PositiveSeconds>(),
-        TableKey::Name | TableKey::Needs => generator.subschema_for::<String>(),
+        TableKey::Name | TableKey::Needs | TableKey::Added => generator.subschema_for::<String>(),
         TableKey::Seeds => generator.subschema_for::<SeedsKey>(),
         TableKey::Repeat => generator.subschema_for::<NonZeroU32>(),
         TableKey::Expect => generator.subschema_for::<ExpectKey>(),

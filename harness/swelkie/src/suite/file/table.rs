@@ -30,6 +30,8 @@ pub struct SuiteTest {
     pub expect: Expectation,
     /// The wall-time limit for all runs of the test together.
     pub budget: Option<Duration>,
+    /// See [`TestCase::added`](crate::suite::TestCase::added).
+    pub added: Option<String>,
     seeds: Option<SeedsKey>,
 }
 
@@ -87,6 +89,7 @@ pub(super) struct TestTable {
     repeat: Option<NonZeroU32>,
     expect: Option<ExpectKey>,
     budget: Option<Duration>,
+    added: Option<String>,
 }
 
 impl TestTable {
@@ -113,6 +116,7 @@ impl TestTable {
             repeat: self.repeat.or(defaults.repeat).map_or(1, u32::from),
             expect: expect.map(Expectation::from).unwrap_or_default(),
             budget: self.budget.or(defaults.budget),
+            added: self.added.as_ref().or(defaults.added.as_ref()).cloned(),
             seeds: self.seeds.as_ref().or(default_seeds).cloned(),
         }
     }
@@ -130,6 +134,7 @@ pub(super) enum TableKey {
     Repeat,
     Expect,
     Budget,
+    Added,
 }
 
 impl TableKey {
@@ -152,6 +157,7 @@ impl TableKey {
             TableKey::Repeat,
             TableKey::Expect,
             TableKey::Budget,
+            TableKey::Added,
         ])
     }
 
@@ -166,6 +172,7 @@ impl TableKey {
             TableKey::Repeat => "repeat",
             TableKey::Expect => "expect",
             TableKey::Budget => "budget",
+            TableKey::Added => "added",
         }
     }
 }
@@ -218,6 +225,7 @@ impl<'de> Visitor<'de> for TableVisitor {
                 TableKey::Seeds => table.seeds = Some(map.next_value()?),
                 TableKey::Repeat => table.repeat = Some(map.next_value()?),
                 TableKey::Expect => table.expect = Some(map.next_value()?),
+                TableKey::Added => table.added = Some(map.next_value()?),
                 TableKey::Budget => table.budget = Some(map.next_value::<PositiveSeconds>()?.0),
             }
         }
