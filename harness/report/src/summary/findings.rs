@@ -262,7 +262,7 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
     }
     out.blank_line();
     out.line(&out.paint(
-        "Protocol violations (these fail the run only with --strict)",
+        "Protocol violations (by themselves, these fail the run only with --strict)",
         TITLE,
     ));
 

@@ -185,7 +185,7 @@ INVALID: lost ×7, crashed
       panicked
       at \\u{1b}[31mmain.rs
 
-Protocol violations (these fail the run only with --strict)
+Protocol violations (by themselves, these fail the run only with --strict)
   not-json: n1 wrote a line that is not JSON: `hello`; write logs to stderr (1,204 times, first at 1.500 s)
 
 Maelstrom would reject this: not-json

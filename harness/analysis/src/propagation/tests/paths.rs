@@ -1,5 +1,6 @@
 //! Tests of value paths and their descriptions.
 
+use swelkie_checkers::{Operation, Phase, Value};
 use swelkie_engine::{FaultNote, FaultRecord, NoEffectReason};
 use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
@@ -35,6 +36,41 @@ fn message_in_flight_may_still_arrive() {
         partitioned().explain("17", 4, &[]),
         "value 17 had not yet reached n4 when the final reads were invoked."
     );
+}
+
+#[test]
+fn sender_whose_wait_grows_may_still_retry() {
+    // The last wait of n0 was 3 s. n1 tried later, but only once.
+    let events = r#"
+        0 send 1 c1 n0 {"type":"broadcast","message":17,"msg_id":1}
+        0 deliver 1
+        1 send 2 n0 n1 {"type":"broadcast","message":17}
+        2 deliver 2
+        1000 send 3 n0 n2 {"type":"broadcast","message":17}
+        1000 drop 3 loss
+        4000 send 4 n0 n2 {"type":"broadcast","message":17}
+        4000 drop 4 loss
+        5000 send 5 n1 n2 {"type":"broadcast","message":17}
+        5000 drop 5 loss
+    "#;
+    for (read_ms, expected) in [(13_000, "had not yet reached"), (30_000, "never reached")] {
+        let mut run = Run::new(3, events).with_add(0, "17", 0);
+        let final_read = Operation {
+            node: 2,
+            phase: Phase::Final,
+            f: "read",
+            input: Value::Nothing,
+            invoked: ms(read_ms),
+            completed: Some(ms(read_ms)),
+            output: Value::ReadDiff(Box::default()),
+            ..run.history.operations[0].clone()
+        };
+        run.history.operations.push(final_read);
+        run.history.completions.push(1);
+
+        let text = run.explain("17", 2, &[]);
+        assert!(text.contains(expected), "{text}");
+    }
 }
 
 #[test]
