@@ -199,26 +199,18 @@ impl LoadedSuite {
     /// In a suite file, every test can be selected. A built-in suite is loaded with a prefix, which
     /// limits the selection to the names that start with it.
     fn selectable_names(&self) -> Result<Vec<&str>> {
-        let all: Vec<&str> = self
-            .file
-            .tests
-            .iter()
-            .map(|test| test.name.as_str())
-            .collect();
+        let all = self.file.tests.iter().map(|test| test.name.as_str());
         let Origin::Builtin { prefix } = &self.origin else {
-            return Ok(all);
+            return Ok(all.collect());
         };
 
-        let matching: Vec<&str> = all
-            .iter()
-            .copied()
-            .filter(|name| name.starts_with(prefix))
-            .collect();
+        let matching: Vec<&str> = all.filter(|name| name.starts_with(prefix)).collect();
         if matching.is_empty() {
+            let originals = self.file.tests.iter().filter(|test| test.added.is_none());
             bail_usage!(
-                "{}: no test name starts with `{prefix}`; the tests are:\n  {}",
+                "{}: no test name starts with `{prefix}`; the original tests are:\n  {}",
                 self.source.name(),
-                all.join("\n  ")
+                originals.map(|test| &test.name).join("\n  ")
             );
         }
         Ok(matching)

@@ -177,6 +177,8 @@ def kafka():
         first = start + 1 if mistake == "polls-after-the-offset" else start
         for offset in range(first, await kv.read(name("length", key), default=0)):
             message = await kv.read(name("entry", key, offset))
+            if message is None and mistake == "skips-unfilled-offsets":
+                continue
             if message is None:
                 break
             found.append([offset, message])

@@ -131,7 +131,12 @@ fn tests_that_challenges_share_run_once() {
     );
     assert_eq!(
         names("5", "kafka")[3..],
-        ["5b+5c log on two nodes", "5b+5c consumers", "5b+5c burst"]
+        [
+            "5b+5c log on two nodes",
+            "5b+5c consumers",
+            "5b+5c uneven latency",
+            "5b+5c burst"
+        ]
     );
 }
 

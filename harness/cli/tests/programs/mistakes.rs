@@ -61,6 +61,7 @@ fn added_tests_catch_their_mistakes() {
             "polls-only-on-n0",
             "`kafka.lagging-nodes == 0` does not",
         ),
+        ("5b uneven", "skips-unfilled-offsets", "poll-skip"),
         ("6b long", "awaits-its-peers", "INVALID: unavailable"),
         ("6c uneven", "sends-each-write", "INVALID: G1b"),
     ] {
