@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub enum Crash {
     /// An error at a line of the node's source code.
     Location {
-        /// The type of the exception, or a word such as `panic` or `assert`.
+        /// The type of the exception, or a word such as `panic`, `assert` or, in a data race, `write`.
         error: String,
         /// The name of the file, without its directory.
         file: String,

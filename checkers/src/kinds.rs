@@ -166,6 +166,8 @@ named_kinds! {
         NodeAssertion = "node-assertion",
         /// some assertions of the nodes could not be checked.
         UncheckedNodeAssertions = "unchecked-node-assertions",
+        /// Go's race detector reported a data race in a node.
+        DataRace = "data-race",
 
         // Echo, unique ids and counters.
         /// an echo reply differs from its request.

@@ -81,6 +81,8 @@ pub mod node_assertions;
 #[doc(hidden)]
 pub mod queue;
 #[doc(hidden)]
+pub mod races;
+#[doc(hidden)]
 pub mod set;
 #[doc(hidden)]
 pub mod set_full;

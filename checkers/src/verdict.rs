@@ -54,7 +54,7 @@ pub struct Anomaly {
     /// The name of the metric that did not meet the limit of an assertion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metric: Option<String>,
-    /// The identity of the node's crash, or of the panic that preceded its stall.
+    /// The identity of the node's crash or data race, or of the panic that preceded its stall.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub crash: Option<Box<Crash>>,

@@ -162,7 +162,7 @@ fn go_project() -> Project {
         build_products: "/node",
         node_file: Some("main.go"),
         needs_mutex: true,
-        next_commands: vec!["go build", challenge_command()],
+        next_commands: vec!["go build -race", challenge_command()],
     }
 }
 
@@ -332,12 +332,12 @@ fn instructions(directory: &Path, project: &Project) -> String {
         None => String::new(),
     };
     let races = if project.needs_mutex {
-        "\nA simulation rarely exposes a missing mutex, so also test without --sim."
+        "\nWith -race, tests can find a missing mutex, but are slower. On Linux, it needs a C compiler.\n"
     } else {
-        ""
+        " "
     };
     format!(
-        "Created {files} in {directory}.{challenges}{races} Next, run:\n\n  cd {directory} && {commands}\n"
+        "Created {files} in {directory}.{challenges}{races}Next, run:\n\n  cd {directory} && {commands}\n"
     )
 }
 

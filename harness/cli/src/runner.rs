@@ -305,7 +305,7 @@ impl<'a> Runner<'a> {
         &self,
         results: &Results,
         page_store: Option<&Path>,
-        write: fn(&mut SummaryWriter, &Results),
+        write: impl Fn(&mut SummaryWriter, &Results),
     ) -> Result<()> {
         let page =
             page_store.and_then(|store| save_page(store, |store| suite::save_page(results, store)));

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
+use swelkie_checkers::races::DataRace;
 use swelkie_checkers::{Class, Crash};
 use swelkie_protocol::{
     Body, CallPhase, Corruption, CrashPoint, Damage, DiskCall, DiskError, FailedCall, Intact,
@@ -91,6 +92,8 @@ pub enum ProcessInput {
     /// The runtime has reported the first death of a thread or a task in this incarnation. The driver
     /// repeats the input as more of the report arrives.
     ThreadDied(Box<LoggedPanic>),
+    /// Go's race detector has reported a data race.
+    DataRace(Box<DataRace>),
     /// The process closed its stdout but is still running.
     StdoutClosed,
     /// The process closed its stdin but is still running. Further messages to it are lost.

@@ -124,4 +124,5 @@ pub use swelkie_checkers::Crash;
 pub use swelkie_checkers::node_assertions::{
     MARKERS as ASSERTION_MARKERS, is_passing_report as is_passing_assertion,
 };
+pub use swelkie_checkers::races::{DataRace, MemoryAccess, SourceLine};
 pub use violations::{LoggedPanic, UnreadInput, Violation, ViolationKind, ViolationLog};

@@ -5,6 +5,7 @@ use std::time::Duration;
 use swelkie_checkers::History;
 use swelkie_checkers::excuses::Circumstance;
 use swelkie_checkers::node_assertions::NodeAssertions;
+use swelkie_checkers::races::DataRaces;
 use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
@@ -71,6 +72,8 @@ pub struct FinishedRun {
     pub violations: ViolationLog,
     /// The assertions that the nodes reported.
     pub assertions: NodeAssertions,
+    /// The data races that the nodes reported.
+    pub races: DataRaces,
     /// The outcome of each activation of a fault, followed by the faults that never started.
     pub faults: Vec<FaultRecord>,
     /// The faults whose trigger, `match` or dynamic targets never fired before the time limit.

@@ -2,7 +2,7 @@
 //
 // Each message and each timer has its own goroutine, so protect your state with a sync.Mutex.
 // Release the mutex before an RPC, or two nodes that call each other will both time out.
-// A simulation rarely exposes a missing mutex, so also test without --sim.
+// Build with `go build -race`, or tests will rarely notice a missing mutex.
 //
 // Stdout carries the messages. To print anything else, use log.Printf.
 

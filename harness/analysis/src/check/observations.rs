@@ -42,8 +42,9 @@ impl Observations {
     ) -> Observations {
         let has_started = run.milestones.zero.is_some();
 
-        // A failed node assertion comes first, because it is closer to the bug than its consequences.
+        // What a node reports comes first, because it is closer to the bug than its consequences.
         let mut found = check_node_assertions(run)
+            .merge(run.races.check())
             .merge(violations::check(run, requirements))
             .merge(exits::check(run))
             .merge(termination::check(run));

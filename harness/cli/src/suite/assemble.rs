@@ -80,6 +80,10 @@ impl LoadedSuite {
         })
     }
 
+    pub(super) fn is_builtin(&self) -> bool {
+        matches!(self.origin, Origin::Builtin { .. })
+    }
+
     /// Plans the tests that are listed in `only`, or all tests if it is empty.
     pub(super) fn assemble(
         &self,
@@ -116,7 +120,7 @@ impl LoadedSuite {
             }
 
             // Several challenges have a test in common, which need not run twice.
-            if matches!(self.origin, Origin::Builtin { .. })
+            if self.is_builtin()
                 && let Some(same) = written.iter().position(|spec| **spec == test_in_file.spec)
             {
                 cases[same].name = suite::joint_name(&cases[same].name, &test_in_file.name);
@@ -167,7 +171,7 @@ impl LoadedSuite {
 
         // Results have the joint name of tests that ran as one, so that name selects both.
         let mut only = only.to_vec();
-        if matches!(self.origin, Origin::Builtin { .. }) {
+        if self.is_builtin() {
             for (index, first) in self.file.tests.iter().enumerate() {
                 for second in &self.file.tests[index + 1..] {
                     let joint = suite::joint_name(&first.name, &second.name);
@@ -231,7 +235,7 @@ impl LoadedSuite {
             .drop_unused(|key| self.file.defaults.is_set(key) && !flags.spec.is_set(key));
 
         // Built-in suites ask for `explore`, which applies only to simulated programs.
-        if matches!(self.origin, Origin::Builtin { .. }) && !test.spec.simulates_programs() {
+        if self.is_builtin() && !test.spec.simulates_programs() {
             test.spec.explore = flags.spec.explore;
         }
         test

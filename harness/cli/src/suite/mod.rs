@@ -19,7 +19,8 @@ use super::progress::SuiteProgress;
 use super::runner::Runner;
 use super::stale;
 use swelkie::suite::{self, SuiteKind};
-use swelkie::{ExitStatus, Harness};
+use swelkie::{ExitStatus, Harness, RunSpec};
+use swelkie_drivers::programs::lacks_race_detector;
 use swelkie_spec::Key;
 
 pub(crate) use assemble::override_with;
@@ -103,7 +104,21 @@ pub(crate) fn run(arguments: &SuiteArguments, harness: &Harness) -> Result<ExitS
     let runs = runner.run(SuiteKind::Suite, progress)?;
 
     let results = runner.results(&runs);
-    runner.publish(&results, suite.page_store(), suite::write_suite)?;
+    let suggests_detector = loaded.is_builtin()
+        && results.exit_status == ExitStatus::Success
+        && suite.specs().next().is_some_and(overlooks_races);
+    runner.publish(&results, suite.page_store(), |out, results| {
+        suite::write_suite(out, results);
+        if suggests_detector {
+            out.blank_line();
+            out.line("To also check for data races, such as a missing mutex, build with `go build -race`.");
+        }
+    })?;
     stale::warn_after_failure(results.exit_status, suite.specs());
     runner.finish(&results)
+}
+
+/// Returns `true` if `spec` simulates a Go program that was built without the race detector.
+fn overlooks_races(spec: &RunSpec) -> bool {
+    spec.simulates_programs() && spec.bin().iter().any(|bin| lacks_race_detector(&bin.path))
 }

@@ -5,6 +5,7 @@ mod buggy_raft;
 mod causes;
 mod client_programs;
 mod corruption;
+mod data_races;
 mod dead_threads;
 mod disk;
 mod disk_errors;

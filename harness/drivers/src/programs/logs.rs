@@ -4,10 +4,13 @@ use std::sync::LazyLock;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
-use swelkie_engine::{ASSERTION_MARKERS, IncarnationId, Input, LoggedPanic, ProcessInput};
+use swelkie_engine::{
+    ASSERTION_MARKERS, DataRace, IncarnationId, Input, LoggedPanic, ProcessInput,
+};
 
 use super::lines::{Fragment, LineReader, Lines};
 use super::panics::DeathFinder;
+use super::races::RaceFinder;
 
 /// The maximum length of a line in bytes. Only the start of a longer line is kept.
 const MAX_LINE_LEN: usize = 8 << 20;
@@ -26,6 +29,7 @@ pub(super) struct LogLines {
     stream: Stream,
     reader: LineReader,
     deaths: DeathFinder,
+    races: RaceFinder,
 }
 
 /// The lines that one chunk of a stream completed.
@@ -34,6 +38,7 @@ pub(crate) struct LogBatch {
     lines: Lines,
     /// The report of a thread's death, if the lines have started or extended it.
     death: Option<LoggedPanic>,
+    races: Vec<DataRace>,
 }
 
 impl LogLines {
@@ -43,6 +48,7 @@ impl LogLines {
             stream,
             reader,
             deaths: DeathFinder::default(),
+            races: RaceFinder::default(),
         }
     }
 
@@ -52,6 +58,7 @@ impl LogLines {
         LogBatch {
             stream: self.stream,
             death: self.deaths.feed(lines.text()),
+            races: self.races.feed(lines.text()),
             lines,
         }
     }
@@ -59,15 +66,16 @@ impl LogLines {
     /// Completes the last line of an incarnation, if that line lacks a newline.
     pub(super) fn finish(&mut self) -> LogBatch {
         let is_mid_line = self.reader.is_mid_line();
-        let batch = self.feed(if is_mid_line { b"\n" } else { b"" });
+        let mut batch = self.feed(if is_mid_line { b"\n" } else { b"" });
+        batch.races.extend(self.races.finish());
         self.deaths = DeathFinder::default();
         batch
     }
 }
 
 impl LogBatch {
-    /// Returns the inputs for a dead thread and for the lines that may be assertions, or for every
-    /// line if `all` is set.
+    /// Returns the inputs for a dead thread, for data races and for the lines that may be assertions,
+    /// or for every line if `all` is set.
     pub(crate) fn inputs(self, id: IncarnationId, all: bool) -> Vec<Input> {
         let mut inputs = Vec::new();
         if let Some(report) = self.death {
@@ -75,6 +83,9 @@ impl LogBatch {
                 id,
                 ProcessInput::ThreadDied(Box::new(report)),
             ));
+        }
+        for race in self.races {
+            inputs.push(Input::Process(id, ProcessInput::DataRace(Box::new(race))));
         }
 
         // Most batches hold no assertion, and need not be split into lines.

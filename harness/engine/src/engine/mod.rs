@@ -16,6 +16,7 @@ mod stages;
 use std::collections::VecDeque;
 
 use swelkie_checkers::node_assertions::{LineKind, NodeAssertions, Origin};
+use swelkie_checkers::races::DataRaces;
 use swelkie_faults::Participants;
 use swelkie_network::NetworkSettings;
 use swelkie_protocol::{NodeId, Time};
@@ -56,6 +57,7 @@ pub struct Engine {
     programs: Option<ClientPrograms>,
     stages: Stages,
     assertions: NodeAssertions,
+    races: DataRaces,
     socket_usage: SocketUsage,
     topology: Option<Topology>,
     suspensions: Vec<Suspension>,
@@ -108,6 +110,7 @@ impl Engine {
             programs,
             stages,
             assertions: NodeAssertions::default(),
+            races: DataRaces::default(),
             socket_usage: SocketUsage::default(),
             topology,
             suspensions: Vec::new(),
@@ -123,7 +126,7 @@ impl Engine {
     /// Processes an event that occurred at `now`, and everything else that is due by then.
     ///
     /// `now` must not decrease until the run has ended. Later events are ignored, except that
-    /// assertions and [`ProcessInput::DataStored`] still count.
+    /// assertions, data races and [`ProcessInput::DataStored`] still count.
     pub fn handle(&mut self, now: Time, input: Input) {
         let mut is_only_observation = false;
         if let Input::Process(id, event) = &input {
@@ -179,6 +182,10 @@ impl Engine {
                 let fleet = &mut self.cluster.fleet;
                 fleet.on_thread_death(now, node, id.incarnation, report);
             }
+            (ProcessInput::DataRace(race), Some(node)) => {
+                let origin = self.origin(now, id);
+                self.races.record(node, &origin, race);
+            }
             (ProcessInput::DataStored, Some(node)) => self.cluster.fleet.note_stored_data(node),
             (ProcessInput::BusyWaiting, _) => {
                 let name = self.cx.directory.process_name(id.process);
@@ -208,6 +215,7 @@ impl Engine {
             ProcessInput::AntithesisRecord(_)
             | ProcessInput::AssertionsLost(_)
             | ProcessInput::ThreadDied(_)
+            | ProcessInput::DataRace(_)
             | ProcessInput::DiskCall(_)
             | ProcessInput::BusyWaiting
             | ProcessInput::DataStored => true,

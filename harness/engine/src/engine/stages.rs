@@ -606,6 +606,7 @@ impl Engine {
             traffic: measured.traffic,
             violations: cx.violations,
             assertions: self.assertions,
+            races: self.races,
             faults: nemesis.records,
             unfired: nemesis.unfired,
             message_types: nemesis.message_types,

@@ -112,7 +112,8 @@ impl Failure {
         !self.from_checker && self.family == Family::Kind(kind.into())
     }
 
-    /// Returns `true` if a process or one of its threads has died.
+    /// Returns `true` if a process or one of its threads has died. A data race counts too, because it
+    /// has a location, and need not be the reason for the other failures of its run.
     pub(super) fn is_crash(&self) -> bool {
         self.is_process_crash()
             || (self.crash.is_some() && !self.class.is_liveness())

@@ -1,7 +1,7 @@
 //! The terminal output for the tests that failed or were skipped.
 
 use itertools::Itertools as _;
-use swelkie_checkers::Validity;
+use swelkie_checkers::{AnomalyKind, Validity};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_report::show::timeline;
 use swelkie_report::summary::{self, BAD, SummaryWriter, UNDECIDED, safe};
@@ -13,10 +13,7 @@ use super::{RunResult, RunStatus, TestResults, group_anomalies};
 /// shows it, unless it only repeats that of an `earlier` test.
 pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlier: &[TestResults]) {
     if let Some(run) = test.first_failure() {
-        match earlier
-            .iter()
-            .find(|other| fails_to_start_alike(test, other))
-        {
+        match earlier.iter().find(|other| fails_alike(test, other)) {
             Some(original) => write_repetition(out, test, run, original),
             None => write_first_failure(out, test, run),
         }
@@ -24,9 +21,9 @@ pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlie
     write_skipped(out, test);
 }
 
-/// Returns `true` if both tests failed before their first operation, with the same program and for
-/// the same causes. A node with such a bug fails every test of a suite.
-fn fails_to_start_alike(test: &TestResults, other: &TestResults) -> bool {
+/// Returns `true` if both tests failed with the same program and for the same causes, either before
+/// their first operation or only by data races. A node with such a bug fails most tests of a suite.
+fn fails_alike(test: &TestResults, other: &TestResults) -> bool {
     let reports = [test, other].map(|each| each.first_failure().and_then(RunResult::report));
     let [Some(first), Some(second)] = reports else {
         return false;
@@ -34,8 +31,13 @@ fn fails_to_start_alike(test: &TestResults, other: &TestResults) -> bool {
 
     let [first_keys, second_keys] =
         [first, second].map(|report| report.causes.iter().map(|cause| &cause.key));
-    first.milestones.zero.is_none()
-        && second.milestones.zero.is_none()
+    let never_started = first.milestones.zero.is_none() && second.milestones.zero.is_none();
+    let only_races = !first.anomalies.is_empty()
+        && first
+            .anomalies
+            .iter()
+            .all(|each| each.kind == AnomalyKind::DataRace);
+    (never_started || only_races)
         && first.spec.target() == second.spec.target()
         && first_keys.eq(second_keys)
 }

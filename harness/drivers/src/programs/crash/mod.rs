@@ -115,7 +115,7 @@ fn start_of_last_words(lines: &[&str]) -> usize {
 }
 
 /// Returns the crash at `line` of the file at `path`.
-fn at_location(error: &str, path: &str, line: u32) -> Crash {
+pub(super) fn at_location(error: &str, path: &str, line: u32) -> Crash {
     let file = path.rsplit(['/', '\\']).next().unwrap_or(path);
     Crash::Location {
         error: message::identifier(error),

@@ -163,7 +163,7 @@ fn group<'a>(dumps: impl IntoIterator<Item = &'a str>) -> Vec<Group<'a>> {
 }
 
 /// Reads the line that a frame is executing. In Python, nothing else shows that it takes a lock.
-fn source_line(frame: &Frame) -> Option<String> {
+pub(in crate::programs) fn source_line(frame: &Frame) -> Option<String> {
     let path = Path::new(frame.path);
     if !path.is_absolute() {
         return None;

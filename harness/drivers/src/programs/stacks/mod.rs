@@ -17,7 +17,9 @@ use swelkie_store::regular_file;
 
 use crate::platform;
 
+pub(super) use excerpt::source_line;
 pub(crate) use runtime::Runtime;
+pub(super) use runtime::is_go_executable;
 
 /// The number of unresponsive nodes whose stacks are collected. Further nodes rarely add anything.
 pub(crate) const MAX_NODES: usize = 5;

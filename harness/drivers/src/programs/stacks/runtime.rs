@@ -1,7 +1,6 @@
 //! Recognizes the runtimes that can print the stacks of an unmodified program.
 
 use std::fs;
-use std::path::Path;
 
 use memchr::memmem;
 use rustix::process::Signal;
@@ -30,7 +29,7 @@ impl Runtime {
             Some(Runtime::Python)
         } else if linux::has_mapped(pid, "libjvm.so") {
             Some(Runtime::Jvm)
-        } else if is_go_executable(&link) {
+        } else if fs::read(&link).is_ok_and(|file| is_go_executable(&file)) {
             Some(Runtime::Go)
         } else {
             None
@@ -52,13 +51,12 @@ fn is_python(name: &str) -> bool {
 }
 
 /// Looks for the header of Go's build information, as `go version FILE` does. Stripping keeps it.
-fn is_go_executable(path: &Path) -> bool {
+pub(in crate::programs) fn is_go_executable(file: &[u8]) -> bool {
     const MAGIC: &[u8] = b"\xff Go buildinf:";
     const ALIGNMENT: usize = 16;
 
-    let file = fs::read(path).unwrap_or_default();
     // Swelkie's own executable contains the magic too, but without the pointer size after it.
-    memmem::find_iter(&file, MAGIC).any(|offset| {
+    memmem::find_iter(file, MAGIC).any(|offset| {
         let pointer_size = file.get(offset + MAGIC.len());
         offset % ALIGNMENT == 0 && matches!(pointer_size, Some(4 | 8))
     })

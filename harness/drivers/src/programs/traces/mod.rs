@@ -21,8 +21,8 @@ const PYTHON_HEADING: &str = r"Traceback \(most recent call last\)|\(most recent
 const CPP_HEADING: &str =
     r"terminate called after throwing an instance of '(.*)'|uncaught exception of type (.*)";
 /// Matches the functions of common standard packages, because Go may be installed anywhere.
-const GO_PACKAGES: &str =
-    r"^(?:bufio|context|encoding|fmt|internal|io|log|net|os|runtime|sync|syscall|time)[./]";
+const GO_PACKAGES: &str = "^(?:bufio|bytes|container|context|encoding|fmt|internal|io|log|maps|math|\
+    net|os|reflect|runtime|slices|sort|strconv|strings|sync|syscall|time)[./]";
 /// The number of lines above its first frame in which the type of an exception is expected.
 const MAX_MESSAGE_LINES: usize = 10;
 
@@ -225,18 +225,9 @@ fn go<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
     let later_lines = &lines[trace.span.end..];
     let lines = &lines[trace.span.clone()];
 
-    let location = regex!(r"^\t(?<path>.+\.(?:go|s)):(?<line>\d+)");
-    for call in lines.windows(2) {
-        // The last pair of lines, `created by main.main`, has no arguments and is not a call.
-        if call[0].ends_with(')')
-            && let Some((function, _arguments)) = call[0].rsplit_once('(')
-            && let Some(found) = location.captures(call[1])
-        {
-            let mut frame = read_frame(Language::Go, &found);
-            frame.function = function;
-            frame.is_library |= regex!(GO_PACKAGES).is_match(function);
-            trace.frames.push(frame);
-        }
+    // The stacks of the race detector, which have no tabs, are not those of a panic.
+    for call in lines.windows(2).filter(|call| call[1].starts_with('\t')) {
+        trace.frames.extend(go_frame(call[0], call[1]));
     }
     // Other goroutines can log between a fatal error and the stacks.
     let precedes_stacks = lines[0].starts_with("fatal error: ")
@@ -249,6 +240,18 @@ fn go<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
     trace.message = lines.iter().copied().rfind(|line| heading.is_match(line));
     trace.error = trace.message.and_then(|line| line.split(':').next());
     Some(Language::Go)
+}
+
+/// Reads the two lines of a call in Go. The race detector indents both, with spaces.
+pub(super) fn go_frame<'a>(call: &'a str, location: &'a str) -> Option<Frame<'a>> {
+    // The last pair of lines, `created by main.main`, has no arguments and is not a call.
+    let (function, _arguments) = call.trim_start().strip_suffix(')')?.rsplit_once('(')?;
+    let found = regex!(r"^\s+(?<path>.+\.(?:go|s)):(?<line>\d+)").captures(location)?;
+
+    let mut frame = read_frame(Language::Go, &found);
+    frame.function = function;
+    frame.is_library |= regex!(GO_PACKAGES).is_match(function);
+    Some(frame)
 }
 
 /// Reads the report of an uncaught exception, which has no frames.

@@ -1,0 +1,89 @@
+//! The data races that Go's race detector has reported in the nodes.
+
+use std::fmt::Write as _;
+
+use swelkie_protocol::text::short;
+
+use crate::node_assertions::Origin;
+use crate::{Anomaly, AnomalyKind, Crash, Validity, Verdict};
+
+/// The maximum number of distinct races that are kept.
+const MAX_RACES: usize = 32;
+
+/// Two unsynchronized accesses to the same memory, of which at least one is a write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DataRace {
+    /// The location that tells this race from others, unless the report has no stack.
+    pub identity: Option<Crash>,
+    /// The later access, and then the earlier one, unless the report was cut short.
+    pub accesses: Vec<MemoryAccess>,
+}
+
+/// One side of a [`DataRace`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemoryAccess {
+    /// `false` for a read.
+    pub is_write: bool,
+    /// The place in the node's code, or `None` if the detector no longer knew the stack.
+    pub source: Option<SourceLine>,
+}
+
+/// A line of a node's source code.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SourceLine {
+    /// The name of the file, without its directory.
+    pub file: String,
+    /// The number of the line, starting at 1.
+    pub line: u32,
+    /// An excerpt of the line, escaped for display, if the file could be read.
+    pub code: Option<String>,
+}
+
+/// The first report of each distinct race in a run.
+#[derive(Debug, Default)]
+pub struct DataRaces(Vec<Anomaly>);
+
+impl DataRaces {
+    /// Records a `race` of the node with the index `node`.
+    pub fn record(&mut self, node: usize, origin: &Origin, race: &DataRace) {
+        let identity = race.identity.clone().map(Box::new);
+        if self.0.len() == MAX_RACES || self.0.iter().any(|known| known.crash == identity) {
+            return;
+        }
+        self.0.push(Anomaly {
+            node: Some(node),
+            time: Some(origin.time.nanos()),
+            crash: identity,
+            ..Anomaly::new(AnomalyKind::DataRace, describe(origin, race))
+        });
+    }
+
+    /// Returns the verdict, with one anomaly for each race, earliest first.
+    #[must_use]
+    pub fn check(&self) -> Verdict {
+        let mut verdict = Verdict::valid();
+        for anomaly in &self.0 {
+            verdict.add_anomaly(Validity::Invalid, anomaly.clone());
+        }
+        verdict
+    }
+}
+
+fn describe(origin: &Origin, race: &DataRace) -> String {
+    let mut text = format!(
+        "two goroutines of {} used the same memory, with no mutex or channel between them",
+        origin.node
+    );
+    for access in race.accesses.iter().rev() {
+        let verb = if access.is_write { "write" } else { "read" };
+        let Some(SourceLine { file, line, code }) = &access.source else {
+            let _ = write!(text, "\n{verb:5} at an unknown line");
+            continue;
+        };
+        let _ = write!(text, "\n{verb:5} at {}:{line}", short(file));
+        if let Some(code) = code {
+            let _ = write!(text, ": {code}");
+        }
+    }
+    text + "\nthe node's stderr has the full report of Go's race detector"
+}
