@@ -488,6 +488,10 @@ pub enum Nondeterminism {
     CountingSpinLoop,
     /// A thread was preempted after a period of real time.
     LongComputation,
+    /// A thread used up its real time while the explorer stalled another, so the explorer gave up.
+    ExplorationStopped,
+    /// The watchdog halted a node, at a point that depends on real time.
+    Watchdog,
     /// A thread blocked in a system call that the tracer does not emulate.
     BlockedInRealTime {
         /// The name of the system call, if known.
@@ -527,6 +531,8 @@ impl fmt::Display for Nondeterminism {
             Self::LongComputation => {
                 f.write_str("a thread ran for a long time without a system call")
             }
+            Self::ExplorationStopped => f.write_str("--explore gave up on a node, because a thread kept running while another was suspended"),
+            Self::Watchdog => f.write_str("a node was stopped after a period of real time"),
             Self::BlockedInRealTime { call } => {
                 write!(
                     f,

@@ -48,6 +48,18 @@ static void *spawn_forever(void *unused) {
     }
 }
 
+// Takes a spin lock again and again. It is contended only if the explorer suspends its holder.
+static void *contend(void *unused) {
+    static int lock;
+    const long step = MODE("counting-lock");
+    for (;; usleep(1000)) {
+        for (volatile long spins = 0; __atomic_exchange_n(&lock, 1, __ATOMIC_SEQ_CST);) spins += step;
+#pragma GCC unroll 1000
+        for (int work = 0; work < 1000; work++) released = 0;
+        __atomic_store_n(&lock, 0, __ATOMIC_SEQ_CST);
+    }
+}
+
 // Sets `released` after a delay, from a thread that is blocked on a descriptor.
 static void release_later(void) {
     pthread_t thread;
@@ -99,6 +111,9 @@ static void wait_unusually(void) {
             for (volatile long steps = 0; !released;) steps++;
             if MODE("computing") for (volatile long steps = 0; steps < 200000000; steps++) {}
         }
+    }
+    if (MODE("spin-lock") || MODE("counting-lock")) {
+        for (int count = 0; count < 2; count++) pthread_create(&(pthread_t){0}, 0, contend, 0);
     }
     if MODE("backoff") {
         for (release_later(); !released; sched_yield())

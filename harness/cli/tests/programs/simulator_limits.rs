@@ -86,7 +86,17 @@ fn only_busy_waits_limit_the_preemptions() {
 #[ignore = "slow"]
 fn opaque_busy_wait_is_unknown() {
     for mode in ["counting", "ioctl", "backoff"] {
-        assert_verdict(mode, Validity::Unknown, &["simulator-limit"]);
+        let report = assert_verdict(mode, Validity::Unknown, &["simulator-limit"]);
+        assert!(report_json(&report).contains("stopped after a period of real time"));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn wait_for_a_thread_that_the_explorer_has_suspended_is_no_limit() {
+    for (mode, gives_up) in [("spin-lock", false), ("counting-lock", true)] {
+        let report = assert_verdict(&format!("--explore {mode}"), Validity::Valid, &[]);
+        assert_eq!(report_json(&report).contains("--explore gave up"), gives_up);
     }
 }
 

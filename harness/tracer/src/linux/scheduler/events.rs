@@ -474,6 +474,7 @@ impl Tracer {
         let address = sys::registers(tid).instruction_pointer();
         let explorer = self.nodes[node].explorer.as_mut();
         if let Some(delay) = explorer.and_then(|explorer| explorer.handle_breakpoint(address)) {
+            self.threads[id].is_stalled = true;
             self.suspend(id, Resume::Run, delay);
             return Flow::Descheduled;
         }

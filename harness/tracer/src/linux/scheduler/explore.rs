@@ -15,7 +15,7 @@
 //! The explorer therefore misses races in code that runs long after a system call. A Go node, for
 //! example, decodes its request first. In one that wrote a map without a mutex, 8,000 or 40,000 steps
 //! never reached the write. 200,000 steps exposed the race with four of five seeds, but would add
-//! seconds to every run for each node. A live run exposes that race sooner.
+//! seconds to every run for each node. Go's race detector exposes that race sooner.
 
 use std::collections::BTreeSet;
 
@@ -57,7 +57,8 @@ impl Explorer {
     const MAX_STEPS_PER_STALL: u64 = 4_000;
     const STEP_BUDGET: u64 = 8_000;
     const MAX_SKIPS: u64 = 4;
-    const MAX_DELAY: u64 = 30_000_000;
+    /// The maximum duration of a stall, in nanoseconds.
+    pub(super) const MAX_DELAY: u64 = 30_000_000;
 
     pub(crate) fn new(random: RandomSource) -> Explorer {
         let mut explorer = Explorer {
@@ -146,6 +147,12 @@ impl Explorer {
             return None;
         }
         self.breakpoint.take().map(|breakpoint| breakpoint.delay)
+    }
+
+    /// Requests no further stalls.
+    pub(super) fn stop(&mut self) {
+        self.next_stall = u64::MAX;
+        self.breakpoint = None;
     }
 
     /// Discards all addresses after an `execve`.

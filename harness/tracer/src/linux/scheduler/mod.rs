@@ -64,6 +64,12 @@ impl Tracer {
         {
             debugger.observe_halt(&self.threads, node);
         }
+        if matches!(
+            halt,
+            Halt::BusyWait | Halt::InfiniteLoop | Halt::MemoryLimit | Halt::Blocked { .. }
+        ) {
+            self.record_nondeterminism(Nondeterminism::Watchdog);
+        }
         if fence::take_failure() {
             self.record_nondeterminism(Nondeterminism::InheritedFiles);
         }
@@ -213,6 +219,7 @@ impl Tracer {
         else {
             unreachable!("the thread is ready");
         };
+        thread.is_stalled = false;
         // A thread that only halted after its output continues its time slice.
         if !matches!(resume, Resume::AfterOutput) {
             thread.slice_syscalls = 0;
@@ -542,6 +549,7 @@ impl Tracer {
             // The tracer must know that before another thread runs.
             Some(event) => return self.handle_stop(id, event),
         };
+        self.threads[id].is_stalled = true;
         self.suspend(id, resume, stall.delay);
         Flow::Descheduled
     }

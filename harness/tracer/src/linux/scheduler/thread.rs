@@ -75,6 +75,8 @@ pub(crate) struct Thread {
     pub(crate) spin_count: u32,
     /// The number of steps in the longest of those loops, or zero.
     pub(crate) longest_spin: u32,
+    /// `true` from a stall of the explorer until the thread runs again.
+    pub(crate) is_stalled: bool,
     /// `true` if spin loop detection has found no loop since the last ptrace stop.
     pub(crate) is_computing: bool,
 }
@@ -103,6 +105,7 @@ impl Thread {
             spin_loop: None,
             spin_count: 0,
             longest_spin: 0,
+            is_stalled: false,
             is_computing: false,
         }
     }

@@ -9,6 +9,7 @@
 use crate::system::calls::call::ThreadId;
 use crate::system::kernel::sys::{StopReason, Tid};
 use crate::system::kernel::{proc, slowdown, sys};
+use crate::system::scheduler::explore::Explorer;
 use crate::system::scheduler::spin_loop::{
     INITIAL_SEARCH_LEN, MAX_LOOP_LEN, SpinLoop, makes_system_calls,
 };
@@ -136,7 +137,7 @@ impl Tracer {
 
         let is_asleep = self.observe_thread(id, observation);
         let is_overdue = observation.ticks >= INSPECT_AFTER_TICKS;
-        let has_spun_before = self.threads[id].spin_count > 0;
+        let has_spun_before = self.threads[id].longest_spin > 0;
 
         let should_continue = self.ask_caller(keep_running);
         if !should_continue {
@@ -241,6 +242,10 @@ impl Tracer {
     ) -> Decision {
         let halt = match interruption {
             Interruption::MaybeSpinning { max_len } => return self.park_if_spinning(id, max_len),
+            Interruption::TimeSliceExpired | Interruption::Polling if self.has_stalled_peer(id) => {
+                self.stop_exploring(id);
+                return Decision::Deschedule(None);
+            }
             Interruption::TimeSliceExpired => return Decision::Deschedule(self.preempt(id)),
             Interruption::Blocked { first_argument } => {
                 return Decision::Deschedule(self.retry_later(id, first_argument));
@@ -251,6 +256,25 @@ impl Tracer {
         };
         self.make_ready(id, Resume::Run);
         Decision::Deschedule(Some(halt))
+    }
+
+    /// Returns `true` if the explorer holds back another thread of the running thread's node.
+    fn has_stalled_peer(&self, id: ThreadId) -> bool {
+        let mut peers = self.threads.of_node(self.threads[id].node);
+        peers.any(|peer| peer.is_stalled)
+    }
+
+    /// Suspends a thread that may be busy-waiting for a stalled one until all stalls are over.
+    ///
+    /// Each such wait takes a whole time slice, and would soon end the run, so the node gets no more
+    /// stalls.
+    fn stop_exploring(&mut self, id: ThreadId) {
+        if let Some(explorer) = &mut self.nodes[self.threads[id].node].explorer {
+            explorer.stop();
+        }
+        self.stagnation.reset();
+        self.suspend(id, Resume::Run, Explorer::MAX_DELAY + 1);
+        self.record_nondeterminism(Nondeterminism::ExplorationStopped);
     }
 
     /// Parks a thread if it is in a spin loop, and halts if the thread has entered more spin loops
@@ -270,8 +294,13 @@ impl Tracer {
         self.sync_clock_reads(id);
 
         // A runtime may preempt the loop again and again, and each detection takes wall time.
+        // A wait for a thread that the explorer has stalled is not the program's doing.
+        let is_provoked = self.has_stalled_peer(id);
+        if is_provoked {
+            self.stagnation.reset();
+        }
         let thread = &mut self.threads[id];
-        thread.spin_count += 1;
+        thread.spin_count += u32::from(!is_provoked);
         thread.longest_spin = thread.longest_spin.max(spin_loop.length());
         let seconds = (self.nodes[thread.node].clock.now() - Clock::START) / SECOND;
         let allowance = MAX_SPIN_LOOPS + MAX_SPIN_LOOPS_PER_SECOND * seconds;
@@ -355,7 +384,7 @@ impl Tracer {
             is_endless.then_some(Halt::InfiniteLoop)
         };
 
-        // The run ends with a report of the loop, so its preemptions need no warning.
+        // The run ends with a report of the loop, so its preemptions need no warning of their own.
         if halt.is_some() {
             self.threads.update_all(|thread| thread.preemptions = 0);
         }
