@@ -410,7 +410,7 @@ fn check_bounds(
                 history.when("at", read.end_time()),
             );
             if wrong_sums.is_empty() && read.phase != Phase::Final {
-                text += ". Maelstrom would accept the history: it checks only final reads";
+                text += ". Maelstrom does not check such a read, but only final ones";
             }
             Anomaly::new(AnomalyKind::ImpossibleRead, text)
                 .with_node(history, read.node)

@@ -206,7 +206,7 @@ named_kinds! {
         NotPolled = "not-polled",
         /// several values share an offset.
         InconsistentOffsets = "inconsistent-offsets",
-        /// a value precedes one that the same process sent earlier.
+        /// a value does not follow one that the same process sent earlier.
         NonmonotonicSend = "nonmonotonic-send",
         /// a single poll goes backward.
         InternalNonmonotonicPoll = "int-nonmonotonic-poll",

@@ -63,7 +63,7 @@ pub(super) enum Finding {
     Unexpected(LogEntry),
     /// A poll returned a value, and completed before its send was invoked.
     Premature { polled: LogEntry, send: usize },
-    /// The second of two sends comes first in the log.
+    /// The second of two sends does not follow the first in the log.
     NonmonotonicSend(Succession),
     /// Polls skipped an entry or, if there is none, went backward.
     PollOutOfOrder {
@@ -284,7 +284,7 @@ impl EvidenceWriter<'_> {
     fn nonmonotonic_send(&self, sends: Succession) -> String {
         format!(
             "c{} sent {} in {} after sending {} in {}, \
-             but the later value comes first in the log of key {}",
+             but the later value has no higher offset in the log of key {}",
             self.history.operations[sends.second_operation].client,
             self.parser.value_text(sends.second_value),
             self.operation(sends.second_operation),

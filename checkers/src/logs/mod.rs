@@ -16,7 +16,7 @@
 //! | `inconsistent-offsets` | several values share an offset |
 //! | `G1a` | a value was polled although its send definitely failed |
 //! | `unexpected` | a value was polled, but was sent only later or never |
-//! | `nonmonotonic-send` | a value precedes one that the same process sent earlier |
+//! | `nonmonotonic-send` | a value does not follow one that the same process sent earlier |
 //! | `int-nonmonotonic-poll`, `int-poll-skip` | a single poll goes backward, or skips values |
 //! | `nonmonotonic-poll`, `poll-skip` | the same, between consecutive polls of one process |
 //!

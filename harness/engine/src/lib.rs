@@ -125,4 +125,6 @@ pub use swelkie_checkers::node_assertions::{
     MARKERS as ASSERTION_MARKERS, is_passing_report as is_passing_assertion,
 };
 pub use swelkie_checkers::races::{DataRace, MemoryAccess, SourceLine};
-pub use violations::{LoggedPanic, UnreadInput, Violation, ViolationKind, ViolationLog};
+pub use violations::{
+    LoggedPanic, UnreadInput, UnreadReply, Violation, ViolationKind, ViolationLog,
+};

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use swelkie_checkers::Crash;
 pub use swelkie_checkers::ViolationKind;
-use swelkie_protocol::Time;
+use swelkie_protocol::{NodeId, Time};
 
 /// The number of characters of a message or a line that a description quotes.
 pub(crate) const MAX_QUOTED_MESSAGE: usize = 120;
@@ -53,10 +53,23 @@ pub struct LoggedPanic {
 pub struct UnreadInput {
     /// The number of messages.
     pub count: u64,
-    /// A time from which the node has read nothing, although input was waiting.
-    pub since: Time,
+    /// A time from which the node has read nothing, although input was waiting, if any is.
+    pub since: Option<Time>,
     /// An excerpt of the last line that the node has read in full, escaped for display.
     pub last_line: String,
+    /// The latest reply that the node has left unread for long, even if it has read it since.
+    pub reply: Option<UnreadReply>,
+}
+
+/// A reply that lay in the stdin of a node, which sent nothing meanwhile.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnreadReply {
+    /// The node or service that replied.
+    pub src: NodeId,
+    /// The time of the delivery.
+    pub since: Time,
+    /// The latest time at which the reply was seen to be unread.
+    pub until: Time,
 }
 
 /// The protocol violations of a run.

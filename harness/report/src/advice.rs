@@ -21,6 +21,17 @@ pub fn for_cause(cause: &Cause) -> Option<&'static str> {
             "`seq-kv` and `lww-kv` may return stale values. With `seq-kv`, write a new value \
              first; later reads by the same node then see all earlier writes."
         }
+        Reason::FailedCas => {
+            "a failed `cas` is taken for a success. Read again, and retry until it succeeds."
+        }
+        Reason::Rounded => {
+            "ids pass through a float, as numbers do in JavaScript and in the replies of \
+             Maelstrom's Go library. Return them as strings."
+        }
+        Reason::UnreadReply => {
+            "the thread that reads stdin is blocked, so it cannot read the reply. Wait on \
+             another thread, or continue in a callback."
+        }
         _ => return None,
     })
 }

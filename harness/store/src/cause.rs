@@ -62,8 +62,14 @@ pub enum Reason {
     StateReset,
     /// A node returned the same ID before and after its clock was set back.
     ClockRollback,
+    /// A node repeated an ID, and all IDs are large integers that were rounded to a double.
+    Rounded,
     /// A node sent a request that got no reply, and has not replied to a client since.
     BlockedOnReply,
+    /// A node fell silent while a reply to it lay unread in its stdin.
+    UnreadReply,
+    /// A sum lacks the adds that were acknowledged although their `cas` had failed.
+    FailedCas,
     /// A read-modify-write of a service's key lost an update that the anomaly is about.
     Overwritten,
     /// All nodes return the same wrong sum, and none was restarted.
@@ -96,6 +102,9 @@ impl Reason {
             Reason::StateReset => "state-reset",
             Reason::ClockRollback => "clock-rollback",
             Reason::BlockedOnReply => "blocked-on-reply",
+            Reason::Rounded => "rounded",
+            Reason::UnreadReply => "unread-reply",
+            Reason::FailedCas => "failed-cas",
             Reason::Overwritten => "overwritten",
             Reason::ConvergedWrong => "converged-wrong",
             Reason::StaleRead => "stale-read",

@@ -12,6 +12,7 @@ use swelkie_protocol::units::timestamp;
 use swelkie_store::report::{Cause, Reason};
 
 use super::requests::links::LinkMessage;
+use super::requests::services::{CasAttempt, KeyLog, Location, Read};
 use super::{Explanation, MAX_BACKOFF_FACTOR, Records, group_explained};
 use crate::faults::format_faults;
 
@@ -33,7 +34,7 @@ impl<'a> WrongSum<'a> {
         if anomaly.kind != AnomalyKind::WrongSum {
             return None;
         }
-        let read = &history.operations[*anomaly.operations.first()?];
+        let read = history.operations.get(*anomaly.operations.first()?)?;
         let Value::Int(returned) = read.output else {
             return None;
         };
@@ -65,8 +66,13 @@ pub(super) fn find(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
         };
         let (reason, text, faults) = if let Some(text) = stale_read(&sum, records) {
             (Reason::StaleRead, text, Vec::new())
+        } else if let Some(text) = failed_cas(&sum, records) {
+            (Reason::FailedCas, text, Vec::new())
         } else if has_converged(&sum, records.history) {
-            let text = "Every node returned that sum, and none was restarted".to_owned();
+            let text = format!(
+                "Every node returned {}, and none was restarted",
+                sum.returned
+            );
             (Reason::ConvergedWrong, text, Vec::new())
         } else if let Some((text, faults)) = dropped_adds(&sum, records) {
             (Reason::NotRetried, text, faults)
@@ -87,23 +93,32 @@ pub(super) fn find(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
         .collect()
 }
 
-/// Describes a stale value that a service returned during the read, if the current values would have
-/// made the sum right.
-fn stale_read(sum: &WrongSum, records: &Records) -> Option<String> {
-    let mut example = None;
+/// Returns the stale values that services returned during the read, and what the sum would have been
+/// with the current ones.
+fn stale_values<'a>(
+    sum: &WrongSum,
+    records: &Records<'a>,
+) -> (Vec<(&'a Location, &'a KeyLog, Read)>, i128) {
+    let mut stale = Vec::new();
     let mut corrected = sum.returned;
     for (location, log) in &records.requests.services {
         // A node that reads a key repeatedly uses the last result.
         let mut reads = log.reads_between(sum.node, sum.read.invoked, sum.read.end_time());
-        if let Some(read) = reads.next()
+        if let Some(&read) = reads.next()
             && log.sum(read.returned) != log.sum(read.current)
         {
             corrected += log.sum(read.current) - log.sum(read.returned);
-            example.get_or_insert((location, log, read));
+            stale.push((location, log, read));
         }
     }
+    (stale, corrected)
+}
 
-    let (location, log, read) = example?;
+/// Describes a stale value that a service returned during the read, if the current values would have
+/// made the sum right.
+fn stale_read(sum: &WrongSum, records: &Records) -> Option<String> {
+    let (stale, corrected) = stale_values(sum, records);
+    let (location, log, read) = stale.first()?;
     if !counter::is_possible_sum(records.history, corrected.try_into().ok()?) {
         return None;
     }
@@ -119,6 +134,72 @@ fn stale_read(sum: &WrongSum, records: &Records) -> Option<String> {
         current.excerpt,
         timestamp(current.time),
     ))
+}
+
+/// Describes the acknowledged adds whose `cas` failed, if they would have made the sum right.
+fn failed_cas(sum: &WrongSum, records: &Records) -> Option<String> {
+    let history = records.history;
+    let lost: Vec<_> = (0..history.nodes.len())
+        .flat_map(|node| unrepeated_failures(node, records))
+        .collect();
+    let (node, location, first) = lost.iter().min_by_key(|(_, _, cas)| cas.sent)?;
+    let total: i128 = lost.iter().map(|(_, _, cas)| cas.step).sum();
+
+    // The node may also trust a stale read.
+    let (_, corrected) = stale_values(sum, records);
+    let is_explained = [sum.returned, corrected].into_iter().any(|base| {
+        i64::try_from(base + total).is_ok_and(|right| counter::is_possible_sum(history, right))
+    });
+    is_explained.then(|| {
+        format!(
+            "The nodes acknowledged {} whose `cas` failed, with a sum of {total}. At {}, {node} \
+             failed to add {} to key {} of {}",
+            counted(lost.len() as u64, "add", "adds"),
+            timestamp(first.sent),
+            first.step,
+            short(&location.key),
+            location.service,
+        )
+    })
+}
+
+/// Returns the node's name and a failed `cas` for each acknowledged add of `node` that had no
+/// successful one. A `cas` belongs to an add if it was sent during the add, and applies its delta.
+fn unrepeated_failures<'a>(
+    node: usize,
+    records: &Records<'a>,
+) -> Vec<(&'a str, &'a Location, CasAttempt)> {
+    let name = records.history.nodes[node].name.as_str();
+    let mut attempts = Vec::new();
+    for (location, log) in &records.requests.services {
+        let own = log.attempts.get(name).into_iter().flatten();
+        attempts.extend(own.map(|&cas| (location, cas)));
+    }
+    attempts.sort_by_key(|(_, cas)| cas.sent);
+
+    // Concurrent adds can have equal deltas. The one that ends first takes the earliest success,
+    // which leaves as few as possible without one.
+    let mut adds: Vec<_> = acknowledged_adds(records.history)
+        .filter(|&(add, delta)| add.node == node && delta != 0)
+        .collect();
+    adds.sort_by_key(|(add, _)| add.end_time());
+
+    let mut is_taken = vec![false; attempts.len()];
+    let mut failures = Vec::new();
+    for (add, delta) in adds {
+        let start = attempts.partition_point(|(_, cas)| cas.sent < add.invoked);
+        let end = attempts.partition_point(|(_, cas)| cas.sent <= add.end_time());
+        let candidates =
+            (start..end).filter(|&index| !is_taken[index] && attempts[index].1.step == delta);
+        if let Some(index) = candidates.min_by_key(|&index| !attempts[index].1.succeeded) {
+            is_taken[index] = true;
+            let (location, cas) = attempts[index];
+            if !cas.succeeded {
+                failures.push((name, location, cas));
+            }
+        }
+    }
+    failures
 }
 
 /// A peer of the node with a wrong sum, which has neither failed nor restarted.

@@ -1,17 +1,19 @@
-//! Explains duplicate IDs by what happened to the node between the requests.
+//! Explains duplicate IDs by what happened to the node between the requests, or by rounding.
 
 use std::collections::BTreeMap;
 
 use swelkie_checkers::{AnomalyKind, History, Operation, Outcome, Value, ValueId, Verdict};
 use swelkie_engine::FaultRecord;
 use swelkie_protocol::Time;
-use swelkie_protocol::text::short;
+use swelkie_protocol::text::{grouped, short};
 use swelkie_protocol::units::timestamp;
 use swelkie_store::report::{Cause, Reason};
 
-use super::Records;
+use super::{Records, count_anomalies, positions};
 
 const KIND: AnomalyKind = AnomalyKind::DuplicateId;
+/// The number of distinct IDs that do not all look rounded by chance.
+const MIN_ROUNDED_IDS: usize = 8;
 
 /// An event between two requests to one node that can make it repeat an ID.
 #[derive(Clone, Copy)]
@@ -62,21 +64,22 @@ impl<'a> Reset<'a> {
     }
 }
 
-/// Finds duplicates that a restart or a clock rollback of the node explains.
+/// Finds duplicates that rounding, a restart or a clock rollback explains.
 pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     if !verdict.anomalies.iter().any(|anomaly| anomaly.kind == KIND) {
         return Vec::new();
     }
 
     // The verdict lists only the first duplicates, so the history is searched for all of them.
+    let by_id = requests_by_id(records.history);
     let mut causes: Vec<Cause> = Vec::new();
-    for (id, requests) in requests_by_id(records.history) {
+    for (&id, requests) in &by_id {
         if requests.len() < 2 {
             continue;
         }
         // If IDs also repeat without a reset, some repetitions span a reset by chance.
-        let Some(reset) = explain(&requests, records.faults, records.history) else {
-            return Vec::new();
+        let Some(reset) = explain(requests, records.faults, records.history) else {
+            return Vec::from_iter(rounding(verdict, &by_id, records));
         };
         let id = records.history.values.text(id);
         let anomaly_index = verdict
@@ -93,7 +96,7 @@ pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
                 cause.anomalies.extend(anomaly_index);
             }
             (None, Some(index)) => {
-                let text = describe(id, &requests, reset, records.history);
+                let text = describe(id, requests, reset, records.history);
                 causes.push(new_cause(index, reset, text));
             }
             // Only a listed duplicate can start a cause, because it serves as the example.
@@ -101,6 +104,66 @@ pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
         }
     }
     causes
+}
+
+/// Returns the cause of all duplicates, if the IDs have lost their low bits to a double.
+fn rounding(
+    verdict: &Verdict,
+    by_id: &BTreeMap<ValueId, Vec<&Operation>>,
+    records: &Records,
+) -> Option<Cause> {
+    let history = records.history;
+    let ids = by_id
+        .keys()
+        .map(|&id| history.values.text(id).trim_start_matches('-').parse().ok());
+    let ids: Vec<u128> = ids.collect::<Option<_>>()?;
+
+    // Nodes that draw the same random numbers repeat only each other, with or without rounding.
+    let mut repetitions = by_id.values().flat_map(|requests| requests.windows(2));
+    let repeats_itself = repetitions.any(|pair| {
+        pair[0].node == pair[1].node
+            && reset_between(pair[0], pair[1], records.faults, history).is_none()
+    });
+    if !repeats_itself || !are_rounded(&ids) {
+        return None;
+    }
+
+    let anomalies = &verdict.anomalies;
+    let listed = positions(anomalies, |anomaly| anomaly.kind == KIND);
+    let text = format!(
+        "{}. All {} distinct ids are values of a 64-bit float, which rounds integers above 2^53",
+        anomalies[*listed.first()?].text,
+        grouped(ids.len() as u64),
+    );
+    let cause = Cause::unexplained(KIND, count_anomalies(anomalies, &KIND), listed);
+    Some(cause.explained_by(Reason::Rounded, text))
+}
+
+/// Returns `true` if `ids` have exactly the precision of a double, and would need more.
+///
+/// IDs that merely end in zeros, such as a shifted or scaled timestamp, fit into a double too. But
+/// they never use its last bit or digit.
+fn are_rounded(ids: &[u128]) -> bool {
+    if ids.len() < MIN_ROUNDED_IDS || ids.iter().any(|&id| spacing(id) == 1) {
+        return false;
+    }
+
+    // C and Python print the exact value of a double.
+    if ids.iter().all(|&id| id.is_multiple_of(spacing(id))) {
+        return ids.iter().any(|&id| id & spacing(id) != 0);
+    }
+    // Go and JavaScript print its shortest digits and pad them with zeros, as Rust does.
+    ids.iter()
+        .all(|&id| (id as f64).to_string() == id.to_string())
+        && ids
+            .iter()
+            .any(|&id| !id.is_multiple_of(10_u128.pow(spacing(id).ilog10() + 1)))
+}
+
+/// Returns the distance between the integers around `id` that a double can hold.
+fn spacing(id: u128) -> u128 {
+    let bits = u128::BITS - id.leading_zeros();
+    1 << bits.saturating_sub(f64::MANTISSA_DIGITS)
 }
 
 /// Creates the cause of one duplicate, which is the anomaly at `anomaly_index`.
@@ -201,7 +264,7 @@ mod tests {
 
     /// Returns the key and count of each cause, for a node that returns these IDs in these
     /// incarnations.
-    fn causes(replies: &[(u32, u32)]) -> Vec<(String, u64)> {
+    fn causes(replies: &[(u32, u64)]) -> Vec<(String, u64)> {
         let mut events = String::new();
         for (_, id) in replies {
             events += r#"{"process":0,"type":"invoke","f":"generate","node":"n0"}"#;
@@ -219,6 +282,7 @@ mod tests {
             propagation: None,
             requests: &RequestAnalysis::default(),
             panics: &[],
+            unread_input: &BTreeMap::new(),
             violations: &swelkie_engine::ViolationLog::default(),
         };
         find(&unique_ids::check(&history), &records)
@@ -231,6 +295,32 @@ mod tests {
     fn restart_is_not_blamed_for_an_id_that_repeats_anyway() {
         assert_eq!(causes(&[(0, 7), (1, 7), (1, 7)]), []);
         assert_eq!(causes(&[(0, 7), (0, 8), (0, 8), (1, 7)]), []);
+    }
+
+    #[test]
+    fn only_ids_with_the_precision_of_a_double_count_as_rounded() {
+        const MILLIS: u64 = 1_700_000_000_000;
+
+        fn is_blamed(id: fn(u64) -> u64) -> bool {
+            let replies: Vec<_> = (0..100).map(|count| (0, id(count))).collect();
+            causes(&replies)
+                .iter()
+                .any(|(key, _)| key == "duplicate-id/rounded")
+        }
+        fn snowflake(count: u64) -> u64 {
+            ((MILLIS + count / 2) << 22) + count % 2
+        }
+
+        assert!(is_blamed(|count| ((1 << 55) + count) as f64 as u64));
+        assert!(is_blamed(|count| (snowflake(count) as f64)
+            .to_string()
+            .parse()
+            .unwrap()));
+
+        assert!(!is_blamed(|count| (1 << 55) + count / 2));
+        assert!(!is_blamed(|count| (MILLIS + count / 2) << 22));
+        assert!(!is_blamed(|count| (MILLIS * 1000 + count / 2) * 1000));
+        assert!(!is_blamed(|count| count / 2));
     }
 
     #[test]

@@ -21,6 +21,7 @@ mod offsets;
 mod overwritten;
 pub mod requests;
 mod type_mismatch;
+mod unread_replies;
 mod values;
 mod violations;
 
@@ -28,7 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Outcome, Phase, Verdict};
-use swelkie_engine::{FaultRecord, LoggedPanic, ViolationKind, ViolationLog};
+use swelkie_engine::{FaultRecord, LoggedPanic, UnreadInput, ViolationKind, ViolationLog};
 use swelkie_store::report::{Cause, Reason};
 
 use crate::propagation::Propagation;
@@ -53,6 +54,8 @@ pub(crate) struct Records<'a> {
     pub requests: &'a RequestAnalysis,
     /// The first panic in each node's stderr, by node index.
     pub panics: &'a [Option<LoggedPanic>],
+    /// The input that simulated nodes have left unread, by node index.
+    pub unread_input: &'a BTreeMap<usize, UnreadInput>,
     /// The protocol violations.
     pub violations: &'a ViolationLog,
 }
@@ -104,6 +107,7 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
             .requests
             .blocked_causes(anomalies, history, records.panics),
     );
+    causes.extend(unread_replies::find(anomalies, records, &causes));
     causes.extend(find_wrong_state(anomalies, records));
 
     // These explanations blame the nodes, and would be shown instead of an excuse. They also assume

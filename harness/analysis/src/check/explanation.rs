@@ -76,6 +76,7 @@ pub(super) fn explain(
         },
         requests: &observed.journal.requests,
         panics: &observed.journal.panics,
+        unread_input: &observed.journal.unread_input,
         violations: &run.violations,
     };
     // Some causes quote an anomaly, and must not quote its context too.

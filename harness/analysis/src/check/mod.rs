@@ -140,7 +140,7 @@ pub struct JournalAnalysis {
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
-    /// The input that unresponsive nodes have left unread, by node index.
+    /// The input that simulated nodes have left unread, by node index.
     pub unread_input: BTreeMap<usize, UnreadInput>,
     /// Warnings from the analysis.
     pub warnings: Vec<Warning>,

@@ -70,12 +70,12 @@ pub(super) fn describe_unread_input(
     end: Time,
 ) -> Option<String> {
     let silence = end.since(Time(anomaly.time?));
-    if end.since(input.since) < silence / 2 {
+    let since = input.since?;
+    if end.since(since) < silence / 2 {
         return None;
     }
     Some(format!(
-        "It had stopped reading its stdin by {}, and left {} unread. The last line that it read:\n  {}",
-        input.since,
+        "It had stopped reading its stdin by {since}, and left {} unread. The last line that it read:\n  {}",
         counted(input.count, "message", "messages"),
         input.last_line,
     ))

@@ -254,6 +254,27 @@ fn wrong_merge_is_distinguished_from_restart_loss() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn mistakes_with_a_service_are_told_from_their_lookalikes() {
+    for (bug, key) in [
+        ("no-retry", "wrong-sum/failed-cas"),
+        ("no-fours", "wrong-sum/converged-wrong"),
+        ("blocks", "unresponsive/unread-reply"),
+        ("gives-up", "no-final-read/unread-reply"),
+        ("sleeps", "unresponsive"),
+    ] {
+        let run = Run::script("g-counter", "buggy/kv_counter.py", &[bug]).nodes(2);
+        let run = run.with(|options| {
+            options.time_limit = Some(Duration::from_secs(5));
+            options.concurrency = Some(Concurrency::Clients(4));
+        });
+        let report = simulate(run, 1, "");
+        assert_eq!(report.causes[0].key, key, "{}", report_json(&report));
+        assert_causes_cover_anomalies(&report);
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn error_13_is_not_called_a_crash() {
     let run = Run::script("lin-kv", "errors.py", &["cas", "13"]).nodes(1);
     let run = run.with(|options| options.time_limit = Some(Duration::from_secs(1)));
@@ -494,7 +515,7 @@ fn cas_is_advised_only_for_the_race_behind_the_anomaly() {
     for (workload, bug, expected) in [
         ("g-counter", "shared-key", &[Reason::Overwritten][..]),
         ("g-counter", "own-key", &[Reason::Overwritten]),
-        ("g-counter", "ignores-cas", &[]),
+        ("g-counter", "ignores-cas", &[Reason::FailedCas]),
         ("kafka", "shared-offset", &[Reason::Overwritten]),
         ("kafka", "ignored-offset", &[]),
     ] {
@@ -534,7 +555,10 @@ fn stale_read_is_blamed_only_if_the_stored_sum_is_right() {
         assert_eq!(report.causes.len(), 1, "{}", summary(&report, false));
     }
     // All of these sums are too low, but only a stale read makes them differ.
-    assert_eq!(advised(&first_failure("ignores-cas", "wrong-sum")), []);
+    for seed in 1..=4 {
+        let report = simulate_lookalike("g-counter", "ignores-cas", seed, "");
+        assert_eq!(advised(&report), [Reason::FailedCas]);
+    }
 }
 
 #[test]

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use swelkie_engine::{ProcessId, UnreadInput};
-use swelkie_protocol::Time;
+use memchr::memmem;
+use swelkie_engine::{ProcessId, UnreadInput, UnreadReply};
 use swelkie_protocol::text::excerpt_of_prefix;
+use swelkie_protocol::{NodeId, Time};
 
 use super::driver::Driver;
 
@@ -13,6 +14,10 @@ use super::driver::Driver;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// The number of bytes that are kept of each line.
 const MAX_PREFIX_LEN: usize = 160;
+/// The virtual time after which an unread reply shows that its node is blocked.
+const MIN_REPLY_WAIT: Duration = Duration::from_secs(1);
+/// The number of lines after a node's last message among which the reply to it is expected.
+const MAX_REPLY_DISTANCE: usize = 64;
 
 /// The latest lines that were written to the stdin of a process.
 #[derive(Default)]
@@ -27,9 +32,14 @@ pub(super) struct InputLog {
     /// The first sample that found input waiting at the offset `read`.
     stalled_since: Option<Time>,
     next_sample: Time,
+    /// The value of `written` when the process last sent a message.
+    written_at_send: u64,
+    unread_reply: Option<UnreadReply>,
 }
 
 struct Line {
+    src: NodeId,
+    delivered: Time,
     prefix: Vec<u8>,
     /// The length without the newline.
     len: u64,
@@ -37,18 +47,39 @@ struct Line {
     end: u64,
 }
 
+impl Line {
+    /// Returns `true` if the prefix, which need not be complete JSON, names a request.
+    fn is_reply(&self) -> bool {
+        const FIELD: &[u8] = b"\"in_reply_to\":";
+
+        // Some serializers give every message this field, with the value `null` or 0.
+        memmem::find(&self.prefix, FIELD).is_some_and(|start| {
+            let value = self.prefix[start + FIELD.len()..].trim_ascii_start();
+            matches!(value.first(), Some(b'1'..=b'9'))
+        })
+    }
+}
+
 impl InputLog {
+    /// Records that the process has sent a message.
+    pub(super) fn record_send(&mut self) {
+        self.written_at_send = self.written;
+    }
+
     /// Records a `line` that has just been written. `unread_bytes` returns the number of bytes that
     /// the process has yet to read, or `None` if its stdin is closed.
     pub(super) fn push(
         &mut self,
         now: Time,
+        src: &NodeId,
         line: &[u8],
         unread_bytes: impl FnOnce() -> Option<u64>,
     ) {
         self.written += line.len() as u64;
         let text = line.trim_ascii_end();
         self.unread.push_back(Line {
+            src: src.clone(),
+            delivered: now,
             prefix: text[..text.len().min(MAX_PREFIX_LEN)].to_vec(),
             len: text.len() as u64,
             end: self.written,
@@ -75,26 +106,42 @@ impl InputLog {
         while self.unread.front().is_some_and(|line| line.end <= read) {
             self.last_read = self.unread.pop_front();
         }
+
+        // A node that goes on sending may not be waiting for the replies.
+        let first = self
+            .unread
+            .partition_point(|line| line.end <= self.written_at_send);
+        let candidates = self.unread.range(first..).take(MAX_REPLY_DISTANCE);
+        let mut overdue = candidates.take_while(|line| line.delivered + MIN_REPLY_WAIT <= now);
+        if let Some(reply) = overdue.find(|line| line.is_reply()) {
+            self.unread_reply = Some(UnreadReply {
+                src: reply.src.clone(),
+                since: reply.delivered,
+                until: now,
+            });
+        }
     }
 
-    /// Returns what the process has left unread at `now`, if anything.
+    /// Returns what the process has left unread at `now`, unless it has never read a line.
     fn finish(&mut self, now: Time, unread_bytes: u64) -> Option<UnreadInput> {
         self.sample(now, unread_bytes);
         let line = self.last_read.as_ref()?;
         Some(UnreadInput {
             count: self.unread.len() as u64,
-            since: self.stalled_since?,
+            since: self.stalled_since,
             last_line: excerpt_of_prefix(&line.prefix, line.len, MAX_PREFIX_LEN),
+            reply: self.unread_reply.take(),
         })
     }
 }
 
 impl Driver<'_> {
-    /// Returns the input that each unresponsive node has left unread, by node index.
+    /// Returns the input that each node has left unread, by node index.
     pub(super) fn collect_unread_input(&mut self) -> BTreeMap<usize, UnreadInput> {
         let mut inputs = BTreeMap::new();
-        for node in self.engine.unresponsive_nodes() {
-            if let Some(process) = &mut self.nodes[ProcessId::of_node(node)].process
+        for process_id in ProcessId::all(self.nodes.len()) {
+            if let Some(node) = self.engine.directory().kind(process_id).node()
+                && let Some(process) = &mut self.nodes[process_id].process
                 && let Some(bytes) = self.tracer.unread_input(process.tracer_index)
                 && let Some(input) = process.input.finish(self.now, bytes)
             {

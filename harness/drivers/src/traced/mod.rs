@@ -58,7 +58,7 @@ pub struct TracedReport {
     pub panics: Vec<Option<LoggedPanic>>,
     /// Excerpts of the stacks of unresponsive nodes, by node index.
     pub stacks: BTreeMap<usize, String>,
-    /// The input that unresponsive nodes have left unread, by node index.
+    /// The input that simulated nodes have left unread, by node index.
     pub unread_input: BTreeMap<usize, UnreadInput>,
 }
 

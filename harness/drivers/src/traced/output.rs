@@ -61,6 +61,7 @@ impl Driver<'_> {
         if has_sent {
             let log = &mut self.nodes[process.id.process].files.stderr;
             log.record_send(self.now);
+            process.input.record_send();
         }
         has_sent
     }

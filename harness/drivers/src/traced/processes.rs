@@ -164,7 +164,7 @@ impl Driver<'_> {
         self.tracer.write_stdin(index, &line);
         process
             .input
-            .push(self.now, &line, || self.tracer.unread_input(index));
+            .push(self.now, src, &line, || self.tracer.unread_input(index));
         process.woken = true;
 
         if self.engine.directory().is_client(src.as_str()) {

@@ -241,6 +241,7 @@ mod tests {
                 kind: "gossip".to_owned(),
                 key: None,
                 value: None,
+                from: None,
                 is_not_found: false,
             };
             if message.is_reply {

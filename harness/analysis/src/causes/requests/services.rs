@@ -27,6 +27,8 @@ pub(in crate::causes) struct KeyLog {
     pub writes: Vec<Write>,
     /// For each node, its reads in the order in which their replies arrived.
     pub reads: BTreeMap<String, Vec<Read>>,
+    /// For each node, its `cas` requests in the order in which the service answered them.
+    pub attempts: BTreeMap<String, Vec<CasAttempt>>,
 }
 
 impl KeyLog {
@@ -74,6 +76,15 @@ pub(in crate::causes) struct Write {
     pub removed: Vec<(i64, usize)>,
 }
 
+/// A `cas` that the service has answered.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::causes) struct CasAttempt {
+    pub sent: Nanos,
+    /// The [sum](Write::sum) of the new value, minus that of the expected one.
+    pub step: i128,
+    pub succeeded: bool,
+}
+
 /// A read whose reply was delivered.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::causes) struct Read {
@@ -97,6 +108,8 @@ pub(super) struct Request {
     location: Location,
     /// The new value, as JSON text.
     value: Option<String>,
+    /// The [step](CasAttempt::step) of a `cas`.
+    step: Option<i128>,
     sent: Nanos,
     newest_read: Option<usize>,
 }
@@ -133,7 +146,10 @@ impl ServiceTracker {
                 key: message.key.clone()?,
             };
             let state = self.keys.get(&location);
+            let step = (message.kind == "cas")
+                .then(|| sum(message.value.as_deref()) - sum(message.from.as_deref()));
             let request = Request {
+                step,
                 newest_read: state.and_then(|state| *state.newest_reads.get(node)?),
                 location,
                 value: message.value.clone(),
@@ -145,6 +161,15 @@ impl ServiceTracker {
         // Only the reply shows whether a request took effect.
         let request = self.received.remove(&message.request)?;
         let state = self.keys.entry(request.location.clone()).or_default();
+        if let Some(step) = request.step {
+            let attempts = state.log.attempts.entry(node.clone()).or_default();
+            attempts.push(CasAttempt {
+                sent: request.sent,
+                step,
+                succeeded: message.kind == "cas_ok",
+            });
+        }
+
         let returned = match (&*message.kind, &request.value) {
             ("write_ok" | "cas_ok", Some(value)) => {
                 state.store(time, message, &request, value);
@@ -239,6 +264,17 @@ impl KeyState {
             removed,
         });
     }
+}
+
+/// Returns the sum of the integers in a JSON text, or 0 if there is none.
+fn sum(json: Option<&str>) -> i128 {
+    let value = serde_json::from_str(json.unwrap_or("null")).unwrap_or_default();
+    let mut counts = BTreeMap::new();
+    count_elements(&value, 0, &mut counts);
+    counts
+        .iter()
+        .map(|(&(_, number), &count)| i128::from(number) * count as i128)
+        .sum()
 }
 
 /// Counts the integers in `value`, which is in the field with the hash `path`. The logs of different
