@@ -210,6 +210,10 @@ pub struct History {
     /// The operations, in invocation order.
     #[doc(hidden)]
     pub operations: Vec<Operation>,
+    /// The operations of the progress phase, if they were split off the end of `operations` because
+    /// checkers must not see them. An anomaly may still [cite](History::operation) them.
+    #[doc(hidden)]
+    pub probes: Vec<Operation>,
     /// Indices into `operations`, in completion order. Each [`ReadDiff`] is relative to this order.
     #[doc(hidden)]
     pub completions: Vec<usize>,
@@ -230,6 +234,19 @@ pub struct History {
 
 #[doc(hidden)]
 impl History {
+    /// Returns the operation at `index` among all invocations, including the [`History::probes`].
+    /// [`Anomaly::operations`](crate::Anomaly::operations) and stored histories have such indices.
+    ///
+    /// # Panics
+    /// Panics if there is no such operation.
+    #[must_use]
+    pub fn operation(&self, index: usize) -> &Operation {
+        match index.checked_sub(self.operations.len()) {
+            Some(probe) => &self.probes[probe],
+            None => &self.operations[index],
+        }
+    }
+
     /// Makes the `ok` operations that satisfy `predicate` indeterminate, and discards their results.
     /// The other reads keep their meaning, although a [`ReadDiff`] depends on its predecessor.
     pub fn make_indeterminate(&mut self, predicate: impl Fn(&Operation) -> bool) {

@@ -46,6 +46,7 @@ pub struct Anomaly {
     #[serde(rename = "time_ns", default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Nanos>,
     /// The operations that demonstrate the anomaly, by their position among all invocations.
+    // Look them up with `History::operation`, because they may belong to the progress phase.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub operations: Vec<usize>,
     /// The name of the node assertion that failed.

@@ -178,7 +178,8 @@ pub fn is_success(operation: &Operation, workload: &dyn Workload) -> bool {
 /// revealed.
 ///
 /// The final state must be checked without these operations: a late write need not spread, and a
-/// late read must not make up for a final read. The anomalies may cite removed operations.
+/// late read must not make up for a final read. The anomalies may cite these operations, which
+/// become the [`History::probes`].
 pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<Anomaly> {
     let first_probe = history
         .operations
@@ -196,7 +197,7 @@ pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<A
         is_safety_violation(anomaly) || (is_hang(anomaly) && anomaly.node.is_some_and(is_absent))
     });
 
-    history.operations.truncate(first_probe);
+    history.probes = history.operations.split_off(first_probe);
     history.completions.retain(|&index| index < first_probe);
     revealed
 }

@@ -122,6 +122,21 @@ fn check_with_budget(
     let (mut log, malformed) = parse::parse_history(history, data);
     log.max_examples = history.max_examples();
     let mut analysis = Analysis::new(&log);
+    if may_be_refuted_by_aborts(&analysis, models) {
+        let mut known = analysis.anomalies.by_kind;
+        for transaction in &mut log.transactions {
+            if transaction.outcome != Outcome::Ok {
+                transaction.outcome = Outcome::Fail;
+            }
+        }
+        analysis = Analysis::new(&log);
+
+        // The aborts are only assumed, so the metrics must not count the reads of their writes.
+        for kind in [AnomalyKind::G1a, AnomalyKind::DirtyUpdate] {
+            analysis.anomalies.by_kind.remove(&kind);
+            analysis.anomalies.by_kind.extend(known.remove_entry(&kind));
+        }
+    }
     let open_models = decide_all(&mut analysis, models, budget);
     let mut verdict = report_findings(history, &analysis, models, &open_models, malformed);
 
@@ -146,6 +161,17 @@ fn check_with_budget(
 
     liveness::check(history, &mut verdict);
     verdict
+}
+
+/// Returns `true` if `analysis` has a violation that may vanish if the indeterminate transactions abort.
+///
+/// The analysis assumes that a transaction has committed if one of its writes was read. That is sound
+/// only if the alternative, an aborted read, violates the `models` too.
+fn may_be_refuted_by_aborts(analysis: &Analysis, models: &[Model]) -> bool {
+    let mut outcomes = analysis.log.transactions.iter().map(|each| each.outcome);
+    !is_forbidden(models, &AnomalyKind::G1a)
+        && models.iter().any(|&model| analysis.rules_out(model))
+        && outcomes.any(|outcome| matches!(outcome, Outcome::Info | Outcome::Pending))
 }
 
 /// Returns `true` if a committed transaction read a value that was written on another node.

@@ -25,7 +25,7 @@ pub(crate) fn list_nearest(
 ) -> String {
     let operations = anomaly.operations.iter();
     let evidence: Vec<Nanos> = operations
-        .filter_map(|&index| history.operations.get(index))
+        .map(|&index| history.operation(index))
         .flat_map(|operation| [operation.invoked, operation.end_time()])
         .collect();
     list(&nearest_first(events, &evidence), MAX_FAULTS)

@@ -34,7 +34,7 @@ impl<'a> WrongSum<'a> {
         if anomaly.kind != AnomalyKind::WrongSum {
             return None;
         }
-        let read = history.operations.get(*anomaly.operations.first()?)?;
+        let read = history.operation(*anomaly.operations.first()?);
         let Value::Int(returned) = read.output else {
             return None;
         };

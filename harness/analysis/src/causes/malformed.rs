@@ -22,7 +22,8 @@ pub(super) fn add(causes: &mut Vec<Cause>, anomalies: &[Anomaly], records: &Reco
             anomaly.kind,
             AnomalyKind::NeverSucceeded | AnomalyKind::NoFinalRead
         );
-        let mut evidence = anomaly.operations.iter().map(|&index| &operations[index]);
+        let indices = anomaly.operations.iter();
+        let mut evidence = indices.map(|&index| records.history.operation(index));
         let f = evidence.clone().next()?.f;
         (is_symptom && anomaly.excuse.is_none() && evidence.all(is_malformed)).then_some(f)
     };

@@ -356,7 +356,7 @@ fn subjects<'a>(anomaly: &Anomaly, history: &'a History) -> impl Iterator<Item =
         _ => usize::MAX,
     };
     let indices = anomaly.operations.iter().take(count);
-    indices.map(|&index| &history.operations[index])
+    indices.map(|&index| history.operation(index))
 }
 
 /// Returns the time by which `anomaly` had shown.
@@ -366,7 +366,7 @@ fn shown_at(anomaly: &Anomaly, history: &History) -> Nanos {
         return Nanos::MAX;
     }
     let operations = anomaly.operations.iter();
-    let ends = operations.map(|&index| history.operations[index].end_time());
+    let ends = operations.map(|&index| history.operation(index).end_time());
     ends.max().unwrap_or(0)
 }
 

@@ -113,7 +113,7 @@ fn follows_from_crashes(
         AnomalyKind::AllCrashed | AnomalyKind::NoOperations => have_all_crashed,
         AnomalyKind::NoFinalRead => have_all_crashed && anomaly.node_name.is_none(),
         AnomalyKind::NeverSucceeded => anomaly.operations.iter().all(|&index| {
-            let operation = &history.operations[index];
+            let operation = history.operation(index);
             operation.cause_kind() == Some(&CauseKind::NodeDown)
                 && crashed_nodes.contains(&operation.node)
         }),

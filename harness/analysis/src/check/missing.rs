@@ -47,7 +47,7 @@ pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<St
     }
     let operations = anomaly.operations.iter();
     let since = operations
-        .filter_map(|&index| run.history.operations.get(index))
+        .map(|&index| run.history.operation(index))
         .map(|operation| operation.invoked)
         .min()?;
     let until = run.milestones.healed.unwrap_or(Time::MAX).nanos();

@@ -104,14 +104,10 @@ pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
 
 /// Returns the operations of all phases that sent a request, with their indices.
 fn requests(run: &FinishedRun) -> impl Iterator<Item = (usize, &Operation)> {
-    let all = &run.history.operations;
-    let (earlier, probes) = match &run.progress {
-        Some(record) => (&all[..record.first_operation], &record.operations[..]),
-        None => (&all[..], &[][..]),
-    };
-    earlier
+    run.history
+        .operations
         .iter()
-        .chain(probes)
+        .chain(&run.history.probes)
         .enumerate()
         .filter(|(_, operation)| run.workload.role(operation) != Role::Local)
 }

@@ -69,6 +69,13 @@ impl<'a> Ruling<'a> {
             _ => true,
         });
 
+        // A run that has found a bug has tested something, however few operations it had.
+        if validity == Validity::Invalid {
+            reasons.retain(|each| {
+                each.anomaly.kind != AnomalyKind::NoOperations || !each.anomaly.inconclusive
+            });
+        }
+
         Ruling {
             validity,
             reasons,
@@ -91,7 +98,7 @@ mod tests {
         for &name in names {
             let mut anomaly = Anomaly::new(name, "");
             anomaly.scope = Scope::of_node(0, WHOLE_RUN);
-            anomaly.inconclusive = name == "undecided";
+            anomaly.inconclusive = matches!(name, "undecided" | "no-operations");
             match name {
                 "untested" => gaps.untested.push(anomaly),
                 "unfired" => gaps.unfired.push(anomaly),
@@ -119,6 +126,7 @@ mod tests {
             "doubted",
             "expected",
             "bug",
+            "no-operations",
             "untested",
             "unfired",
         ];

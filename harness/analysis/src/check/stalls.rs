@@ -36,7 +36,7 @@ pub(super) fn describe_faults(
     let (first_start, first) = started.min_by_key(|&(start, _)| start)?;
     if until < first_start && anomaly.kind == AnomalyKind::Unresponsive {
         // A request that was still pending may have been waiting for a message that the fault dropped.
-        let request = history.operations.get(*anomaly.operations.first()?)?;
+        let request = history.operation(*anomaly.operations.first()?);
         return Some(if request.end_time() < first_start.nanos() {
             format!("No fault was involved: the first one began at {first_start}")
         } else {

@@ -18,7 +18,7 @@ pub(super) fn describe_crash(run: &FinishedRun, anomaly: &Anomaly) -> Option<Str
     if anomaly.kind != AnomalyKind::Lost {
         return None;
     }
-    let origin = run.history.operations.get(*anomaly.operations.first()?)?;
+    let origin = run.history.operation(*anomaly.operations.first()?);
     let crash = run.violations.iter().find(|violation| {
         violation.kind == ViolationKind::Crashed
             && violation.node == origin.node
@@ -41,7 +41,7 @@ pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
     let operations = anomaly
         .operations
         .iter()
-        .filter_map(|&index| run.history.operations.get(index));
+        .map(|&index| run.history.operation(index));
     let start = operations
         .clone()
         .map(|operation| operation.invoked)

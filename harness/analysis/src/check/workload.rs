@@ -127,7 +127,7 @@ fn suggest_no_cas(run: &FinishedRun, verdict: &mut Verdict) {
     for anomaly in &mut verdict.anomalies {
         if anomaly.kind == AnomalyKind::NeverSucceeded
             && let Some(&example) = anomaly.operations.first()
-            && run.history.operations[example].f == "cas"
+            && run.history.operation(example).f == "cas"
         {
             anomaly
                 .text

@@ -18,6 +18,7 @@ mod lags;
 mod model;
 mod reader;
 mod source;
+mod ties;
 mod unlisted;
 mod verdict;
 

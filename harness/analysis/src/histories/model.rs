@@ -8,6 +8,7 @@ use swelkie_workloads::registry::{self, Options};
 
 use super::error::Error;
 use super::reader::Recording;
+use super::ties;
 use super::verdict::add_facts;
 use crate::check::external::model_verdict;
 
@@ -25,16 +26,22 @@ pub fn read_for_model(input: &mut dyn Read, nodes: &[String]) -> Result<History,
 /// Returns an error for the first event that is malformed or does not fit the earlier ones.
 pub fn check_with_model(
     input: &mut dyn Read,
-    run_model: impl FnOnce(&History) -> ModelOutput,
+    mut run_model: impl FnMut(&History) -> ModelOutput,
 ) -> Result<Verdict, Error> {
-    let recording = match read(input, &[]) {
-        Ok(recording) => recording,
-        Err(error) => return error.into_verdict(),
-    };
+    let mut bytes = Vec::new();
+    input.read_to_end(&mut bytes)?;
 
-    let mut verdict = model_verdict(&run_model(&recording.history));
-    add_facts(&recording, &mut verdict);
-    Ok(verdict)
+    ties::check(&bytes, |mut bytes, ties| {
+        let mut recording = match read(&mut bytes, &[]) {
+            Ok(recording) => recording,
+            Err(error) => return error.into_verdict(),
+        };
+        ties.overlap(&mut recording.history);
+
+        let mut verdict = model_verdict(&run_model(&recording.history));
+        add_facts(&recording, &mut verdict);
+        Ok(verdict)
+    })
 }
 
 fn read(input: &mut dyn Read, nodes: &[String]) -> Result<Recording, Error> {

@@ -48,6 +48,11 @@ impl<'a> Source<'a> {
         line_at(self.text.as_bytes(), self.start)
     }
 
+    /// Returns the text of the current event.
+    pub(super) fn event_text(&self) -> &'a str {
+        &self.text[self.start..self.text.len() - self.rest.len()]
+    }
+
     /// Returns an error about the current event.
     pub(super) fn error(&self, message: impl Into<String>) -> Error {
         Error::Malformed {

@@ -13,6 +13,7 @@ use super::error::Error;
 use super::independent;
 use super::initial::InitialValue;
 use super::reader::Recording;
+use super::ties::{self, Ties};
 use crate::check::headline;
 
 /// Reads and checks a history of `workload`.
@@ -37,14 +38,33 @@ pub fn check_from(
     let initial = initial.filter(|value| value.json() != "null");
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;
+    ties::check(&bytes, |bytes, ties| {
+        check_text(bytes, ties, workload, initial)
+    })
+}
 
+/// Checks the history in `bytes`, in which the operations that meet at one of the `ties` overlap.
+fn check_text(
+    bytes: &[u8],
+    ties: &Ties,
+    workload: &dyn Workload,
+    initial: Option<&InitialValue>,
+) -> Result<Verdict, Error> {
     // A value such as `[1, 2]` has a key only if the history makes no sense otherwise.
-    let error = match Recording::parse(&bytes, workload, initial, &[]) {
-        Ok(recording) => return Ok(check_recording(recording, workload, initial)),
+    let error = match Recording::parse(bytes, workload, initial, &[]) {
+        Ok(mut recording) => {
+            ties.overlap(&mut recording.history);
+            return Ok(check_recording(recording, workload, initial));
+        }
         // Registers have keys of their own.
         Err(error) if matches!(workload.schema(), Schema::Registers) => error,
-        Err(error) => match independent::read(&bytes, workload, initial) {
-            Ok(recordings) => return Ok(independent::check(recordings, workload, initial)),
+        Err(error) => match independent::read(bytes, workload, initial) {
+            Ok(mut recordings) => {
+                for (_, recording) in &mut recordings {
+                    ties.overlap(&mut recording.history);
+                }
+                return Ok(independent::check(recordings, workload, initial));
+            }
             // The reading that got further is the intended one.
             Err(keyed) if keyed.line() > error.line() => keyed,
             Err(_) => error,
@@ -115,7 +135,7 @@ fn remove_placeholders(recording: &Recording, verdict: &mut Verdict) {
             continue;
         };
         for origin in counterexample.origins_mut() {
-            if recording.is_anonymous(&history.operations[origin.index]) {
+            if recording.is_anonymous(history.operation(origin.index)) {
                 origin.node = None;
             }
             if history.untimed {

@@ -97,6 +97,27 @@ fn prefix_stops_only_runs_that_end_invalid() {
 }
 
 #[test]
+fn pending_transaction_stops_a_run_only_if_its_abort_would_be_a_violation_too() {
+    let defect = Some(Defect::AbortsLate);
+    for workload in ["txn-list-append", "txn-rw-register"] {
+        for (model, should_stop) in [
+            ("read-uncommitted", false),
+            ("strong-read-uncommitted", false),
+            ("read-committed", true),
+        ] {
+            // With the shorter timeout, the clients never learn of the aborts.
+            for timeout in [5000, 500] {
+                let option = format!("--consistency-models {model}");
+                let mut spec = stopping_spec(workload, &option, defect, 1);
+                spec.rpc_timeout = Some(Duration::from_millis(timeout));
+                let has_stopped = assert_prefixes_are_sound(&spec, defect, 5);
+                assert_eq!(has_stopped, should_stop, "{workload} {model} {timeout}");
+            }
+        }
+    }
+}
+
+#[test]
 fn stopped_run_is_a_prefix_and_reports_only_what_it_has_proved() {
     for (workload, defect) in [
         ("unique-ids", Defect::DropsWrite),

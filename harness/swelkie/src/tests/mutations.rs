@@ -41,6 +41,9 @@ pub(super) enum Defect {
     /// The last node stops applying writes at the start of the [`OUTAGE`]. During it, that node
     /// refuses reads and all writes are indeterminate, so only the final state shows the defect.
     HasStuckReplica,
+    /// Some transactions pause for the [`LAG`] after their first step, without isolation, and later
+    /// abort without an undo. The table has no column for this.
+    AbortsLate,
 }
 
 pub(super) const DEFECTS: [Defect; 7] = [
@@ -204,6 +207,8 @@ struct Mutant {
     forwarded: BTreeMap<u64, Message>,
     /// The writes to apply again, with the times at which they are due.
     repeats: VecDeque<(Time, Value)>,
+    /// The transactions that will abort, with the times at which they do.
+    doomed: Vec<(Time, Message)>,
     /// An old state, and the later requests with the times at which they reach it.
     replica: Store,
     backlog: VecDeque<(Time, Value)>,
@@ -218,6 +223,7 @@ impl Mutant {
             store: Store::default(),
             forwarded: BTreeMap::new(),
             repeats: VecDeque::new(),
+            doomed: Vec::new(),
             replica: Store::default(),
             backlog: VecDeque::new(),
         }
@@ -299,11 +305,25 @@ impl Node for Mutant {
         fields.remove("msg_id");
         let primary = cx.members()[0].clone();
 
+        let now = cx.now();
+        for (_, request) in self.doomed.extract_if(.., |(due, _)| *due <= now) {
+            cx.reply(&request, &error(30));
+        }
+
         if let Some(id) = fields.remove("in_reply_to") {
             // A node that was killed has forgotten its requests.
             if let Some(request) = self.forwarded.remove(&id.as_u64().unwrap()) {
                 cx.reply(&request, &body);
             }
+        } else if *cx.id() == primary
+            && self.defect == Some(Defect::AbortsLate)
+            && cx.rng().random_bool(DEFECT_CHANCE)
+        {
+            let (first, rest) = body["txn"].as_array().unwrap().split_at(1);
+            self.commit(&json!({"type": "txn", "txn": first}), cx);
+            self.repeats
+                .push_back((now + LAG, json!({"type": "txn", "txn": rest})));
+            self.doomed.push((now + 2 * LAG, message.clone()));
         } else if *cx.id() == primary || self.defect == Some(Defect::NeverReplicates) {
             let reply = self.serve(&message.src, &body, cx);
             cx.reply(message, &reply);
@@ -382,10 +402,6 @@ pub(super) fn spec(workload: &str, option: &str, defect: Option<Defect>, seed: u
         "" => {}
         "--strict" => spec.strict = Some(true),
         "--recovery-fixed" => spec.recovery_fixed = Some(true),
-        "--consistency-models serializable" => {
-            let model = Model::from_name("serializable").unwrap();
-            spec.consistency_models = Some(vec![ModelName::Transactional(model)]);
-        }
         "--consistency-models linearizable" => {
             spec.consistency_models = Some(vec![ModelName::Linearizable]);
         }
@@ -394,7 +410,11 @@ pub(super) fn spec(workload: &str, option: &str, defect: Option<Defect>, seed: u
             spec.faults = Some(swelkie_faults::parse("faults", kill).unwrap().into());
         }
         "--duplicates forbid" => spec.duplicates = Some(Duplicates::Forbid),
-        other => panic!("unexpected option {other}"),
+        other => {
+            let name = other.strip_prefix("--consistency-models ").expect(other);
+            let model = Model::from_name(name).unwrap();
+            spec.consistency_models = Some(vec![ModelName::Transactional(model)]);
+        }
     }
     spec
 }

@@ -1,0 +1,321 @@
+//! Checks foreign histories in which events of different processes have the same timestamp.
+//!
+//! Such a *tie* shows no order, as in logs that were rounded to milliseconds and then merged. Each
+//! process still keeps its own order. If two processes each complete an operation and invoke the
+//! next one in a tie, no sequence of events expresses just that, and checkers need a sequence:
+//!
+//! ```text
+//!   process 0   |-- a --|-- b --|      a precedes b, and c precedes d,
+//!   process 1   |-- c --|-- d --|      but any sequence also puts a before d, or c before b
+//! ```
+//!
+//! A history is therefore valid if some order of its ties is found to be, and invalid if it fails
+//! although all operations that meet in a tie overlap. Otherwise, the verdict is unknown.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use rand::seq::SliceRandom as _;
+use swelkie_checkers::{AnomalyKind, History, Nanos, Validity, Verdict};
+use swelkie_protocol::{Rng, Seed};
+
+use super::error::Error;
+use super::event::name;
+use super::source::Source;
+
+/// The maximum number of orders to check.
+const MAX_ORDERS: usize = 200;
+/// The maximum number of events in all of those orders together.
+const MAX_CHECKED_EVENTS: usize = 10_000_000;
+
+/// The timestamps of some ties.
+#[derive(Default)]
+pub(super) struct Ties(BTreeSet<Nanos>);
+
+impl Ties {
+    /// Makes the operations that begin in a tie concurrent with all that end in it.
+    pub(super) fn overlap(&self, history: &mut History) {
+        for index in 0..history.operations.len() {
+            let invoked = history.operations[index].invoked;
+            if self.0.contains(&invoked) {
+                let is_earlier = |&other: &usize| history.operations[other].end_time() < invoked;
+                let count = history.completions.partition_point(is_earlier);
+                history.operations[index].prior_completions = count;
+            }
+        }
+    }
+}
+
+/// The text of an event, and what determines its place.
+#[derive(Clone, Copy)]
+struct Line<'a> {
+    text: &'a str,
+    time: Nanos,
+    /// `None` for the nemesis.
+    process: Option<u64>,
+    is_invocation: bool,
+}
+
+/// Returns the verdict on the history in `bytes`. `check_text` checks the events of a text in their
+/// order, after it has applied [`Ties::overlap`].
+pub(super) fn check(
+    bytes: &[u8],
+    mut check_text: impl FnMut(&[u8], &Ties) -> Result<Verdict, Error>,
+) -> Result<Verdict, Error> {
+    let as_written = check_text(bytes, &Ties::default())?;
+    if as_written.validity != Validity::Invalid {
+        return Ok(as_written);
+    }
+    let Some(lines) = read_lines(bytes) else {
+        return Ok(as_written);
+    };
+
+    let mut ties = Ties::default();
+    for group in lines.chunk_by(|a, b| a.time == b.time) {
+        let processes: BTreeSet<u64> = group.iter().filter_map(|line| line.process).collect();
+        if processes.len() > 1 {
+            ties.0.insert(group[0].time);
+        }
+    }
+    if ties.0.is_empty() {
+        return Ok(as_written);
+    }
+
+    // This check keeps the lines in place, so its evidence numbers the operations as the file does.
+    let overlapped = check_text(bytes, &ties)?;
+    if overlapped.validity == Validity::Invalid {
+        return Ok(overlapped);
+    }
+    search_orders(lines, &ties, check_text)
+}
+
+/// Searches for an order of the `ties` without a violation. Each attempt reorders the ties that the
+/// violations of the previous one involve.
+fn search_orders(
+    mut lines: Vec<Line>,
+    ties: &Ties,
+    mut check_text: impl FnMut(&[u8], &Ties) -> Result<Verdict, Error>,
+) -> Result<Verdict, Error> {
+    let mut rng = Seed(0).rng();
+    let ambiguous = reorder(&mut lines, ties, &mut rng);
+
+    // A violation may depend only on the order within a process, which the other ties now keep.
+    let mut verdict = check_text(&join(&lines), &ambiguous)?;
+    if verdict.validity == Validity::Invalid {
+        return Ok(verdict);
+    }
+
+    for _ in 0..(MAX_CHECKED_EVENTS / lines.len()).clamp(1, MAX_ORDERS) {
+        verdict = check_text(&join(&lines), &Ties::default())?;
+        if verdict.validity != Validity::Invalid {
+            verdict.warn(
+                "equal-times",
+                "the history is invalid in the order of its lines, but not in another order of the \
+                 events of different processes with the same `time`; if the lines are in their \
+                 true order, remove `time`",
+            );
+            return Ok(verdict);
+        }
+
+        let involved = Ties(&cited_times(&verdict, &lines) & &ambiguous.0);
+        let suspects = if involved.0.is_empty() {
+            &ambiguous
+        } else {
+            &involved
+        };
+        reorder(&mut lines, suspects, &mut rng);
+    }
+
+    let text = format!(
+        "events of different processes have the same `time`, and each of their orders that was \
+         tried has a violation, such as {}\n\
+         help: record finer times or, if the lines are in their true order, remove `time`",
+        verdict.anomalies[0].kind
+    );
+    Ok(Verdict::unknown(AnomalyKind::Undecided, text))
+}
+
+/// Splits a well-formed history into events. Returns `None` if the order of its lines counts: Swelkie
+/// has recorded it, or its timestamps are missing, out of order or all equal.
+fn read_lines(bytes: &[u8]) -> Option<Vec<Line<'_>>> {
+    let mut source = Source::new(bytes).ok()?;
+    let mut lines: Vec<Line> = Vec::new();
+    let mut invocations = 0_usize;
+    let mut is_own = true;
+    while let Some(event) = source.next_event().ok()? {
+        let process = event.process?.parse().ok();
+        let time = match process {
+            Some(_) => event.time?.parse().ok()?,
+            None => lines.last().map_or(0, |line| line.time),
+        };
+
+        // Swelkie numbers the invocations in order, and names their clients.
+        let is_invocation = process.is_some() && name(event.kind).as_deref() == Some("invoke");
+        if is_invocation {
+            is_own &= event.op.map(str::parse) == Some(Ok(invocations)) && event.client().is_some();
+            invocations += 1;
+        }
+        lines.push(Line {
+            text: source.event_text(),
+            time,
+            process,
+            is_invocation,
+        });
+    }
+
+    let start = lines.iter().find(|line| line.is_invocation)?.time;
+    let has_clock = lines.is_sorted_by_key(|line| line.time) && start < lines.last()?.time;
+    (has_clock && !is_own).then_some(lines)
+}
+
+fn join(lines: &[Line]) -> Vec<u8> {
+    let texts: Vec<&str> = lines.iter().map(|line| line.text).collect();
+    texts.join("\n").into_bytes()
+}
+
+/// Orders each of the `ties` so that as many operations overlap as the order within each process
+/// allows. Returns the ties with several such orders, of which one was drawn.
+fn reorder(lines: &mut [Line], ties: &Ties, rng: &mut Rng) -> Ties {
+    let mut ambiguous = Ties::default();
+    let groups = lines.chunk_by_mut(|a, b| a.time == b.time);
+    for tie in groups.filter(|group| ties.0.contains(&group[0].time)) {
+        // Faults come first, and so do the invocations that follow no completion of their process.
+        let mut ordered = Vec::new();
+        let mut remaining: BTreeMap<u64, VecDeque<Line>> = BTreeMap::new();
+        let mut turns = Vec::new();
+        for &line in &*tie {
+            match line.process {
+                Some(process) if !line.is_invocation || remaining.contains_key(&process) => {
+                    remaining.entry(process).or_default().push_back(line);
+                    if line.is_invocation {
+                        turns.push(process);
+                    }
+                }
+                _ => ordered.push(line),
+            }
+        }
+
+        // In each turn, a process completes one operation and invokes the next.
+        if turns.iter().any(|&process| process != turns[0]) {
+            ambiguous.0.insert(tie[0].time);
+            turns.shuffle(rng);
+        }
+        for process in turns {
+            ordered.extend(remaining.entry(process).or_default().drain(..2));
+        }
+
+        ordered.extend(remaining.into_values().flatten());
+        tie.copy_from_slice(&ordered);
+    }
+    ambiguous
+}
+
+/// Returns the times of the anomalies in `verdict`, and of the events of their operations.
+///
+/// Independent keys number their own operations. That misleads the search, but not its result.
+fn cited_times(verdict: &Verdict, lines: &[Line]) -> BTreeSet<Nanos> {
+    let mut times = BTreeSet::new();
+    let mut cited = BTreeSet::<usize>::new();
+    for anomaly in &verdict.anomalies {
+        times.extend(anomaly.time);
+        cited.extend(&anomaly.operations);
+    }
+
+    // The index of the latest operation of each process.
+    let mut latest = BTreeMap::new();
+    let mut invocations = 0;
+    for line in lines {
+        if line.is_invocation {
+            latest.insert(line.process, invocations);
+            invocations += 1;
+        }
+        if latest
+            .get(&line.process)
+            .is_some_and(|index| cited.contains(index))
+        {
+            times.insert(line.time);
+        }
+    }
+    times
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use swelkie_workloads::registry::{self, Options};
+
+    use super::*;
+
+    /// Checks a history of one register. An event such as `5:0>w1` has a time, a process, `>` for an
+    /// invocation or `<` for its completion, and a write or a read with its value.
+    fn verdict(events: &str, is_own: bool) -> Verdict {
+        let mut text = String::new();
+        let mut invocations = 0;
+        for event in events.split(' ').map(str::as_bytes) {
+            let is_invocation = event[3] == b'>';
+            let mut line = json!({
+                "time": event[0] - b'0',
+                "process": event[2] - b'0',
+                "type": if is_invocation { "invoke" } else { "ok" },
+                "f": if event[4] == b'w' { "write" } else { "read" },
+                "value": [0, event.get(5).map(|digit| digit - b'0')],
+            });
+            if is_own && is_invocation {
+                line["op"] = invocations.into();
+                line["client"] = "c1".into();
+                invocations += 1;
+            }
+            text += &line.to_string();
+        }
+        let workload = registry::build("lin-kv", &Options::default()).unwrap();
+        crate::histories::check(&mut text.as_bytes(), &*workload).unwrap()
+    }
+
+    #[test]
+    fn tie_of_different_processes_shows_no_order_in_a_foreign_history() {
+        for events in [
+            "1:0>r 2:0<r1 2:1>w1 3:1<w1",
+            "1:0>w1 2:0<w1 2:1>r 3:1<r",
+            "1:0>r 1:1>r 2:0<r1 2:0>r 2:1<r 2:1>w1 3:0<r1 3:1<w1",
+            "1:1>r 1:0>r 2:1<r1 2:1>r 2:0<r 2:0>w1 3:1<r1 3:0<w1",
+        ] {
+            let foreign = verdict(events, false);
+            assert_eq!(foreign.validity, Validity::Valid, "{events}");
+            assert!(
+                foreign
+                    .warnings
+                    .iter()
+                    .any(|each| each.kind == "equal-times")
+            );
+            assert_eq!(
+                verdict(events, true).validity,
+                Validity::Invalid,
+                "{events}"
+            );
+        }
+
+        let unaffected = verdict("1:0>w1 2:0<w1 2:1>r 3:1<r1", false);
+        assert!(
+            unaffected
+                .warnings
+                .iter()
+                .all(|each| each.kind != "equal-times")
+        );
+    }
+
+    #[test]
+    fn ties_hide_no_violation() {
+        for (events, expected) in [
+            ("1:0>r 1:0<r1 1:1>w1 1:1<w1", Validity::Invalid),
+            ("1:0>w1 1:1>r 2:0<w1 2:1<r 3:1>r 4:1<r", Validity::Invalid),
+            // A process misses its own write, while another one does more and more in the same tie.
+            ("1:0>w1 2:0<w1 2:0>r 3:0<r", Validity::Invalid),
+            ("1:0>w1 2:0<w1 2:1>r 2:0>r 3:0<r 3:1<r", Validity::Invalid),
+            (
+                "1:0>w1 1:1>r 2:0<w1 2:1<r 2:1>r 2:0>r 3:0<r 3:1<r",
+                Validity::Unknown,
+            ),
+        ] {
+            assert_eq!(verdict(events, false).validity, expected, "{events}");
+        }
+    }
+}
