@@ -115,8 +115,7 @@ def run_hunt(*flags, causes, stops_early):
                 process.terminate()
                 process.wait()
 
-        # On a busy machine, an interrupted hunt can be ended before it has printed anything.
-        if process.returncode not in (0, 1, INCOMPLETE, 128 + signal.SIGTERM) or output.tell() == 0:
+        if process.returncode not in (0, 1, INCOMPLETE, 128 + signal.SIGTERM):
             progress = Path(errors.name).read_text()
             sys.exit(f"error: `swelkie hunt` exited with {process.returncode}\n{progress}")
         output.seek(0)

@@ -13,9 +13,18 @@
 //! | 0 | Valid |
 //! | 1 | Invalid |
 //! | 2 | Unknown |
-//! | 130, 143 | Interrupted |
+//! | 129, 130, 143 | Interrupted |
 //! | 254 | A usage error |
 //! | 255 | A failure of Swelkie itself |
+
+/// Replaces the standard macro in this crate, which panics once the terminal has been closed. This one
+/// ignores errors, and removes colors unless stderr should have them.
+macro_rules! eprintln {
+    ($($argument:tt)*) => {{
+        use std::io::Write as _;
+        let _ = writeln!(anstream::stderr(), $($argument)*);
+    }};
+}
 
 mod app;
 mod arguments;
@@ -55,7 +64,10 @@ mod test;
 mod tests;
 
 use std::ffi::OsString;
+use std::fs::File;
 use std::io::{self, Write as _};
+use std::os::fd::AsFd;
+use std::os::unix::fs::FileTypeExt as _;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -253,9 +265,12 @@ fn run_command_line(arguments: &[OsString], registry: Registry) -> ExitCode {
     let harness = Harness {
         program: arguments[0].clone(),
         node_program: std::env::current_exe().ok(),
+        interrupt: Some(&signals::INTERRUPT),
         ..Harness::new(registry)
     };
-    match dispatch(cli.command, &harness) {
+    let result = dispatch(cli.command, &harness);
+    signals::render_postponed();
+    match result {
         Ok(status) => ExitCode::from(status),
         Err(mut error) => {
             error::suggest_own_command(&mut error, arguments);
@@ -287,7 +302,7 @@ fn dispatch(command: Command, harness: &Harness) -> Result<ExitStatus> {
     }
 }
 
-/// Prints to stdout. A broken pipe is not an error.
+/// Prints to stdout. A broken pipe or a closed terminal is not an error.
 fn print(text: &str) -> io::Result<()> {
     print_bytes(text.as_bytes())
 }
@@ -296,8 +311,16 @@ fn print_bytes(bytes: &[u8]) -> io::Result<()> {
     let mut out = io::stdout().lock();
     match out.write_all(bytes).and_then(|()| out.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(error) if error.raw_os_error() == Some(libc::EIO) && is_device(&out) => Ok(()),
         result => result,
     }
+}
+
+/// Returns `true` for a character device. A closed terminal still is one, although `isatty` fails.
+fn is_device(stream: &impl AsFd) -> bool {
+    let file = stream.as_fd().try_clone_to_owned().map(File::from);
+    file.and_then(|file| file.metadata())
+        .is_ok_and(|metadata| metadata.file_type().is_char_device())
 }
 
 /// Returns the available parallelism, or 1 if it is unknown.

@@ -99,7 +99,7 @@ pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
         .map_err(|error| usage_error(anyhow!("{error}\nhelp: choose another path with --out")))?;
 
     for note in &report.omissions {
-        anstream::eprintln!("note: {}", swelkie_protocol::text::printable(note));
+        eprintln!("note: {}", swelkie_protocol::text::printable(note));
     }
     print(&format!(
         "{}  ({}, {} messages, {})\n",
@@ -112,7 +112,7 @@ pub(crate) fn run(arguments: &ReportArguments) -> Result<ExitStatus> {
     if arguments.open
         && let Err(error) = terminal::open_in_browser(&path)
     {
-        anstream::eprintln!("{error:#}; open the file above manually");
+        eprintln!("{error:#}; open the file above manually");
     }
     Ok(ExitStatus::Success)
 }

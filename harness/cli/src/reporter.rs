@@ -90,12 +90,17 @@ impl Reporter {
         }
     }
 
+    /// Replaces the collected cases with `cases`, and writes the JUnit file.
+    pub(crate) fn replace(&mut self, mut cases: Vec<Case>) {
+        cases.iter_mut().for_each(Case::compact);
+        self.results.cases = cases;
+        // `finish` writes the file again, with links to postponed reports, and warns if it cannot.
+        let _ = self.write_junit();
+    }
+
     /// Replaces the collected cases with `cases`, and writes the final reports.
     pub(crate) fn finish_with(mut self, cases: Vec<Case>) {
-        self.results.cases.clear();
-        for case in cases {
-            self.add(case);
-        }
+        self.replace(cases);
         self.finish();
     }
 

@@ -19,6 +19,8 @@ use swelkie::suite::{
 use swelkie::{ExitStatus, Harness, RunSpec, Seed, UsageError};
 use swelkie_protocol::units::exact_duration;
 use swelkie_report::ci;
+use swelkie_report::page::Page;
+use swelkie_report::render::REPORT;
 use swelkie_report::summary::{SummaryWriter, safe};
 
 use crate::arguments::RunnerArguments;
@@ -26,7 +28,7 @@ use crate::error::usage_error;
 use crate::plan::format_plan;
 use crate::progress::SuiteProgress;
 use crate::reporter::Reporter;
-use crate::signals::Signals;
+use crate::signals::{self, Signals};
 use crate::{environment, print, shrink, terminal};
 
 /// The tests that a command runs.
@@ -299,43 +301,51 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    /// Saves the page of `results` in `page_store`, if there is one, and prints them as JSON or with
-    /// `write`. With `--quiet`, a pass prints only the warnings.
+    /// Writes `results` as JUnit, prints them as JSON or with `write`, and saves their page in
+    /// `page_store`, if there is one. With `--quiet`, a pass prints only the warnings.
     pub(crate) fn publish(
-        &self,
+        &mut self,
         results: &Results,
         page_store: Option<&Path>,
         write: impl Fn(&mut SummaryWriter, &Results),
     ) -> Result<()> {
-        let page =
-            page_store.and_then(|store| save_page(store, |store| suite::save_page(results, store)));
+        self.write_junit(self.cases(results));
+        let slot = page_store.and_then(|store| PageSlot::create(results, store));
+        let page = slot.as_ref().map(PageSlot::path);
 
         let has_passed = results.exit_status == ExitStatus::Success;
         if has_passed && self.arguments.quiet && !self.arguments.json {
             terminal::warn_all(&results.warnings());
-            return Ok(());
+        } else {
+            self.print(
+                || {
+                    let mut json = suite::json(results);
+                    json["run"]["report"] = json!(page);
+                    json
+                },
+                |out| {
+                    write(out, results);
+                    // The label differs from that of the reports of single runs.
+                    write_page_path(out, "suite report", page.as_deref());
+                },
+            )?;
         }
-        self.print(
-            || {
-                let mut json = suite::json(results);
-                json["run"]["report"] = json!(page);
-                json
-            },
-            |out| {
-                write(out, results);
-                // The label differs from that of the reports of single runs.
-                write_page_path(out, "suite report", page.as_deref());
-            },
-        )
+
+        if let Some(slot) = slot {
+            slot.save(|store| suite::page(results, store));
+        }
+        Ok(())
     }
 
-    /// Saves the page of `ranking` in `page_store`, if there is one, and prints the ranking.
+    /// Like [`Runner::publish`], for a ranking.
     pub(crate) fn publish_ranking(
-        &self,
+        &mut self,
         ranking: &Ranking,
         page_store: Option<&Path>,
     ) -> Result<()> {
-        let page = page_store.and_then(|store| save_page(store, |store| ranking.save_page(store)));
+        self.write_junit(self.cases(&ranking.results));
+        let slot = page_store.and_then(|store| PageSlot::create(&ranking.results, store));
+        let page = slot.as_ref().map(PageSlot::path);
         self.print(
             || {
                 let mut json = ranking.json();
@@ -346,22 +356,36 @@ impl<'a> Runner<'a> {
                 ranking.write(out);
                 write_page_path(out, "report", page.as_deref());
             },
-        )
+        )?;
+
+        if let Some(slot) = slot {
+            slot.save(|store| ranking.page(store));
+        }
+        Ok(())
     }
 
-    /// Writes the CI reports with one case per run, then shrinks the first invalid run if
-    /// requested. Returns the exit status.
-    pub(crate) fn finish(self, results: &Results) -> Result<ExitStatus> {
-        let cases = results
+    /// Returns one case per run, and the notices.
+    fn cases(&self, results: &Results) -> Vec<ci::Case> {
+        results
             .runs()
             .filter_map(|run| suite::ci_case(&self.suite.tests[run.test], run))
             .filter(|case| self.report_skipped || case.status() != ci::Status::Skipped)
             .chain(suite::ci_notices(results))
-            .collect();
+            .collect()
+    }
+
+    /// Sets the final `cases` of the CI reports, and writes the JUnit file.
+    pub(crate) fn write_junit(&mut self, cases: Vec<ci::Case>) {
+        self.reporter.replace(cases);
+    }
+
+    /// Completes the CI reports of the published `results`, then shrinks the first invalid run if
+    /// requested. Returns the exit status.
+    pub(crate) fn finish(self, results: &Results) -> Result<ExitStatus> {
         let should_shrink = self.arguments.shrink && self.signals.received().is_none();
         let harness = self.harness;
         let jobs = self.arguments.jobs;
-        self.finish_with(cases);
+        self.finish_reports();
 
         // A run that is invalid in the expected way has no mismatch, and is not shrunk.
         let mut runs = results.runs().filter_map(RunResult::summary);
@@ -375,25 +399,46 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Writes the CI reports with these cases.
-    pub(crate) fn finish_with(self, cases: Vec<ci::Case>) {
-        self.reporter.finish_with(cases);
+    /// Completes the CI reports.
+    pub(crate) fn finish_reports(self) {
+        self.reporter.finish();
     }
 }
 
-/// Saves a page in `store` with `save`. Returns its path. A failure is a warning, and keeps the
-/// verdict.
-fn save_page(store: &Path, save: impl FnOnce(&Path) -> io::Result<PathBuf>) -> Option<PathBuf> {
-    match save(store) {
-        Ok(page) => Some(page),
-        Err(error) => {
-            terminal::warn(&format!(
-                "cannot write a page in {}: {error}",
-                store.display()
-            ));
-            None
+/// The place of a page, which the summary names before the page is rendered. A failure to write it is
+/// a warning, and keeps the verdict.
+struct PageSlot<'a> {
+    store: &'a Path,
+    directory: PathBuf,
+}
+
+impl<'a> PageSlot<'a> {
+    fn create(results: &Results, store: &'a Path) -> Option<PageSlot<'a>> {
+        let directory = suite::create_page_directory(results, store)
+            .inspect_err(|error| warn_about_page(store, error))
+            .ok()?;
+        Some(PageSlot { store, directory })
+    }
+
+    fn path(&self) -> PathBuf {
+        self.directory.join(REPORT)
+    }
+
+    /// Saves the page that `render` returns for the store.
+    fn save(self, render: impl FnOnce(&Path) -> Page) {
+        // A page links only to the reports that exist.
+        signals::render_postponed();
+        if let Err(error) = render(self.store).save(&self.directory) {
+            warn_about_page(self.store, &error);
         }
     }
+}
+
+fn warn_about_page(store: &Path, error: &io::Error) {
+    terminal::warn(&format!(
+        "cannot write a page in {}: {error}",
+        store.display()
+    ));
 }
 
 fn write_page_path(out: &mut SummaryWriter, label: &str, page: Option<&Path>) {

@@ -206,7 +206,7 @@ pub(crate) fn announce(execution: &Execution) {
     for directory in &execution.directories {
         out.fact_unwrapped("directory", &safe(&quote(directory)));
     }
-    anstream::eprintln!("{}", out.into_text());
+    eprintln!("{}", out.into_text());
 }
 
 /// Formats a variable as for `--env`. A value that is passed on may be a secret, and is not shown.

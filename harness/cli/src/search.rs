@@ -58,8 +58,11 @@ impl Observer for SearchProgress<'_> {
                     line.info(&format!("  {}", safe(text)));
                 }
             }
-            Event::Found { cause, after } => {
+            Event::Found { cause, after, directory } => {
                 line.info(&format!("{}: {}", short_duration(after), safe(cause)));
+                if let Some(directory) = directory {
+                    line.info(&format!("  stored in {}", safe(&directory.to_string_lossy())));
+                }
             }
             Event::Line(text) => line.print(text),
             Event::Reproducing => line.set_status(|| "reproducing the failure".to_owned()),

@@ -98,7 +98,7 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
     } else {
         " (no runs yet)"
     };
-    anstream::eprintln!(
+    eprintln!(
         "Serving {}{empty_note} at the URL below. Press Ctrl-C to stop.",
         terminal::display_name(&store)
     );
@@ -108,7 +108,7 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
             Some(_) => "--host",
             None => "--listen",
         };
-        anstream::eprintln!(
+        eprintln!(
             "warning: anyone who can reach {} and has the token can read the entire store: \
              messages, node logs and the commands of runs. Traffic is not encrypted, including the \
              token. Omit {flag} to accept only local connections.",
@@ -127,13 +127,11 @@ fn open(url: &str) -> Option<TempPath> {
     match redirect_in_browser(url) {
         Ok(redirect_file) => {
             // A browser installed as a snap has a private `/tmp`.
-            anstream::eprintln!(
-                "If the browser reports a missing file, open the URL above manually."
-            );
+            eprintln!("If the browser reports a missing file, open the URL above manually.");
             Some(redirect_file)
         }
         Err(error) => {
-            anstream::eprintln!("{error:#}; open the URL above manually");
+            eprintln!("{error:#}; open the URL above manually");
             None
         }
     }

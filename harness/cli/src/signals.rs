@@ -1,27 +1,35 @@
-//! Signal handling. The first SIGINT or SIGTERM interrupts the runs in progress, so that partial
-//! results can be reported. A later one terminates the process, and so does the end of the [`GRACE`].
+//! Signal handling.
+//!
+//! The first SIGINT, SIGTERM or SIGHUP abandons unfinished work. The command then stores and prints
+//! its results, however long that takes, and renders its HTML last. A further SIGINT or SIGTERM
+//! terminates the process.
 
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use signal_hook::consts::{SIGINT, SIGTERM};
-use signal_hook::{flag, low_level};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::low_level;
 use swelkie::ExitStatus;
+use swelkie::internal::Interrupt;
+
+use crate::terminal;
 
 /// The milliseconds after the first signal within which another one counts as the same. For example,
 /// `timeout` signals both its child and the child's process group.
 const DUPLICATE_MILLIS: u64 = 200;
 
-/// The time that a command gets to finish after a signal. With [`NOTE_TIMEOUT`] and the exit itself,
-/// the process is gone within two seconds.
-const GRACE: Duration = Duration::from_millis(1700);
+/// The time after a signal at which a command that is still busy says so.
+const NOTE_DELAY: Duration = Duration::from_secs(1);
 
-/// The time for which an exit waits for its note to be written.
-const NOTE_TIMEOUT: Duration = Duration::from_millis(50);
+/// The first signal that this process has received.
+pub(crate) static INTERRUPT: Interrupt = Interrupt::new();
+
+/// `true` once [`INTERRUPT`] has a signal.
+static IS_RECEIVED: AtomicBool = AtomicBool::new(false);
 
 /// Restores the default action of SIGINT.
 ///
@@ -32,49 +40,55 @@ pub(crate) fn restore_default_sigint() {
     unsafe { libc::signal(SIGINT, libc::SIG_DFL) };
 }
 
-/// A record of the SIGINT or SIGTERM that this process has received, if any.
-#[derive(Debug)]
-pub(crate) struct Signals {
-    is_received: Arc<AtomicBool>,
-    /// The number of the latest signal, or 0 if none has arrived.
-    number: Arc<AtomicUsize>,
+/// Renders the HTML reports of runs that a signal has postponed. Call this after printing the results.
+pub(crate) fn render_postponed() {
+    terminal::warn_all(&INTERRUPT.render_postponed());
 }
 
+/// Access to the signal that this process has received, which proves that handlers are installed.
+#[derive(Debug)]
+pub(crate) struct Signals(());
+
 impl Signals {
-    /// Installs handlers for SIGINT and SIGTERM.
+    /// Installs the handlers, unless an earlier step of the command has done so.
     ///
     /// # Errors
     /// Returns an error if a handler cannot be registered.
     pub(crate) fn install() -> io::Result<Signals> {
-        let signals = Signals {
-            is_received: Arc::default(),
-            number: Arc::default(),
-        };
+        static IS_INSTALLED: AtomicBool = AtomicBool::new(false);
+        if IS_INSTALLED.swap(true, Ordering::Relaxed) {
+            return Ok(Signals(()));
+        }
+
         let first_signal = Arc::new(FirstSignal::new());
         let (alarm, bell) = UnixStream::pair()?;
+        for signal in [SIGINT, SIGTERM, SIGHUP] {
+            // Under `nohup`, the command is meant to outlive its terminal.
+            if signal == SIGHUP && is_ignored(signal) {
+                continue;
+            }
 
-        for signal in [SIGINT, SIGTERM] {
             let first_signal = Arc::clone(&first_signal);
+            let handler = move || {
+                first_signal.terminate_if_repeated(signal);
+                INTERRUPT.raise(signal);
+                IS_RECEIVED.store(true, Ordering::SeqCst);
+            };
             // SAFETY: reading the clock, atomics and `emulate_default_handler` are
             // async-signal-safe.
-            unsafe {
-                low_level::register(signal, move || first_signal.terminate_if_repeated(signal))
-            }?;
-            flag::register(signal, Arc::clone(&signals.is_received))?;
-            flag::register_usize(signal, Arc::clone(&signals.number), signal as usize)?;
+            unsafe { low_level::register(signal, handler) }?;
             low_level::pipe::register(signal, bell.try_clone()?)?;
         }
 
-        let number = Arc::clone(&signals.number);
         thread::Builder::new()
             .name("signals".to_owned())
-            .spawn(move || exit_after_grace(alarm, &number))?;
-        Ok(signals)
+            .spawn(move || note_if_busy(alarm))?;
+        Ok(Signals(()))
     }
 
     /// Returns a flag that the first signal sets.
     pub(crate) fn flag(&self) -> &AtomicBool {
-        &self.is_received
+        &IS_RECEIVED
     }
 
     /// Returns the exit status of the command if a signal has arrived.
@@ -84,32 +98,31 @@ impl Signals {
 
     /// Returns the number of the received signal, if any.
     pub(crate) fn received(&self) -> Option<i32> {
-        let signal = i32::try_from(self.number.load(Ordering::Relaxed)).ok()?;
-        (signal != 0).then_some(signal)
+        INTERRUPT.signal()
     }
 }
 
-/// Waits until a signal handler writes to `alarm`, and ends the process after the [`GRACE`].
-///
-/// Checking, storing and rendering a large history do not poll for signals. They are safe to abandon,
-/// because the journal is on disk, and the supervisor stops the nodes however this process ends.
-fn exit_after_grace(mut alarm: UnixStream, number: &AtomicUsize) {
+fn is_ignored(signal: i32) -> bool {
+    // SAFETY: a `sigaction` of zeros is valid. Without a new action, the call only reads the current one.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(signal, std::ptr::null(), &raw mut action);
+        action.sa_sigaction == libc::SIG_IGN
+    }
+}
+
+/// Waits until a signal handler writes to `alarm`, and then for the [`NOTE_DELAY`].
+fn note_if_busy(mut alarm: UnixStream) {
     if alarm.read_exact(&mut [0]).is_err() {
         return;
     }
-    thread::sleep(GRACE);
+    thread::sleep(NOTE_DELAY);
 
-    // Stderr may be locked, or a full pipe, so this thread must not write to it.
-    let _ = thread::Builder::new().spawn(|| {
-        let _ = writeln!(
-            io::stderr(),
-            "\ninterrupted before the results were complete"
-        );
-    });
-    thread::sleep(NOTE_TIMEOUT);
-
-    let status = ExitStatus::interrupted(number.load(Ordering::Relaxed) as i32);
-    low_level::exit(status.code().into());
+    // The cursor may be at the end of a status line.
+    if terminal::is_stderr_interactive() {
+        eprintln!();
+    }
+    terminal::note("still stopping and saving; a second Ctrl-C or SIGTERM quits at once");
 }
 
 /// The arrival time of the first signal.
@@ -135,7 +148,8 @@ impl FirstSignal {
     fn terminate_if_repeated(&self, signal: i32) {
         let now = self.start.elapsed().as_millis() as u64;
         let first = self.millis.fetch_min(now, Ordering::Relaxed);
-        if now.saturating_sub(first) > DUPLICATE_MILLIS {
+        // A terminal that closes sends SIGHUP twice, possibly after a Ctrl-C.
+        if signal != SIGHUP && now.saturating_sub(first) > DUPLICATE_MILLIS {
             let _ = low_level::emulate_default_handler(signal);
         }
     }

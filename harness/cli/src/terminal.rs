@@ -43,14 +43,14 @@ pub(crate) fn is_stderr_interactive() -> bool {
 /// Prints an error to stderr, in the style of clap.
 pub(crate) fn print_error(message: &str) {
     let bold_red = AnsiColor::Red.on_default().bold();
-    anstream::eprintln!("{} {message}", paint("error:", bold_red));
+    eprintln!("{} {message}", paint("error:", bold_red));
 }
 
 /// Prints a warning to stderr.
 pub(crate) fn warn(text: &str) {
     let text = swelkie_protocol::text::printable(text);
     let yellow = AnsiColor::Yellow.on_default();
-    anstream::eprintln!("{} {text}", paint("warning:", yellow));
+    eprintln!("{} {text}", paint("warning:", yellow));
 }
 
 /// Says on stderr that the code for the coming work, which is limited by the CPU, is not optimized.
@@ -64,7 +64,7 @@ pub(crate) fn note_unoptimized() {
 /// Prints a note to stderr.
 pub(crate) fn note(text: &str) {
     let cyan = AnsiColor::Cyan.on_default();
-    anstream::eprintln!("{} {text}", paint("note:", cyan));
+    eprintln!("{} {text}", paint("note:", cyan));
 }
 
 /// Prints warnings that may contain text from nodes to stderr.

@@ -162,7 +162,7 @@ impl<'a> Process<'a> {
         stdout_limit: usize,
         stop: &'a mut dyn FnMut() -> Option<i32>,
     ) -> io::Result<Process<'a>> {
-        let mut supervisor = Supervisor::start(None, None)?;
+        let mut supervisor = Supervisor::start(None)?;
         let (child_stdin, stdin) = platform::pipe()?;
         platform::set_nonblocking(&stdin)?;
         let (stdout_pipe, child_stdout) = OutputPipe::open()?;

@@ -36,6 +36,7 @@ mod linux;
 pub mod live;
 pub(crate) mod platform;
 pub mod programs;
+pub mod scratch;
 pub mod sim;
 pub mod supervisor;
 pub mod trace;

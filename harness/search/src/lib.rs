@@ -13,7 +13,6 @@ mod hunt;
 mod observer;
 mod profile;
 mod runner;
-mod scratch;
 mod shrink;
 mod swarm;
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The progress and cancellation of a search.
 
 use std::fmt::Display;
+use std::path::Path;
 use std::time::Duration;
 
 use swelkie_store::Watcher;
@@ -52,6 +53,8 @@ pub enum Event<'a> {
         cause: &'a str,
         /// The time since the first run started.
         after: Duration,
+        /// The directory in which the run is already stored, unless that has failed.
+        directory: Option<&'a Path>,
     },
     /// A hunt is about to shrink the first run of a cause.
     Investigating {

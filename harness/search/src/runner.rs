@@ -1,11 +1,13 @@
 //! The interface through which a search executes runs.
 
+use std::io;
 use std::path::Path;
 
 use swelkie_analysis::check::Strictness;
 use swelkie_faults::ResolvedFaults;
 use swelkie_spec::{RunSpec, UsageError};
 use swelkie_store::report::Report;
+use swelkie_store::store::Scratch;
 use swelkie_store::{RunError, Watcher};
 
 /// Plans, executes and stores the runs of a search. It is called from several threads.
@@ -33,6 +35,24 @@ pub trait Runner: Sync {
     /// # Errors
     /// Returns an error if `spec` is invalid or a file cannot be written.
     fn store(&self, spec: &RunSpec, trial: &Report) -> Result<Report, RunError>;
+
+    /// Makes the [stored](Runner::store) run of `spec` the latest one, and renders its HTML report.
+    ///
+    /// # Errors
+    /// Returns an error if a link or the results cannot be written.
+    fn present(&self, spec: &RunSpec, stored: &mut Report) -> io::Result<()>;
+
+    /// Stores the input files of `spec`, and returns the shell command that executes it.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be written.
+    fn save_command(&self, spec: &RunSpec) -> io::Result<String>;
+
+    /// Creates a temporary directory for the files of a run of `spec`.
+    ///
+    /// # Errors
+    /// Returns an error if the directory cannot be created.
+    fn scratch(&self, spec: &RunSpec) -> io::Result<Scratch>;
 
     /// Returns a suite file that fails as long as a run of `spec` does. `cause` is the key of the
     /// failure. The paths in the file are relative to `project`.

@@ -2,12 +2,14 @@
 //! in the crates `swelkie` and `swelkie-cli`.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::Path;
 
 use swelkie_engine::services;
 use swelkie_faults::{Nemesis, Participants, RandomOptions, ResolvedFaults, Schedule};
 use swelkie_spec::{Key, RunSpec, UsageError};
 use swelkie_store::report::Report;
+use swelkie_store::store::Scratch;
 use swelkie_store::{RunError, Watcher};
 
 use crate::runner::{Rules, Runner};
@@ -81,6 +83,18 @@ impl Runner for Planner {
 
     fn store(&self, _: &RunSpec, _: &Report) -> Result<Report, RunError> {
         unreachable!("the test stores a run")
+    }
+
+    fn present(&self, _: &RunSpec, _: &mut Report) -> io::Result<()> {
+        unreachable!("the test stores a run")
+    }
+
+    fn save_command(&self, _: &RunSpec) -> io::Result<String> {
+        unreachable!("the test has a failure")
+    }
+
+    fn scratch(&self, _: &RunSpec) -> io::Result<Scratch> {
+        unreachable!("the test executes a run")
     }
 
     fn regression_test(&self, _: &str, _: &RunSpec, _: &Path) -> String {

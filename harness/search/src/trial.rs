@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use swelkie_spec::{Keep, RunSpec};
 use swelkie_store::report::{Report, WarningKind};
+use swelkie_store::store::Scratch;
 use swelkie_store::{ExitStatus, RunError, Watcher};
-use tempfile::TempDir;
 
 use crate::runner::{Rules, Runner};
-use crate::scratch;
 
 /// The number of live runs per core. Live nodes mostly sleep.
 const LIVE_RUNS_PER_CORE: usize = 3;
@@ -97,7 +96,22 @@ impl Limit {
 pub(super) struct Evidence {
     pub spec: RunSpec,
     pub report: Report,
-    _store: TempDir,
+    /// The copies in the user's store, each with the specification under which it was stored.
+    copies: Mutex<Vec<(RunSpec, Report)>>,
+    _store: Scratch,
+}
+
+impl Evidence {
+    /// [Stores](Runner::store) the trial as a run of `spec`, unless that has been done already.
+    pub(super) fn store(&self, spec: RunSpec, runner: &dyn Runner) -> Result<Report, RunError> {
+        let mut copies = lock(&self.copies);
+        if let Some((_, report)) = copies.iter().find(|(known, _)| *known == spec) {
+            return Ok(report.clone());
+        }
+        let report = runner.store(&spec, &self.report)?;
+        copies.push((spec, report.clone()));
+        Ok(report)
+    }
 }
 
 /// Executes a run and keeps only its report.
@@ -107,7 +121,7 @@ pub(super) fn run_trial(
     runner: &dyn Runner,
     watcher: &mut dyn Watcher,
 ) -> Result<Report, RunError> {
-    let (trial, _store) = in_temporary_store(spec)?;
+    let (trial, _store) = in_temporary_store(spec, runner)?;
     run_unimpeded(&trial, rules, runner, watcher)
 }
 
@@ -118,7 +132,7 @@ pub(super) fn run_for_evidence(
     runner: &dyn Runner,
     watcher: &mut dyn Watcher,
 ) -> Result<(Report, Option<Arc<Evidence>>), RunError> {
-    let (trial, store) = in_temporary_store(&spec)?;
+    let (trial, store) = in_temporary_store(&spec, runner)?;
     let rules = Rules {
         leaves_evidence: true,
         ..rules
@@ -131,18 +145,15 @@ pub(super) fn run_for_evidence(
     let evidence = Evidence {
         spec,
         report: report.clone(),
+        copies: Mutex::default(),
         _store: store,
     };
     Ok((report, Some(Arc::new(evidence))))
 }
 
 /// Returns `spec` with a temporary store, which must outlive the run.
-fn in_temporary_store(spec: &RunSpec) -> io::Result<(RunSpec, TempDir)> {
-    let store = if spec.sim() {
-        scratch::create()?
-    } else {
-        tempfile::tempdir()?
-    };
+fn in_temporary_store(spec: &RunSpec, runner: &dyn Runner) -> io::Result<(RunSpec, Scratch)> {
+    let store = runner.scratch(spec)?;
     let spec = RunSpec {
         store: Some(store.path().to_owned()),
         keep: Some(Keep::None),

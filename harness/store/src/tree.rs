@@ -3,12 +3,47 @@
 use std::fs;
 use std::io;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::sparse;
 
 /// The permission bits for the owner to read, write and search a directory.
 const OWNER_ACCESS: u32 = 0o700;
+
+/// A temporary directory. Dropping it removes even what a node has write-protected in it.
+#[derive(Debug)]
+pub struct Scratch(PathBuf);
+
+impl Scratch {
+    /// Creates a directory in `parent`, with a name that starts with `prefix`.
+    ///
+    /// # Errors
+    /// Returns an error that names the path if the directory cannot be created.
+    pub fn create(
+        parent: &Path,
+        prefix: &str,
+        permissions: fs::Permissions,
+    ) -> io::Result<Scratch> {
+        let directory = tempfile::Builder::new()
+            .prefix(prefix)
+            .permissions(permissions)
+            .tempdir_in(parent)?;
+        Ok(Scratch(directory.keep()))
+    }
+
+    /// Returns the absolute path of the directory.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        // A node may have made files undeletable. That should not fail its run.
+        let _ = remove_tree(&self.0);
+    }
+}
 
 /// Copies the directories, regular files and symbolic links in `source` into the directory `target`.
 /// Leaves out the files that a node has made unreadable.

@@ -11,6 +11,7 @@ use swelkie_spec::{Faults, Key, RunSpec, Variable};
 
 use crate::environment::Environment;
 use crate::inputs::StoredInputs;
+use crate::interrupt::Interrupt;
 
 /// The settings that all runs share, such as the [`Registry`] with your own nodes.
 ///
@@ -38,6 +39,9 @@ pub struct Harness {
     pub log_syscalls: bool,
     /// The maximum number of operations in a run, all of which are kept in memory.
     pub max_operations: usize,
+    /// The signals of this process, if it handles them and exits after one.
+    #[doc(hidden)]
+    pub interrupt: Option<&'static Interrupt>,
 }
 
 impl Default for Harness {
@@ -50,6 +54,7 @@ impl Default for Harness {
             maelstrom_files: false,
             log_syscalls: false,
             max_operations: EngineOptions::default().max_operations,
+            interrupt: None,
         }
     }
 }

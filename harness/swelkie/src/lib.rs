@@ -94,6 +94,7 @@ pub mod faults;
 mod harness;
 mod host;
 mod inputs;
+mod interrupt;
 #[doc(hidden)]
 pub mod names;
 mod plan;
@@ -144,6 +145,7 @@ pub mod internal {
     pub use crate::dropped::dropped_variables;
     pub use crate::environment::Environment;
     pub use crate::harness::{SIMULATION_OPTIONS, SWELKIE_IN_CONTAINER};
+    pub use crate::interrupt::Interrupt;
     pub use crate::plan::{Plan, ValueLabels, check_models, model_program, node_command};
     pub use crate::stored::{
         MissingInitialData, changed_initial_data, check_registered, stored_harness, stored_spec,

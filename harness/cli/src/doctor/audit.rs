@@ -54,7 +54,7 @@ struct Recording {
 pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitStatus> {
     let spec = audit_spec(arguments);
     environment::warn_about_dropped([&spec], harness);
-    let scratch = tempfile::tempdir()?;
+    let scratch = swelkie_drivers::scratch::create()?;
     let [first_store, second_store] = RUN_NAMES.map(|name| scratch.path().join(name));
     let first = record(&spec, first_store, harness)?;
     let has_started = first.report.milestones.zero.is_some();

@@ -3,7 +3,6 @@
 mod output;
 mod suite;
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
@@ -16,7 +15,7 @@ use swelkie::suite::Results;
 use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::find_shim;
 use swelkie_drivers::traced;
-use swelkie_report::hunt::HuntSummary;
+use swelkie_report::page::PageKind;
 use swelkie_report::summary::safe;
 use swelkie_spec::{Key, parse};
 use swelkie_store::store::ensure_writable;
@@ -26,7 +25,7 @@ use crate::error::usage_error;
 use crate::flags::{TestFlags, hide_defaults, list_only};
 use crate::runner::{Runner, Suite};
 use crate::search::SearchProgress;
-use crate::{environment, print, terminal};
+use crate::{environment, print, signals, terminal};
 
 /// The text at the end of `swelkie hunt --help`.
 pub(crate) const EXAMPLES: &str = "\
@@ -130,7 +129,7 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
         return Ok(ExitStatus::Success);
     }
 
-    // The search itself stores nothing, so a bad store would otherwise show only at its end.
+    // A bad store would otherwise show only at the first finding.
     ensure_writable(spec.store())?;
 
     let runner = Runner::new(&suite, &arguments.runner, harness)?;
@@ -196,18 +195,26 @@ fn search(hunt: &Hunt, spec: &RunSpec, runner: &Runner, quiet: bool) -> Result<H
     Ok(report)
 }
 
-/// Prints the results, and writes the HTML page and the CI reports. Returns the exit status.
+/// Writes the CI reports, prints the results, and then renders the HTML. Returns the exit status.
 pub(crate) fn publish(
     report: &HuntReport,
     results: &Results,
     spec: &RunSpec,
     harness: &Harness,
-    runner: Runner,
+    mut runner: Runner,
 ) -> Result<ExitStatus> {
     let summary = output::summary(report, results.shard_problems, spec, harness);
+    runner.write_junit(output::ci_cases(results, spec, &summary));
+
     // The findings are printed even if the disk is full.
-    let saved = save_page(report, results, &summary, spec);
-    let page = saved.as_deref().ok();
+    let directory = match &report.directory {
+        Some(directory) => Ok(directory.clone()),
+        None => create_hunt_directory(spec.store(), spec.seed().0),
+    };
+    let page = directory
+        .as_ref()
+        .map(|directory| directory.join(PageKind::Hunt.file_name()));
+    let page = page.as_deref().ok();
 
     runner.print(
         || output::json(results, report, &summary, page),
@@ -218,28 +225,18 @@ pub(crate) fn publish(
             }
         },
     )?;
-    runner.finish_with(output::ci_cases(results, spec, summary));
+
+    // The page links only to the reports that exist.
+    signals::render_postponed();
+    let page = summary.page(spec.store(), results.exit_status, results.wall);
+    let saved = directory.and_then(|directory| page.save(&directory));
+    runner.finish_reports();
 
     if let Some(error) = error_of(report) {
         return Err(error);
     }
     saved?;
     Ok(results.exit_status)
-}
-
-/// Writes the HTML page of a hunt. Returns its path.
-fn save_page(
-    report: &HuntReport,
-    results: &Results,
-    summary: &HuntSummary,
-    spec: &RunSpec,
-) -> Result<PathBuf> {
-    let directory = match &report.directory {
-        Some(directory) => directory.clone(),
-        None => create_hunt_directory(spec.store(), spec.seed().0)?,
-    };
-    let page = summary.page(spec.store(), results.exit_status, results.wall);
-    Ok(page.save(&directory)?)
 }
 
 /// Returns the error that ended the search or the shrinking.

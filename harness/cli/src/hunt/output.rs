@@ -64,10 +64,13 @@ pub(super) fn summary(
         && spec.server.is_none();
 
     let mut warnings: Vec<String> = shard_problems.iter().map(ToString::to_string).collect();
-    for key in &report.unconfirmed {
+    let advice = match report.signal {
+        Some(_) => "",
+        None => "; raise --budget, or --recovery if the nodes are only slow",
+    };
+    for key in report.unconfirmed.keys() {
         warnings.push(format!(
-            "a run showed {}, but the hunt had no time to confirm it; raise --budget, or --recovery \
-             if the nodes are only slow",
+            "a run showed {}, but the hunt had no time to confirm it{advice}",
             safe(key)
         ));
     }
@@ -100,6 +103,7 @@ pub(super) fn summary(
         coverage: describe_coverage(coverage, spec),
         advice: needs_assertions.then_some(ADD_ASSERTIONS),
         seed: spec.seed().0,
+        unconfirmed: report.unconfirmed.clone(),
         causes: findings
             .map(|finding| describe_finding(finding, coverage, spec, harness))
             .collect(),
@@ -276,6 +280,7 @@ pub(super) fn json(
     json["findings"] = findings
         .map(|(finding, text)| finding_json(finding, text))
         .collect();
+    json["unconfirmed"] = json!(summary.unconfirmed);
     json["coverage"] = json!({
         "runs": coverage.runs,
         "undecided": coverage.undecided.runs,
@@ -317,23 +322,28 @@ fn finding_json(finding: &Finding, text: &HuntFinding) -> Value {
 /// problem with merged shards.
 ///
 /// A case per run would add thousands of cases whose names change with the speed of the machine.
-pub(super) fn ci_cases(results: &Results, spec: &RunSpec, summary: HuntSummary) -> Vec<ci::Case> {
+pub(super) fn ci_cases(results: &Results, spec: &RunSpec, summary: &HuntSummary) -> Vec<ci::Case> {
+    let mut warnings = summary.warnings.clone();
+    for (key, command) in &summary.unconfirmed {
+        warnings.push(safe(&format!("to repeat the run with {key}: {command}")));
+    }
+
     let mut cases = vec![ci::Case {
         suite: results.name.to_owned(),
         class: ci::class_name(spec.workload(), &spec.target()),
         name: results.name.to_owned(),
         outcome: ci::CaseOutcome::Aggregate {
             status: results.exit_status.into(),
-            headline: summary.headline,
-            warnings: summary.warnings,
+            headline: summary.headline.clone(),
+            warnings,
         },
         duration: results.wall,
         expected: ci::Expected::Valid,
     }];
-    for finding in summary.causes {
+    for finding in &summary.causes {
         cases.push(ci::Case {
-            name: finding.key,
-            ..ci::Case::from_report(results.name, finding.report)
+            name: finding.key.clone(),
+            ..ci::Case::from_report(results.name, finding.report.clone())
         });
     }
     cases.extend(results.shard_problems.iter().map(ShardProblem::ci_case));

@@ -41,12 +41,12 @@ pub(super) fn run(stored: &Archive, node: &str, arguments: &ReplayArguments) -> 
         };
     }
 
-    anstream::eprintln!(
+    eprintln!(
         "note: feeding {} its recorded input in real time; its timers and randomness will differ \
          from the run",
         terminal::display_name(node)
     );
-    let scratch = tempfile::Builder::new().prefix("swelkie-").tempdir()?;
+    let scratch = swelkie_drivers::scratch::create()?;
     let mut command = match arguments.command.split_first() {
         Some((program, rest)) => {
             let mut command = Command::new(program);
@@ -76,7 +76,7 @@ fn run_node(
 
     let output = OutputReader::start(stdout, OutputMatcher::new(recording.outputs.clone()));
     if let Err(error) = feed(recording, stdin, arguments.timing) {
-        anstream::eprintln!("the node stopped reading before its input ended: {error}");
+        eprintln!("the node stopped reading before its input ended: {error}");
     }
     // The user's command may be a debugger, so it has no timeout.
     let status = if arguments.command.is_empty() {
@@ -141,7 +141,7 @@ fn copy_output(stdout: ChildStdout, matcher: &Mutex<OutputMatcher>) -> io::Resul
 fn report_output(matcher: &OutputMatcher) {
     let matched = counted(matcher.matched() as u64, "message", "messages");
     let Some(difference) = matcher.difference() else {
-        anstream::eprintln!("the output is the same as in the run ({matched})");
+        eprintln!("the output is the same as in the run ({matched})");
         return;
     };
 
@@ -156,7 +156,7 @@ fn report_output(matcher: &OutputMatcher) {
         Some(message) => format_message(&message.dest, &message.body.to_string()),
         None => "(no more messages)".to_owned(),
     };
-    anstream::eprintln!(
+    eprintln!(
         "the output differs from the run after {matched}:\n  stored    {recorded}\n  replayed  {written}"
     );
 }
@@ -170,14 +170,12 @@ fn report_exit(status: Option<process::ExitStatus>) -> ExitStatus {
     match status {
         Some(status) if status.success() => ExitStatus::Success,
         Some(status) => {
-            anstream::eprintln!("the node failed with {status}");
+            eprintln!("the node failed with {status}");
             ExitStatus::Failure
         }
         // A node need not exit at the end of its input, so this is not a failure.
         None => {
-            anstream::eprintln!(
-                "killed the node, which was still running after the end of its input"
-            );
+            eprintln!("killed the node, which was still running after the end of its input");
             ExitStatus::Success
         }
     }
@@ -185,13 +183,13 @@ fn report_exit(status: Option<process::ExitStatus>) -> ExitStatus {
 
 fn warn_if_incomplete(recording: &RecordedInput) {
     if recording.without_body > 0 {
-        anstream::eprintln!(
+        eprintln!(
             "warning: skipping {} messages that were recorded without their bodies (--journal-limit)",
             recording.without_body
         );
     }
     if recording.omitted {
-        anstream::eprintln!(
+        eprintln!(
             "warning: the message journal reached --journal-limit, so the node's later input is incomplete"
         );
     }
@@ -273,7 +271,7 @@ fn recorded_command(
     std::fs::create_dir(&data)?;
     std::fs::create_dir(&shared)?;
     if incarnation > 0 {
-        anstream::eprintln!(
+        eprintln!(
             "warning: the data that {} stored in earlier incarnations is not restored",
             terminal::display_name(node)
         );

@@ -1,8 +1,6 @@
 //! The socket on which `swelkie replay --gdb` waits for gdb.
 
-use std::fs::Permissions;
 use std::io;
-use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,7 +13,7 @@ use swelkie::replay::{self, DebugFrontend, DebugSettings, Replay};
 use swelkie_protocol::Time;
 use swelkie_report::shell::quote;
 use swelkie_store::archive::Archive;
-use tempfile::TempDir;
+use swelkie_store::store::Scratch;
 
 use super::simulation::format_differences;
 use crate::error::bail_usage;
@@ -33,7 +31,7 @@ const ACCEPT_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct GdbSocket {
     listener: UnixListener,
     path: PathBuf,
-    _directory: TempDir,
+    _directory: Scratch,
     node: String,
     stored: Archive,
     replay_directory: PathBuf,
@@ -54,10 +52,7 @@ impl GdbSocket {
     ) -> Result<Arc<GdbSocket>> {
         check_debuggable(replay, stored, Time::ZERO + start)?;
 
-        let directory = tempfile::Builder::new()
-            .prefix("swelkie-")
-            .permissions(Permissions::from_mode(0o700))
-            .tempdir()?;
+        let directory = swelkie_drivers::scratch::create_private()?;
         let path = directory.path().join("gdb");
         let listener = UnixListener::bind(&path)
             .with_context(|| format!("cannot listen on {}", path.display()))?;

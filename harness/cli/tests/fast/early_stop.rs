@@ -1,5 +1,6 @@
 //! Tests of the commands around a run that stops at a violation, and of the end after a signal.
 
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
 
 use crate::common::{command, eventually, swelkie, text};
@@ -65,7 +66,7 @@ fn suite_stops_a_run_unless_it_expects_a_kind() {
 }
 
 #[test]
-fn signal_ends_a_command_that_does_not_poll_for_it() {
+fn second_signal_ends_a_command_that_does_not_poll_for_it() {
     let directory = tempfile::tempdir().unwrap();
     let line = "test -w echo --builtin echo --sim --time-limit 1000000 --log-net-send --no-report";
     let arguments: Vec<&str> = line.split_whitespace().collect();
@@ -81,10 +82,10 @@ fn signal_ends_a_command_that_does_not_poll_for_it() {
         rustix::io::ioctl_fionread(&stderr).unwrap() > 8000
     });
 
-    // SAFETY: kill(2) takes integers and accesses no memory.
-    unsafe { libc::kill(child.id().cast_signed(), libc::SIGTERM) };
     eventually("the command has ended", || {
+        // SAFETY: kill(2) takes integers and accesses no memory.
+        unsafe { libc::kill(child.id().cast_signed(), libc::SIGTERM) };
         child.try_wait().unwrap().is_some()
     });
-    assert_eq!(child.wait().unwrap().code(), Some(143));
+    assert_eq!(child.wait().unwrap().signal(), Some(libc::SIGTERM));
 }

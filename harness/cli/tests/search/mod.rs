@@ -2,11 +2,13 @@
 
 mod compare;
 mod custom_nodes;
+mod interrupts;
 mod invariants;
 mod lab;
 mod merge;
 mod minimized;
 mod profile;
+mod random_options;
 mod regressions;
 mod shrink;
 mod strategies;

@@ -71,8 +71,7 @@ impl<'a, C: Core> Driver<'a, C> {
         settings: &'a ProgramSettings,
         hooks: Hooks<'a, C>,
     ) -> Result<Driver<'a, C>, Error> {
-        // The supervisor starts first, so that it removes the temporary directory on an error.
-        let supervisor = Supervisor::start(settings.temp_dir(), None).map_err(start_error)?;
+        let supervisor = Supervisor::start(None).map_err(start_error)?;
         let (node_files, shared_dir) = create_node_files(settings)?;
         let nodes: Vec<LiveNode> = node_files.into_iter().map(LiveNode::new).collect();
         let names = nodes.iter().map(|node| node.files.name.clone()).collect();

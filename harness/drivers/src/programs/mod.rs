@@ -64,8 +64,7 @@ pub struct ProgramSettings {
     /// The run directory. The driver creates `nodes/<name>.stderr.log`, `nodes/<name>/data` and an
     /// empty `shared` directory in it.
     pub run_dir: PathBuf,
-    /// `true` to remove the run directory after the last process of the run has exited, even if the
-    /// harness is killed. The nodes' stderr is then not logged.
+    /// `true` if the run directory is discarded after the run. The nodes' stderr is then not logged.
     pub temporary: bool,
     /// The path at which traced programs saw the directory of the run that this one repeats.
     pub earlier_run_dir: Option<PathBuf>,
@@ -127,11 +126,6 @@ impl ProgramSettings {
             backlog_limit: 64 << 20,
             queue_limit: 1 << 30,
         }
-    }
-
-    /// Returns the directory to remove after the run, if there is one.
-    pub(crate) fn temp_dir(&self) -> Option<&Path> {
-        self.temporary.then_some(&self.run_dir)
     }
 
     /// Returns a warning if the user has redirected the records of the Antithesis SDKs to a file

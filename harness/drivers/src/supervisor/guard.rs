@@ -4,13 +4,11 @@
 //! stopped, the guard sends it SIGCONT. If the reaper is killed on Linux, its descendants are
 //! reparented to the guard, which is the next subreaper, and the guard kills them.
 
-use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::{Path, PathBuf};
 
 use rustix::io::retry_on_intr;
-use rustix::process::{Pid, Signal, WaitOptions, fchdir, kill_process, waitpid};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
 
 use super::channel::{Channel, Received};
@@ -43,7 +41,6 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     if has_namespaces {
         linux::namespaces::unshare_ipc();
     }
-    let temp_dir = init.temp_dir.as_deref().and_then(TempDir::open);
 
     if linux::is_multithreaded()? {
         return Err(io::Error::other("cannot fork a multithreaded process"));
@@ -60,12 +57,12 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
 
     // The harness detects the reaper's exit by EOF on the socket, so close the guard's copy.
     drop(channel);
-    guard(reaper, temp_dir)
+    guard(reaper)
 }
 
 /// Leaves it to the harness to react to signals that a terminal or init system sends to all
 /// processes. Installs no-op handlers instead of `SIG_IGN`, which nodes would inherit.
-fn ignore_termination_signals() -> io::Result<()> {
+pub(crate) fn ignore_termination_signals() -> io::Result<()> {
     for signal in [SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE] {
         platform::ignore_signal(signal)?;
     }
@@ -73,41 +70,14 @@ fn ignore_termination_signals() -> io::Result<()> {
 }
 
 /// Waits for the reaper to exit, and cleans up after it. Returns the guard's exit status.
-fn guard(reaper: Pid, temp_dir: Option<TempDir>) -> io::Result<i32> {
+fn guard(reaper: Pid) -> io::Result<i32> {
     let status = wait_for_reaper(reaper)?;
 
     // A reaper that was killed could not clean up, so the guard kills the remaining processes.
     if status > SIGNAL_EXIT_BASE {
         tree::kill_and_reap_all(&platform::signal_stream(SIGCHLD)?, Vec::new())?;
     }
-
-    if let Some(temp_dir) = temp_dir {
-        temp_dir.remove();
-    }
     Ok(status)
-}
-
-/// A directory to remove after the run. The sandbox's mounts may hide its path, so it is reached
-/// through a handle for its parent.
-struct TempDir {
-    parent: File,
-    name: PathBuf,
-}
-
-impl TempDir {
-    fn open(path: &Path) -> Option<TempDir> {
-        Some(TempDir {
-            parent: File::open(path.parent()?).ok()?,
-            name: path.file_name()?.into(),
-        })
-    }
-
-    fn remove(self) {
-        if fchdir(self.parent).is_ok() {
-            // A node may have made files undeletable. That should not fail the run.
-            let _ = swelkie_store::store::remove_tree(&self.name);
-        }
-    }
 }
 
 /// Waits for the `Init` request. Returns `None` if the harness has already exited.

@@ -48,8 +48,6 @@ pub(crate) enum Signal {
 pub(super) struct Init {
     /// The `RLIMIT_NOFILE` of nodes that are not traced. `None` means unlimited.
     pub(super) file_limit: Option<u64>,
-    /// A directory to remove after the last process has exited.
-    pub(super) temp_dir: Option<PathBuf>,
     /// `None` unless the nodes are traced.
     pub(super) sandbox: Option<SandboxSettings>,
 }

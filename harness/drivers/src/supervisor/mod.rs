@@ -31,7 +31,6 @@ use std::fs::File;
 use std::io::{self, ErrorKind::BrokenPipe};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -40,11 +39,12 @@ use rustix::event::PollFd;
 use rustix::process::{Pid, kill_process};
 use swelkie_engine::{Exit, IncarnationId};
 
-use crate::{linux, platform};
+use crate::{linux, platform, scratch};
 use channel::{Channel, Received};
 use guard::SIGNAL_EXIT_BASE;
 use message::{Init, SupervisorRequest};
 
+pub(crate) use guard::ignore_termination_signals;
 pub(crate) use message::{ProcessEvent, SandboxLayout, SandboxSettings, Signal, Spawn};
 
 /// The environment variable that makes a process run as the supervisor. Its value is [`SOCKET_FD`].
@@ -72,7 +72,20 @@ ctor::declarative::ctor! {
     fn before_main() {
         CONSTRUCTOR_RAN.store(true, Ordering::SeqCst);
         run_supervisor_if_requested();
+        if let Some(id) = std::env::var_os(scratch::ENVIRONMENT) {
+            std::process::exit(scratch::run_janitor(&id).map_or(FAILURE, |()| 0));
+        }
     }
+}
+
+/// Returns an error if executing this binary again would run its `main` instead of a helper process.
+pub(crate) fn ensure_constructor_ran() -> io::Result<()> {
+    if !CONSTRUCTOR_RAN.load(Ordering::SeqCst) {
+        return Err(io::Error::other(
+            "this binary was linked without Swelkie's pre-main constructor",
+        ));
+    }
+    Ok(())
 }
 
 /// Runs the supervisor and exits if [`ENVIRONMENT`] is set, and does nothing otherwise.
@@ -113,23 +126,16 @@ pub(crate) struct Supervisor {
 impl Supervisor {
     /// Starts the supervisor.
     ///
-    /// The supervisor removes `temp_dir` after the last process has exited. If `sandbox` is
-    /// set, each program waits for the tracer before `execve` (see
+    /// If `sandbox` is set, each program waits for the tracer before `execve` (see
     /// [`swelkie_tracer::spawn`]) and runs in namespaces that look the same in every run.
     ///
     /// # Errors
     /// Returns an error if the process cannot be spawned, or if the linker has dropped the
     /// constructor that runs before `main`.
-    pub(crate) fn start(
-        temp_dir: Option<&Path>,
-        sandbox: Option<SandboxSettings>,
-    ) -> io::Result<Supervisor> {
-        if !CONSTRUCTOR_RAN.load(Ordering::SeqCst) {
-            return Err(io::Error::other(
-                "this binary was linked without Swelkie's pre-main constructor",
-            ));
-        }
+    pub(crate) fn start(sandbox: Option<SandboxSettings>) -> io::Result<Supervisor> {
+        ensure_constructor_ran()?;
 
+        let stdout = scratch::keep_alive()?;
         let file_limit = platform::raise_file_limit();
         let (local, remote) = channel::pair()?;
         // Re-execute this binary. The variable makes its constructor run the supervisor.
@@ -137,13 +143,12 @@ impl Supervisor {
             Command::new(linux::current_exe()?)
                 .env(ENVIRONMENT, SOCKET_FD)
                 .stdin(Stdio::from(remote))
-                .stdout(Stdio::null())
+                .stdout(stdout)
                 .spawn()
         })?;
 
         let init = Init {
             file_limit,
-            temp_dir: temp_dir.map(Path::to_owned),
             sandbox,
         };
         let mut channel = Channel::new(local)?;

@@ -69,7 +69,7 @@ impl<'a> Driver<'a> {
             is_temporary: settings.temporary,
             separates_nodes: !settings.host_network,
         };
-        let supervisor = Supervisor::start(settings.temp_dir(), Some(sandbox))
+        let supervisor = Supervisor::start(Some(sandbox))
             .map_err(|error| Error::new("failed to start the node supervisor", error))?;
 
         Ok(Driver {

@@ -33,6 +33,8 @@ pub struct HuntSummary {
     pub seed: u64,
     /// The distinct causes of failure that were found.
     pub causes: Vec<HuntFinding>,
+    /// The command that repeats the run of each unconfirmed failure, by the key of its cause.
+    pub unconfirmed: BTreeMap<String, String>,
 }
 
 /// One distinct cause of failure that a hunt found.
@@ -192,6 +194,11 @@ impl HuntSummary {
             finding.write(out);
         }
         warnings(out, &self.warnings);
+        for (key, command) in &self.unconfirmed {
+            out.blank_line();
+            out.fact("unconfirmed", &safe(key));
+            out.fact_unwrapped("reproduce", &safe(command));
+        }
 
         out.blank_line();
         out.fact("coverage", &self.coverage);

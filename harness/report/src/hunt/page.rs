@@ -34,6 +34,10 @@ impl HuntSummary {
         if let Some(advice) = self.advice {
             facts.push(Fact::new("advice", advice));
         }
+        for (key, command) in &self.unconfirmed {
+            facts.push(Fact::new("unconfirmed", key));
+            facts.push(Fact::command("reproduce", command));
+        }
 
         let body = html! {
             @if self.causes.len() > 1 {

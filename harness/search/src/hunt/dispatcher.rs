@@ -354,9 +354,16 @@ impl<'a> Dispatcher<'a> {
     /// Tells the observer about the tally, and about its groups beyond the first `known_count`.
     fn report_progress(&mut self, known_count: usize) {
         for group in &self.tally.groups[known_count..] {
+            // The run is stored first, so that not even SIGKILL loses what the user has been told.
+            let stored = group.store(self.worker.runner).unwrap_or_else(|error| {
+                self.tally.error.get_or_insert(error);
+                None
+            });
+            let directory = stored.and_then(|report| report.run.directory);
             self.observer.on_event(Event::Found {
                 cause: &group.failure.key,
                 after: group.found_after,
+                directory: directory.as_deref(),
             });
         }
 

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use swelkie_checkers::counterexample::Counterexample;
 use swelkie_checkers::{Anomaly, AnomalyKind, Class, Crash};
 use swelkie_engine::ViolationKind;
+use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Cause, Reason, Report};
 
@@ -102,6 +103,16 @@ impl Failure {
     /// Returns `true` for a [partial failure](ViolationKind::is_partial_failure).
     pub(super) fn is_partial(&self) -> bool {
         self.is_dead_thread() || self.is_violation(ViolationKind::NotServing)
+    }
+
+    /// Returns the specification of a single run that shows the failure, given that of its `trial`.
+    pub(super) fn reproducing(&self, trial: &RunSpec) -> RunSpec {
+        // The search finds partial failures without `--strict`, but a single run does not.
+        let mut spec = trial.clone();
+        if self.is_partial() {
+            spec.strict = Some(true);
+        }
+        spec
     }
 
     fn is_dead_thread(&self) -> bool {
@@ -405,7 +416,6 @@ impl Family {
 
 #[cfg(test)]
 mod tests {
-    use swelkie_spec::RunSpec;
     use swelkie_store::report::RunInfo;
 
     use super::*;

@@ -6,7 +6,6 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use swelkie_spec::RunSpec;
 use swelkie_store::RunError;
 use swelkie_store::paths::slug;
 use swelkie_store::report::{Determinism, Report};
@@ -22,7 +21,7 @@ use crate::runner::{Rules, Runner};
 use crate::shrink::{FailingRun, Setup, Shrunk, Trials, shows_cause};
 use crate::swarm::{Stage, Swarm};
 use crate::trial::lock;
-use crate::trial::{Evidence, Limit, run_parallel, run_trial};
+use crate::trial::{Limit, run_parallel, run_trial};
 
 /// The number of times that an unreliable finding is repeated, to measure how often it reproduces.
 const REPETITIONS: usize = 5;
@@ -232,23 +231,18 @@ impl Investigator<'_> {
         let mut stored: Vec<Report> = Vec::new();
         for symptom in &symptoms {
             let mut known = stored.iter().chain(confirmed.map(|trial| &trial.report));
-            if !known.any(|report| shows_cause(report, &symptom.failure.key))
-                && let Some(evidence) = &symptom.evidence
-            {
-                // This run is large, and an interrupted hunt has no time to render it.
-                let spec = RunSpec {
-                    no_report: Some(true),
-                    ..stored_spec(evidence, &symptom.failure)
-                };
-                stored.push(self.runner.store(&spec, &evidence.report)?);
+            if !known.any(|report| shows_cause(report, &symptom.failure.key)) {
+                stored.extend(symptom.store(self.runner)?);
             }
         }
 
-        // The minimized run is stored last, because other commands select the latest run.
+        // The minimized run comes last, because other commands select the latest run.
         let report = match minimized {
             Some(evidence) => {
-                let spec = stored_spec(evidence, &group.failure);
-                self.runner.store(&spec, &evidence.report)?
+                let spec = group.failure.reproducing(&evidence.spec);
+                let mut report = evidence.store(spec.clone(), self.runner)?;
+                self.runner.present(&spec, &mut report)?;
+                report
             }
             None => self.unstored_report(shrunk),
         };
@@ -280,10 +274,7 @@ impl Investigator<'_> {
     ) -> Result<(Shrunk, Option<RunError>), RunError> {
         let run = group.first_run;
         let drawn = self.swarm.draw(self.stages[run.stage], run.seed).spec;
-        let mut spec = as_judged(drawn, &group.report);
-        if group.failure.is_partial() {
-            spec.strict = Some(true);
-        }
+        let spec = group.failure.reproducing(&as_judged(drawn, &group.report));
 
         let original = FailingRun {
             setup: Setup::plan(&spec, self.runner)?,
@@ -377,14 +368,4 @@ impl Investigator<'_> {
             runs: REPETITIONS,
         }))
     }
-}
-
-/// Returns the specification with which a trial that shows `failure` is stored.
-fn stored_spec(evidence: &Evidence, failure: &Failure) -> RunSpec {
-    // The search finds partial failures without `--strict`, but the reproduce command does not.
-    let mut spec = evidence.spec.clone();
-    if failure.is_partial() {
-        spec.strict = Some(true);
-    }
-    spec
 }

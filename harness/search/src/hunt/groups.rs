@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use itertools::{Itertools as _, iproduct};
 use serde::{Deserialize, Serialize};
+use swelkie_store::RunError;
 use swelkie_store::report::Report;
 
 use super::failure::Failure;
+use crate::runner::Runner;
 use crate::shrink::shows_cause;
 use crate::trial::Evidence;
 
@@ -204,6 +206,15 @@ impl FailureGroup {
             runs: BTreeSet::from([occurrence.run]),
             symptoms: Vec::new(),
         }
+    }
+
+    /// Stores the trial that has confirmed the failure, if there is one, and returns its report.
+    pub(super) fn store(&self, runner: &dyn Runner) -> Result<Option<Report>, RunError> {
+        let Some(evidence) = &self.evidence else {
+            return Ok(None);
+        };
+        let spec = self.failure.reproducing(&evidence.spec);
+        evidence.store(spec, runner).map(Some)
     }
 
     /// Returns the key of the cause, and then those of its symptoms.

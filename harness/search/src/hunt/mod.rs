@@ -19,7 +19,7 @@ mod reruns;
 mod tally;
 mod worker;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -204,13 +204,20 @@ impl Hunt {
         let is_budget_too_short = self.has_too_few_runs(swarm, seeds, &tally);
         let mut outcome = HuntOutcome {
             findings: Vec::new(),
-            unconfirmed: tally.unconfirmed,
+            unconfirmed: BTreeMap::new(),
             is_budget_too_short,
             coverage: tally.coverage,
             directory: None,
             error: tally.error.as_ref().map(HuntError::from),
             signal: None,
         };
+
+        for (key, spec) in tally.unconfirmed {
+            match runner.save_command(&spec) {
+                Ok(command) => _ = outcome.unconfirmed.insert(key, command),
+                Err(error) => outcome.record_error(&error.into()),
+            }
+        }
 
         let groups = groups::merge(tally.groups);
         if !groups.is_empty() {
@@ -389,8 +396,9 @@ pub struct HuntOutcome {
     /// The causes of failure: lost data, violations of safety, wrong final states, crashes, and then
     /// other failures of liveness. Those that only show that a node stores nothing come last.
     pub findings: Vec<Finding>,
-    /// The keys of the other causes that a run showed, but that the hunt had no time to confirm.
-    pub unconfirmed: BTreeSet<String>,
+    /// The keys of the other causes that a run showed, but that the hunt had no time to confirm, each
+    /// with the command that repeats that run.
+    pub unconfirmed: BTreeMap<String, String>,
     /// The statistics of the search.
     pub coverage: Coverage,
     /// `true` if the time ran out before enough runs had finished.
@@ -431,7 +439,7 @@ impl HuntOutcome {
     fn remove_confirmed(&mut self) {
         for finding in &self.findings {
             self.unconfirmed
-                .retain(|key| key != finding.cause() && !finding.symptoms.contains_key(key));
+                .retain(|key, _| key != finding.cause() && !finding.symptoms.contains_key(key));
         }
     }
 }

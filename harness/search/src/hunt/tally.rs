@@ -1,13 +1,15 @@
 //! The results of a search so far, and what they mean for its later runs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use swelkie_checkers::Class;
+use swelkie_spec::RunSpec;
 use swelkie_store::RunError;
 
 use super::budget::confirmation_allowance;
 use super::groups::{self, FailureGroup, Occurrence, RunId};
+use super::reruns::as_judged;
 use super::worker::JudgedRun;
 use crate::coverage::Coverage;
 use crate::swarm::{Draw, Stage};
@@ -19,8 +21,8 @@ pub(super) struct Tally {
     /// The number of runs of a [`Stage::Single`].
     pub single_runs: u64,
     pub groups: Vec<FailureGroup>,
-    /// The keys of the failures whose confirmation was skipped or cut short.
-    pub unconfirmed: BTreeSet<String>,
+    /// The keys of the failures whose confirmation was skipped or cut short, each with its last run.
+    pub unconfirmed: BTreeMap<String, RunSpec>,
     /// The error that has ended the search, if any.
     pub error: Option<RunError>,
     /// The keys of the failures that have had a confirmation, whatever its result.
@@ -51,7 +53,7 @@ impl Tally {
         let is_stall = classes.all(|class| class.is_liveness() && class != Class::Convergence);
 
         first.needs_confirmation
-            && first.unconfirmed.iter().any(|key| {
+            && first.unconfirmed.keys().any(|key| {
                 let is_exempt = !is_stall && !self.attempted.contains(key);
                 self.group_of(key, draw).is_none() && (is_affordable || is_exempt)
             })
@@ -59,7 +61,10 @@ impl Tally {
 
     /// Returns `true` if each failure of a `first` trial has had a confirmation in an earlier run.
     pub(super) fn has_attempted(&self, first: &JudgedRun) -> bool {
-        first.unconfirmed.is_subset(&self.attempted)
+        first
+            .unconfirmed
+            .keys()
+            .all(|key| self.attempted.contains(key))
     }
 
     /// Returns the index of the group that explains a failure with this `key` in the run of `draw`.
@@ -72,7 +77,7 @@ impl Tally {
 
     /// Records the cost of getting from the `first` trial of a run to its `confirmation`.
     pub(super) fn charge(&mut self, first: &JudgedRun, confirmation: &JudgedRun) {
-        self.attempted.extend(first.unconfirmed.iter().cloned());
+        self.attempted.extend(first.unconfirmed.keys().cloned());
         self.confirmation_events += confirmation.events - first.events;
     }
 
@@ -87,23 +92,27 @@ impl Tally {
     ) {
         self.events += run.events;
         if run.report.exit_status.is_interrupted() {
-            self.unconfirmed.extend(run.unconfirmed.iter().cloned());
+            self.unconfirmed.extend(run.unconfirmed.clone());
             return;
         }
         self.coverage.merge(&Coverage::of(&run.report));
         self.single_runs += u64::from(matches!(stage, Stage::Single(_)));
 
-        for key in &run.unconfirmed {
-            match self.group_of(key, draw) {
-                Some(index) => self.groups[index].runs.insert(id),
-                None => self.unconfirmed.insert(key.clone()),
-            };
+        for (key, spec) in &run.unconfirmed {
+            if let Some(index) = self.group_of(key, draw) {
+                self.groups[index].runs.insert(id);
+            } else {
+                self.unconfirmed.insert(key.clone(), spec.clone());
+            }
         }
 
         // Without its control run, a repetition of a known failure could look like a new one.
         if run.lacks_control && !self.groups.is_empty() {
-            let keys = run.failures.iter().map(|failure| failure.key.clone());
-            self.unconfirmed.extend(keys);
+            let spec = as_judged(draw.spec.clone(), &run.report);
+            for failure in &run.failures {
+                self.unconfirmed
+                    .insert(failure.key.clone(), failure.reproducing(&spec));
+            }
         } else if !run.failures.is_empty() {
             let occurrence = Occurrence {
                 run: id,
@@ -119,7 +128,6 @@ impl Tally {
 #[cfg(test)]
 mod tests {
     use swelkie_checkers::Anomaly;
-    use swelkie_spec::RunSpec;
     use swelkie_store::report::{Report, RunInfo};
 
     use super::*;
@@ -140,7 +148,7 @@ mod tests {
                 ..Report::in_progress(RunSpec::default(), RunInfo::default())
             },
             failures: Vec::new(),
-            unconfirmed: BTreeSet::from([key.to_owned()]),
+            unconfirmed: BTreeMap::from([(key.to_owned(), RunSpec::default())]),
             needs_confirmation: true,
             lacks_control: false,
             evidence: Vec::new(),
@@ -148,7 +156,7 @@ mod tests {
         };
         let stall = first_trial("no-progress");
         let refutation = JudgedRun {
-            unconfirmed: BTreeSet::new(),
+            unconfirmed: BTreeMap::new(),
             events: 20 * stall.events,
             ..stall.clone()
         };

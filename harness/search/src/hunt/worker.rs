@@ -4,7 +4,7 @@
 //! stall or a lost value, may be due to a lack of time. Confirming one can cost more than a hundred
 //! ordinary runs, so that is a separate step, which the dispatcher may leave out.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,8 +31,9 @@ pub(super) struct JudgedRun {
     pub report: Report,
     /// The confirmed failures.
     pub failures: Vec<Failure>,
-    /// The keys of the failures that no trial has confirmed or refuted.
-    pub unconfirmed: BTreeSet<String>,
+    /// The keys of the failures that no trial has confirmed or refuted, each with the run that has
+    /// shown it.
+    pub unconfirmed: BTreeMap<String, RunSpec>,
     /// `true` if the run has had only its first trial, and can be [confirmed](Worker::confirm).
     pub needs_confirmation: bool,
     /// `true` if a control run was canceled, so that a failure may need an optional fault.
@@ -73,7 +74,8 @@ impl Worker<'_> {
             // The full wait may turn this into a failure, and costs as much as a confirmation.
             ExitStatus::Inconclusive if report.run.was_shortened && !is_cut_short(report) => {
                 let kinds = report.anomalies.iter().map(|each| each.kind.to_string());
-                run.unconfirmed.extend(kinds.take(1));
+                run.unconfirmed
+                    .extend(kinds.take(1).map(|kind| (kind, spec.clone())));
                 run.needs_confirmation = !run.unconfirmed.is_empty();
             }
             _ => {}
@@ -108,7 +110,7 @@ impl Worker<'_> {
         self.filter_warnings(&mut report);
         Ok(JudgedRun {
             failures: Vec::new(),
-            unconfirmed: failure_keys(&report),
+            unconfirmed: shown_failures(spec, &report),
             needs_confirmation: false,
             lacks_control: false,
             evidence: Vec::from_iter(evidence),
@@ -126,17 +128,17 @@ impl Worker<'_> {
     ) -> Result<JudgedRun, RunError> {
         let mut was_cut_short = is_cut_short(&run.report);
         let max_events = self.event_limit(spec);
-        let execute = |spec, max_events| {
+        let execute = |spec: RunSpec, max_events| {
             let rules = rules(max_events);
-            let (report, evidence) = run_for_evidence(spec, rules, self.runner, watcher)?;
+            let (report, evidence) = run_for_evidence(spec.clone(), rules, self.runner, watcher)?;
             run.evidence.extend(evidence);
             run.events += report.run.events.total;
 
             // A trial that was cut short refutes nothing.
             was_cut_short = is_cut_short(&report);
-            let keys = failure_keys(&report);
-            if !keys.is_empty() || !was_cut_short {
-                run.unconfirmed = keys;
+            let shown = shown_failures(&spec, &report);
+            if !shown.is_empty() || !was_cut_short {
+                run.unconfirmed = shown;
             }
             Ok(report)
         };
@@ -244,14 +246,18 @@ fn rules(max_events: Option<u64>) -> Rules {
     }
 }
 
-/// Returns the keys of the failures that a trial shows, even if it was interrupted.
-fn failure_keys(report: &Report) -> BTreeSet<String> {
+/// Returns the keys of the failures that a trial of `spec` shows, even if it was interrupted, each with
+/// the specification of a run that repeats it.
+fn shown_failures(spec: &RunSpec, report: &Report) -> BTreeMap<String, RunSpec> {
     if report.exit_status.is_interrupted() && report.validity == Validity::Invalid {
         let main_cause = report.causes.first();
-        return BTreeSet::from_iter(main_cause.map(|cause| cause.key.clone()));
+        return BTreeMap::from_iter(main_cause.map(|cause| (cause.key.clone(), spec.clone())));
     }
 
     let mut failures = Failure::reportable(report);
     Failure::split_off_consequences(&mut failures);
-    failures.into_iter().map(|failure| failure.key).collect()
+    failures
+        .iter()
+        .map(|failure| (failure.key.clone(), failure.reproducing(spec)))
+        .collect()
 }

@@ -396,7 +396,7 @@ impl<'a> Calibration<'a> {
     /// Executes a run in a temporary store, and reads its records.
     fn run(&mut self, original: &RunSpec) -> Result<Records, RunError> {
         let mut spec = original.clone();
-        let store = tempfile::tempdir()?;
+        let store = self.runner.scratch(&spec)?;
         spec.store = Some(store.path().to_owned());
         spec.keep = Some(Keep::All);
         spec.no_report = Some(true);

@@ -10,7 +10,6 @@ use swelkie_store::{RunError, Watcher};
 
 use super::setup::Setup;
 use crate::runner::{Rules, Runner};
-use crate::scratch;
 use crate::trial::run_unimpeded;
 
 /// The maximum number of messages that are read from the journal.
@@ -32,7 +31,7 @@ impl Recording {
         runner: &dyn Runner,
         watcher: &mut dyn Watcher,
     ) -> Result<Recording, RunError> {
-        let store = scratch::create()?;
+        let store = runner.scratch(&setup.spec)?;
         // The user's checker could replace the files, and its verdict is not needed. The run must
         // still be as long as one that the checker examines.
         let trial = setup.trial_spec();

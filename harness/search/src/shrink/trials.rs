@@ -34,8 +34,7 @@ const RECOVERY_DIVISOR: u32 = 10;
 /// The time to recover that they get in any case. With less, many would only be late.
 const MIN_RECOVERY: Duration = Duration::from_secs(10);
 
-/// The time by which a confirmation may outlast an interrupt. The process must exit soon after, and
-/// has yet to store its runs.
+/// The time by which a confirmation may outlast an interrupt.
 const INTERRUPT_GRACE: Duration = Duration::from_millis(300);
 
 /// The runs of one search for a smaller run that fails with a given cause.

@@ -42,7 +42,7 @@ use files::{create_dirs, create_file, path_error};
 use run_path::replace_symlink;
 use streams::Streams;
 
-pub use crate::tree::{remove_tree, restore_access};
+pub use crate::tree::{Scratch, remove_tree, restore_access};
 pub use files::ensure_writable;
 pub use run_path::{RunPath, relink, unlink};
 
@@ -61,7 +61,7 @@ enum Files {
     Disabled,
     Buffered(Buffered),
     Streams(Streams),
-    /// A directory whose history, journal and node files were discarded.
+    /// A directory whose history, journal and node files were discarded, or are not this writer's.
     Bare(PathBuf),
 }
 
@@ -93,6 +93,12 @@ impl Store {
             path,
             records: Batch::default(),
         }))
+    }
+
+    /// Opens the `directory` of a run, only to replace its results. `None` discards them.
+    #[must_use]
+    pub fn reopen(directory: Option<PathBuf>) -> Store {
+        Store::new(directory.map_or(Files::Disabled, Files::Bare))
     }
 
     fn new(files: Files) -> Store {

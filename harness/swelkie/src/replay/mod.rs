@@ -15,8 +15,8 @@ use std::path::PathBuf;
 use swelkie_drivers::traced::DebuggedNode;
 use swelkie_spec::Keep;
 use swelkie_store::archive::Archive;
+use swelkie_store::store::Scratch;
 use swelkie_store::{RunError, Watcher};
-use tempfile::TempDir;
 
 use crate::harness::Harness;
 use crate::plan::{Nodes, Plan};
@@ -32,14 +32,14 @@ pub use swelkie_drivers::traced::{DebugFrontend, DebugSettings};
 /// A simulated run that is ready to be executed again. It writes only to a temporary directory.
 pub struct Replay {
     plan: Plan,
-    store: TempDir,
+    store: Scratch,
 }
 
 /// The records of a finished [`Replay`]. Dropping it deletes them.
 pub struct Replayed {
     /// The new run.
     pub run: Archive,
-    _store: TempDir,
+    _store: Scratch,
 }
 
 impl Replay {
@@ -50,7 +50,7 @@ impl Replay {
     /// Returns an error if a program or input file of the run no longer exists, or if the temporary
     /// directory cannot be created.
     pub fn new(stored: &Archive, harness: &Harness) -> Result<Replay, RunError> {
-        let store = tempfile::Builder::new().prefix("swelkie-").tempdir()?;
+        let store = swelkie_drivers::scratch::create()?;
 
         let mut spec = stored_spec(stored);
         spec.store = Some(store.path().to_owned());

@@ -168,7 +168,7 @@ fn run_processes(
         return drive_processes(engine, resolved, &settings, recorder);
     }
     // Nodes need a working directory even if the run is not stored.
-    let scratch = tempfile::Builder::new().prefix("swelkie-").tempdir()?;
+    let scratch = swelkie_drivers::scratch::create()?;
     let mut settings = program_settings(resolved, processes, scratch.path().to_owned())?;
     settings.temporary = true;
     drive_processes(engine, resolved, &settings, recorder)

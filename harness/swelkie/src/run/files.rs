@@ -11,10 +11,10 @@ use swelkie_store::ExitStatus;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::{MergedTrace, Report, RunInfo};
 use swelkie_store::report::{Warning, WarningKind};
-use swelkie_store::store::{RunPath, Store};
-use tempfile::TempDir;
+use swelkie_store::store::{RunPath, Scratch, Store};
 
 use super::timed;
+use crate::harness::Harness;
 use crate::host;
 use crate::inputs::StoredInputs;
 use crate::plan::{Nodes, Resolved};
@@ -24,7 +24,7 @@ pub(super) struct RunFiles<'a> {
     pub store: Store,
     resolved: &'a Resolved,
     /// The root of the store if the run is not stored, but a checker program needs its directory.
-    _scratch: Option<TempDir>,
+    _scratch: Option<Scratch>,
 }
 
 impl<'a> RunFiles<'a> {
@@ -39,7 +39,7 @@ impl<'a> RunFiles<'a> {
 
         // A checker or model reads the records from disk, even if the run is not to be stored.
         let scratch = if spec.no_store() && spec.has_own_checks() {
-            Some(tempfile::Builder::new().prefix("swelkie-").tempdir()?)
+            Some(swelkie_drivers::scratch::create()?)
         } else {
             None
         };
@@ -47,7 +47,7 @@ impl<'a> RunFiles<'a> {
         let path = RunPath {
             root: scratch
                 .as_ref()
-                .map_or(spec.store(), TempDir::path)
+                .map_or(spec.store(), Scratch::path)
                 .to_owned(),
             workload: spec.workload().to_owned(),
             name: RunPath::name(started, spec.seed().0),
@@ -137,11 +137,10 @@ impl<'a> RunFiles<'a> {
         }
 
         run.directory = self.store.directory().map(ToOwned::to_owned);
-        if let Some(directory) = &run.directory {
-            run.report = (!self.resolved.spec.no_report()).then(|| directory.join(render::REPORT));
-            if let Some(trace) = &mut run.trace {
-                trace.file = directory.join(MergedTrace::FILE_NAME);
-            }
+        if let Some(directory) = &run.directory
+            && let Some(trace) = &mut run.trace
+        {
+            trace.file = directory.join(MergedTrace::FILE_NAME);
         }
         Ok(report)
     }
@@ -174,23 +173,19 @@ impl<'a> RunFiles<'a> {
                 .clone_from(&report.run.last_logs);
         }
 
-        let needs_html = report.run.report.is_some();
-        let errors = &mut report.run.render_errors;
         if has_records {
-            *errors = timed("rendering", || render::after_run(&archive, needs_html));
+            render_report(report, &self.resolved.harness);
         }
         if needs_maelstrom_files {
-            errors.extend(render::maelstrom_files(&archive));
+            let errors = render::maelstrom_files(&archive);
+            report.run.render_errors.extend(errors);
         }
 
-        if !errors.is_empty() {
-            report.run.report.take_if(|path| !path.is_file());
-        }
         report.run.wall_s = stopwatch.elapsed().as_secs_f64();
         self.write_results(report);
     }
 
-    fn write_results(&self, report: &mut Report) {
+    pub(super) fn write_results(&self, report: &mut Report) {
         if let Err(error) = self.store.write_results(report) {
             let warning = Warning::new(WarningKind::Storage, error.to_string());
             // The report may be stored twice, with the same error.
@@ -198,6 +193,29 @@ impl<'a> RunFiles<'a> {
                 report.warnings.push(warning);
             }
         }
+    }
+}
+
+/// Renders `junit.xml` of a stored run, and the HTML report if `report` names one. A signal
+/// [postpones](crate::interrupt::Interrupt::render) the latter.
+pub(crate) fn render_report(report: &mut Report, harness: &Harness) {
+    let Some(directory) = report.run.directory.clone() else {
+        return;
+    };
+    let archive = Archive::new(directory, report.clone());
+    let needs_html = report.run.report.is_some();
+    let render = move || timed("rendering", || render::after_run(&archive, needs_html));
+
+    report.run.render_errors = match harness.interrupt {
+        Some(interrupt) if needs_html => {
+            interrupt.render(Box::new(render)).unwrap_or_else(|error| {
+                vec![format!("failed to generate {}: {error}", render::REPORT)]
+            })
+        }
+        _ => render(),
+    };
+    if !report.run.render_errors.is_empty() {
+        report.run.report.take_if(|path| !path.is_file());
     }
 }
 

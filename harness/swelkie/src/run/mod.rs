@@ -15,24 +15,30 @@ mod separate_files;
 mod verdict;
 mod warnings;
 
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
+use swelkie_analysis::causes::group_by_kind;
 use swelkie_analysis::check::{self, CheckResult};
-use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::excuses::CircumstanceKind;
-use swelkie_engine::EndReason;
+use swelkie_checkers::{AnomalyKind, Verdict};
+use swelkie_engine::{Config, EndReason};
 use swelkie_spec::RunSpec;
 use swelkie_store::report::Report;
-use swelkie_store::{RunError, Watcher};
+use swelkie_store::store::Store;
+use swelkie_store::{ExitStatus, RunError, Watcher};
 use tracing::{debug, info, info_span};
 
 use self::drive::Execution;
 use self::files::RunFiles;
 use crate::harness::Harness;
+use crate::interrupt::Completion;
 use crate::plan::{Plan, Resolved};
 
-/// The size of the largest run whose HTML report is rendered after an interrupt. For a larger one,
-/// the summary would not be printed in time, and `swelkie report` can still render it.
+pub(crate) use self::files::render_report;
+
+/// The size of the largest interrupted run whose HTML report is worth the wait. `swelkie report` can
+/// still render a larger one.
 const MAX_HURRIED_EVENTS: u64 = 50_000;
 
 /// Plans and executes a run. Blocks the calling thread, which may belong to a tokio runtime.
@@ -67,15 +73,40 @@ impl Plan {
     )]
     pub fn run(self, watcher: &mut dyn Watcher) -> Result<Report, RunError> {
         let Plan { config, resolved } = self;
+        let resolved = Arc::new(resolved);
         let spec = &resolved.spec;
         let stopwatch = Instant::now();
         let _span = info_span!("run", seed = spec.seed().0).entered();
         info!(workload = spec.workload(), sim = spec.sim(), "run started");
 
         let (mut files, mut report) = RunFiles::create(&resolved, SystemTime::now())?;
-        let mut execution = drive::execute(config, &resolved, &mut files.store, watcher)?;
-        let schedule = verdict::annotated_schedule(&resolved, &execution.outcome);
-        let checked = verdict::check(&resolved, &mut execution, &files.store, &schedule, watcher);
+        // An abandoned run never returns its store, so another one stays here for the results.
+        let results_only = Store::reopen(report.run.directory.clone());
+        let store = std::mem::replace(&mut files.store, results_only);
+        let shared = Arc::clone(&resolved);
+        let work =
+            move |watcher: &mut dyn Watcher| execute_and_check(config, &shared, store, watcher);
+        let completion = match resolved.harness.interrupt {
+            // The watcher of a debugged run must keep in step with gdb.
+            Some(interrupt) if resolved.debugged.is_none() => interrupt.run(watcher, work)?,
+            _ => Completion::Finished(work(watcher)),
+        };
+
+        let CheckedRun {
+            store,
+            mut execution,
+            schedule,
+            checked,
+        } = match completion {
+            Completion::Finished(run) => run?,
+            Completion::Abandoned { signal } => {
+                record_abandonment(&mut report, signal, stopwatch);
+                files.write_results(&mut report);
+                report.run.directory.take_if(|_| spec.no_store());
+                return Ok(report);
+            }
+        };
+        files.store = store;
 
         record_verdict(&mut report, &resolved, checked);
         report.warnings.extend(separate_files::warning(
@@ -86,7 +117,7 @@ impl Plan {
         ));
         files.close(&mut report, &schedule, &mut execution.store_warnings)?;
         record_execution(&mut report, &resolved, execution);
-        if report.run.events.total > MAX_HURRIED_EVENTS && watcher.stop().is_some() {
+        if report.run.events.total > MAX_HURRIED_EVENTS && report.exit_status.is_interrupted() {
             report.run.report = None;
         }
         files.publish(&mut report, stopwatch);
@@ -96,8 +127,8 @@ impl Plan {
         Ok(report)
     }
 
-    /// Stores the run without executing it. `trial` is the report of the same run in another store,
-    /// which has [left its records](Resolved::leaves_evidence) there.
+    /// Stores the run without executing it, and without an HTML report. `trial` is the report of the same
+    /// run in another store, which has [left its records](Resolved::leaves_evidence) there.
     #[expect(clippy::disallowed_methods, reason = "records the wall time")]
     pub(crate) fn adopt(self, trial: &Report) -> Result<Report, RunError> {
         let now = Instant::now();
@@ -109,6 +140,43 @@ impl Plan {
         files.publish(&mut report, stopwatch);
         Ok(report)
     }
+}
+
+/// A run that has been executed and checked.
+struct CheckedRun {
+    store: Store,
+    execution: Execution,
+    /// The final content of `faults.toml`.
+    schedule: String,
+    checked: CheckResult,
+}
+
+fn execute_and_check(
+    config: Config,
+    resolved: &Resolved,
+    mut store: Store,
+    watcher: &mut dyn Watcher,
+) -> Result<CheckedRun, RunError> {
+    let mut execution = drive::execute(config, resolved, &mut store, watcher)?;
+    let schedule = verdict::annotated_schedule(resolved, &execution.outcome);
+    let checked = verdict::check(resolved, &mut execution, &store, &schedule, watcher);
+    Ok(CheckedRun {
+        store,
+        execution,
+        schedule,
+        checked,
+    })
+}
+
+/// Turns the placeholder of a run into the report that `signal` has left it without a verdict.
+fn record_abandonment(report: &mut Report, signal: i32, stopwatch: Instant) {
+    let text = "the run was interrupted before its check had finished";
+    report.in_progress = false;
+    report.anomalies = Verdict::unknown(AnomalyKind::Interrupted, text).anomalies;
+    report.causes = group_by_kind(&report.anomalies);
+    report.headline = AnomalyKind::Interrupted.to_string();
+    report.exit_status = ExitStatus::interrupted(signal);
+    report.run.wall_s = stopwatch.elapsed().as_secs_f64();
 }
 
 /// Fills in the verdict, and the warnings from planning and checking.

@@ -1,6 +1,6 @@
 //! Presents a hunt as a suite with one test per stage, which supplies its seeds and shards.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -95,7 +95,7 @@ impl Hunt {
         &self.tests
     }
 
-    /// Executes the hunt. Only the minimized run of each finding is stored.
+    /// Executes the hunt. Only the first and the minimized run of each finding are stored.
     ///
     /// # Errors
     /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
@@ -165,8 +165,9 @@ pub struct HuntReport {
     /// The causes of failure: violations of safety, wrong final states, crashes, and then other
     /// failures of liveness. Those that only show that a node stores nothing come last.
     pub findings: Vec<Finding>,
-    /// The keys of the other causes that a run showed, but that the hunt had no time to confirm.
-    pub unconfirmed: BTreeSet<String>,
+    /// The keys of the other causes that a run showed, but that the hunt had no time to confirm, each
+    /// with the command that repeats that run.
+    pub unconfirmed: BTreeMap<String, String>,
     /// The statistics of the search.
     #[doc(hidden)]
     pub coverage: Coverage,
@@ -258,8 +259,10 @@ impl HuntReport {
             if let Some(error) = &self.error {
                 panic!("the hunt is inconclusive: {}", error.reason);
             }
-            if let Some(key) = self.unconfirmed.first() {
-                panic!("the hunt is inconclusive: it had no time to confirm {key}");
+            if let Some((key, command)) = self.unconfirmed.first_key_value() {
+                panic!(
+                    "the hunt is inconclusive: it had no time to confirm {key}\n  reproduce: {command}"
+                );
             }
             if let Some((kind, reason)) = self.coverage.kinds.missing().first() {
                 panic!("the hunt is inconclusive: `{kind}` tested nothing: {reason}");

@@ -1,17 +1,23 @@
 //! Executes the runs of a search.
 
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use swelkie_drivers::scratch;
 use swelkie_faults::ResolvedFaults;
+use swelkie_report::render::REPORT;
 use swelkie_report::shell::quote;
 use swelkie_search::{Rules, Runner};
 use swelkie_spec::{RunSpec, UsageError};
 use swelkie_store::report::Report;
+use swelkie_store::store::{self, Scratch, Store};
 use swelkie_store::{RunError, Watcher};
 
 use crate::harness::Harness;
+use crate::inputs::StoredInputs;
 use crate::plan::Plan;
+use crate::run::render_report;
 use crate::suite::regression_test;
 
 /// The time for which a shortened trial waits for a write that seems lost, and at least for progress.
@@ -52,6 +58,32 @@ impl Runner for Harness {
 
     fn store(&self, spec: &RunSpec, trial: &Report) -> Result<Report, RunError> {
         Plan::with_harness(spec, self)?.adopt(trial)
+    }
+
+    fn present(&self, spec: &RunSpec, stored: &mut Report) -> io::Result<()> {
+        let Some(directory) = stored.run.directory.clone() else {
+            return Ok(());
+        };
+        store::relink(spec.store(), &directory)?;
+        if !spec.no_report() {
+            stored.run.report = Some(directory.join(REPORT));
+            render_report(stored, self);
+            Store::reopen(Some(directory)).write_results(stored)?;
+        }
+        Ok(())
+    }
+
+    fn save_command(&self, spec: &RunSpec) -> io::Result<String> {
+        StoredInputs::new(spec).save()?;
+        Ok(self.command(spec))
+    }
+
+    fn scratch(&self, spec: &RunSpec) -> io::Result<Scratch> {
+        if spec.sim() {
+            scratch::create_in_memory()
+        } else {
+            scratch::create()
+        }
     }
 
     fn regression_test(&self, cause: &str, spec: &RunSpec, project: &Path) -> String {

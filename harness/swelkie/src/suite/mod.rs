@@ -56,7 +56,7 @@ pub use expect::Expectation;
 pub(crate) use file::regression_test;
 pub use file::{SuiteFile, SuiteTest, schema};
 pub use json::{json, summary_json};
-pub use page::save_page;
+pub use page::{create_page_directory, page};
 pub use results::{Results, TestResults};
 pub use run_result::{
     FaultActivity, OperationCounts, RunOutcome, RunResult, RunStatus, RunSummary,

@@ -1,8 +1,9 @@
-//! Saves the results of a suite as an HTML page.
+//! Presents the results of a suite as an HTML page.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
+use swelkie_report::page::Page;
 use swelkie_report::suite::{FailedRun, FailedTest, ListedRun, PassedTest, SuiteSummary};
 use swelkie_store::paths::create_numbered_directory;
 
@@ -14,19 +15,17 @@ use super::{Results, RunResult, TestResults};
 /// The maximum number of failed runs, and of passed runs, that the page lists for each test.
 const MAX_LISTED_RUNS: usize = 50;
 
-/// Saves the page of `results` in a new directory of `store`, such as `suite/ci-1`. Returns the
-/// path of the page.
-///
-/// # Errors
-/// Returns an error if the directory or the page cannot be written.
-pub fn save_page(results: &Results, store: &Path) -> io::Result<PathBuf> {
-    let directory = create_directory(results, store)?;
-    let summary = summarize(results, scorecard(results));
-    summary.page(store).save(&directory)
+/// Returns the page of `results`, which belongs in a [directory](create_page_directory) of `store`.
+#[must_use]
+pub fn page(results: &Results, store: &Path) -> Page {
+    summarize(results, scorecard(results)).page(store)
 }
 
-/// Creates the directory for the page of `results`.
-pub(super) fn create_directory(results: &Results, store: &Path) -> io::Result<PathBuf> {
+/// Creates a directory of `store` for the page of `results`, such as `suite/ci-1`.
+///
+/// # Errors
+/// Returns an error if the directory cannot be created.
+pub fn create_page_directory(results: &Results, store: &Path) -> io::Result<PathBuf> {
     create_numbered_directory(&store.join("suite"), results.name)
 }
 

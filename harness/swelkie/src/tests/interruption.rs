@@ -6,10 +6,12 @@ use swelkie_analysis::check::{CheckResult, JournalAnalysis, OwnChecks, check_run
 use swelkie_checkers::Validity;
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::{Engine, Input};
-use swelkie_nodes::Registry;
-use swelkie_protocol::{NodeId, Time};
+use swelkie_nodes::{Context, Node, Registry};
+use swelkie_protocol::{Message, NodeId, Time};
+use swelkie_store::archive::Archive;
 
-use crate::RunSpec;
+use crate::interrupt::Interrupt;
+use crate::{Harness, RunSpec};
 
 /// Simulates five nodes for 10 s, and interrupts the run after `after_ms` milliseconds. With 0, the
 /// run is interrupted before the nodes start.
@@ -104,4 +106,41 @@ fn interruption_reports_phase_and_skipped_checks() {
     insta::assert_snapshot!(text(10_500), @"the run was interrupted before the end of the recovery period; anomalies that more time might have resolved were ignored: lost ×30, assertion");
     insta::assert_snapshot!(text(5_000), @"the run was interrupted before the time limit; anomalies that more time might have resolved were ignored: no-final-read ×5, assertion");
     insta::assert_snapshot!(text(0), @"the run was interrupted while nodes were starting");
+}
+
+#[test]
+fn run_that_does_not_poll_for_a_signal_is_abandoned() {
+    static INTERRUPT: Interrupt = Interrupt::new();
+
+    /// A node that blocks the thread of its run, as a long check does.
+    #[derive(Default)]
+    struct Blocking;
+
+    impl Node for Blocking {
+        fn init(&mut self, _: &[NodeId], _: &mut Context) {
+            INTERRUPT.raise(2);
+            std::thread::sleep(Duration::from_secs(60));
+        }
+
+        fn receive(&mut self, _: &Message, _: &mut Context) {}
+    }
+
+    let harness = Harness {
+        interrupt: Some(&INTERRUPT),
+        ..Harness::new(Registry::new().node::<Blocking>("blocking").unwrap())
+    };
+    let store = tempfile::tempdir().unwrap();
+    let spec = RunSpec::builder("echo")
+        .builtin("blocking")
+        .sim(true)
+        .node_count(1)
+        .store(store.path())
+        .build();
+    let report = harness.run(&spec).unwrap();
+
+    let stored = Archive::open(&report.run.directory.unwrap())
+        .unwrap()
+        .report;
+    assert_eq!(stored.validity, Validity::Unknown);
+    assert_eq!(stored.exit_status.code(), 130);
 }

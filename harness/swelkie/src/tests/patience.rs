@@ -465,7 +465,9 @@ fn failure_that_the_budget_leaves_unconfirmed_is_named() {
     let hunt = hunt_of(fault_free("g-set"), &store, options);
     let mut hunt = hunt.run(&()).unwrap();
     assert!(hunt.findings.is_empty());
-    assert!(hunt.unconfirmed.first().unwrap().starts_with("lost"));
+    let (key, command) = hunt.unconfirmed.first_key_value().unwrap();
+    assert!(key.starts_with("lost"));
+    assert!(command.starts_with("swelkie test -w g-set "), "{command}");
 
     // No number of other runs makes up for it.
     hunt.coverage.runs = 100;

@@ -1,7 +1,6 @@
 //! Presents a ranking in the terminal and as a page. Both begin with the conclusion.
 
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use itertools::Itertools as _;
 use swelkie_checkers::Validity;
@@ -11,6 +10,7 @@ use swelkie_lab::interval::Interval;
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, grouped, list, table, three_digits};
 use swelkie_protocol::units::percent;
+use swelkie_report::page::Page;
 use swelkie_report::shell;
 use swelkie_report::summary::{self, BAD, SummaryWriter, safe};
 use swelkie_spec::Key;
@@ -140,11 +140,9 @@ impl Ranking<'_> {
         summary::warnings(out, &self.results.warnings());
     }
 
-    /// Saves the page of the ranking in a new directory of `store`. Returns the path of the page.
-    ///
-    /// # Errors
-    /// Returns an error if the directory or the page cannot be written.
-    pub fn save_page(&self, store: &Path) -> io::Result<PathBuf> {
+    /// Returns the page of the ranking, which belongs in a directory of `store`.
+    #[must_use]
+    pub fn page(&self, store: &Path) -> Page {
         let mut table = self.table(&Figure::ALL, Medium::Page);
         table
             .notes
@@ -179,8 +177,7 @@ impl Ranking<'_> {
             &self.contenders(|node| measure(node, RankingMetric::MedianLatency)),
         ));
 
-        let directory = page::create_directory(&self.results, store)?;
-        summary.comparison_page(&charts, store).save(&directory)
+        summary.comparison_page(&charts, store)
     }
 
     /// Returns `true` if there are runs, and none is missing.

@@ -1,0 +1,228 @@
+//! Abandons or postpones slow work once a signal has asked the process to end.
+//!
+//! Checkers and renderers are pure functions that poll for nothing, and the engine calls checkers in
+//! the middle of a run. They therefore run on a thread of their own, which the caller can leave
+//! behind. The exit of the process ends that thread, and the supervisor then stops its nodes.
+
+use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+use std::{fmt, io};
+
+use swelkie_engine::Progress;
+use swelkie_protocol::Time;
+use swelkie_store::Watcher;
+
+/// The time that an interrupted run gets to stop its nodes and to check its partial history.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// The longest time between two checks for a signal.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The number of updates by which a run may be ahead of its watcher.
+const MAX_QUEUED_UPDATES: usize = 256;
+
+/// The usual stack size of a main thread, in bytes. Users' nodes run on this stack.
+const STACK_SIZE: usize = 8 << 20;
+
+/// A function that renders reports, and returns a warning for each that has failed.
+type Rendering = Box<dyn FnOnce() -> Vec<String> + Send>;
+
+/// The signal that asks this process to end, and the reports that wait until it has shown its results.
+#[derive(Default)]
+pub struct Interrupt {
+    /// The number of the first signal, or 0.
+    signal: AtomicI32,
+    postponed: Mutex<Vec<Rendering>>,
+}
+
+/// The end of [`Interrupt::run`].
+pub(crate) enum Completion<T> {
+    Finished(T),
+    Abandoned { signal: i32 },
+}
+
+impl Interrupt {
+    /// Creates the state of a process that has received no signal.
+    #[must_use]
+    pub const fn new() -> Interrupt {
+        Interrupt {
+            signal: AtomicI32::new(0),
+            postponed: Mutex::new(Vec::new()),
+        }
+    }
+
+    /// Records `signal`, unless there was an earlier one. This is async-signal-safe.
+    pub fn raise(&self, signal: i32) {
+        let _ = self
+            .signal
+            .compare_exchange(0, signal, Ordering::SeqCst, Ordering::SeqCst);
+    }
+
+    /// Returns the number of the first signal, if any.
+    pub fn signal(&self) -> Option<i32> {
+        let signal = self.signal.load(Ordering::SeqCst);
+        (signal != 0).then_some(signal)
+    }
+
+    /// Renders the reports that the signal has postponed. Returns a warning for each that has failed.
+    pub fn render_postponed(&self) -> Vec<String> {
+        let mut postponed = self
+            .postponed
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        postponed.drain(..).flat_map(|render| render()).collect()
+    }
+
+    /// Returns the warnings of `render`. After a signal, returns none at once, and leaves the rest of
+    /// the work to [`Interrupt::render_postponed`].
+    pub(crate) fn render(&self, mut render: Rendering) -> io::Result<Vec<String>> {
+        if self.signal().is_none() {
+            let task = Task::spawn(|_| render())?;
+            if self.wait(&task, &mut (), Duration::ZERO).is_none() {
+                return Ok(task.join());
+            }
+            render = Box::new(|| task.join());
+        }
+
+        let mut postponed = self
+            .postponed
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        postponed.push(render);
+        Ok(Vec::new())
+    }
+
+    /// Calls `work` with a stand-in for `watcher`, and abandons it if it outlasts a signal by the
+    /// [`GRACE`].
+    pub(crate) fn run<T: Send + 'static>(
+        &self,
+        watcher: &mut dyn Watcher,
+        work: impl FnOnce(&mut dyn Watcher) -> T + Send + 'static,
+    ) -> io::Result<Completion<T>> {
+        let task = Task::spawn(work)?;
+        Ok(match self.wait(&task, watcher, GRACE) {
+            None => Completion::Finished(task.join()),
+            Some(signal) => Completion::Abandoned { signal },
+        })
+    }
+
+    /// Connects `task` to `watcher` until it ends. Returns the signal if the task has outlasted one by
+    /// the `grace`.
+    #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
+    fn wait<T>(&self, task: &Task<T>, watcher: &mut dyn Watcher, grace: Duration) -> Option<i32> {
+        let mut noticed = None;
+        loop {
+            match task.updates.recv_timeout(POLL_INTERVAL) {
+                Ok(Update::Progress(progress)) => watcher.progress(&progress),
+                Ok(Update::Line(now, line)) => watcher.line(now, &line),
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return None,
+            }
+            if let Some(signal) = watcher.stop() {
+                task.stop.get_or_init(|| signal);
+            }
+
+            if let Some(signal) = self.signal()
+                && noticed.get_or_insert_with(Instant::now).elapsed() >= grace
+                && !task.thread.is_finished()
+            {
+                return Some(signal);
+            }
+        }
+    }
+}
+
+impl fmt::Debug for Interrupt {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.debug_tuple("Interrupt").field(&self.signal()).finish()
+    }
+}
+
+/// A thread, and the other ends of its [`RemoteWatcher`].
+struct Task<T> {
+    thread: JoinHandle<T>,
+    /// Disconnects when the thread ends.
+    updates: Receiver<Update>,
+    stop: Arc<OnceLock<i32>>,
+}
+
+impl<T: Send + 'static> Task<T> {
+    fn spawn(work: impl FnOnce(&mut dyn Watcher) -> T + Send + 'static) -> io::Result<Task<T>> {
+        let (sender, updates) = mpsc::sync_channel(MAX_QUEUED_UPDATES);
+        let stop = Arc::default();
+        let mut watcher = RemoteWatcher {
+            updates: sender,
+            stop: Arc::clone(&stop),
+        };
+
+        let span = tracing::Span::current();
+        let thread = thread::Builder::new()
+            .stack_size(STACK_SIZE)
+            .spawn(move || span.in_scope(|| work(&mut watcher)))?;
+        Ok(Task {
+            thread,
+            updates,
+            stop,
+        })
+    }
+
+    fn join(self) -> T {
+        self.thread
+            .join()
+            .unwrap_or_else(|panic| resume_unwind(panic))
+    }
+}
+
+enum Update {
+    Progress(Box<Progress>),
+    Line(Time, String),
+}
+
+/// The stand-in for a watcher on another thread. It awaits no answers, which would delay a live run.
+struct RemoteWatcher {
+    /// Sending fails only once the run has been abandoned.
+    updates: SyncSender<Update>,
+    stop: Arc<OnceLock<i32>>,
+}
+
+impl Watcher for RemoteWatcher {
+    fn progress(&mut self, progress: &Progress) {
+        let _ = self
+            .updates
+            .send(Update::Progress(Box::new(progress.clone())));
+    }
+
+    fn line(&mut self, now: Time, line: &str) {
+        let _ = self.updates.send(Update::Line(now, line.to_owned()));
+    }
+
+    fn stop(&mut self) -> Option<i32> {
+        self.stop.get().copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn signal_postpones_running_and_later_renderings() {
+        static INTERRUPT: Interrupt = Interrupt::new();
+
+        let (resume, paused) = mpsc::channel();
+        let running = Box::new(move || {
+            INTERRUPT.raise(2);
+            Vec::from_iter(paused.recv_timeout(Duration::from_secs(60)))
+        });
+        let later = Box::new(|| vec!["later".to_owned()]);
+        assert!(INTERRUPT.render(running).unwrap().is_empty());
+        assert!(INTERRUPT.render(later).unwrap().is_empty());
+
+        resume.send("running".to_owned()).unwrap();
+        assert_eq!(INTERRUPT.render_postponed(), ["running", "later"]);
+    }
+}
