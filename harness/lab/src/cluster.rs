@@ -14,6 +14,8 @@
 //!
 //! All nodes of a trial share one random stream, and draw from it in event order.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use rand::RngExt;
 use swelkie_network::Sampler;
 use swelkie_nodes::lab::{MemberInput, Nodes};
@@ -93,9 +95,14 @@ impl Cluster {
 
     /// Runs one trial.
     pub fn run(&mut self, seed: Seed) -> &Trial {
+        self.run_until(seed, &AtomicBool::new(false))
+    }
+
+    /// Like [`Cluster::run`], but returns early once `stop` is set. The trial is then meaningless.
+    pub(crate) fn run_until(&mut self, seed: Seed, stop: &AtomicBool) -> &Trial {
         match &mut self.transport {
-            AnyTransport::Rounds(transport) => self.simulation.run(&mut **transport, seed),
-            AnyTransport::Network(transport) => self.simulation.run(&mut **transport, seed),
+            AnyTransport::Rounds(transport) => self.simulation.run(&mut **transport, seed, stop),
+            AnyTransport::Network(transport) => self.simulation.run(&mut **transport, seed, stop),
         }
     }
 
@@ -119,7 +126,7 @@ struct Simulation {
 
 impl Simulation {
     /// Resets the state of the previous trial, and runs a trial with `seed` to its end.
-    fn run(&mut self, transport: &mut impl Transport, seed: Seed) -> &Trial {
+    fn run(&mut self, transport: &mut impl Transport, seed: Seed, stop: &AtomicBool) -> &Trial {
         self.members.reset(seed, self.broadcasts.len());
         transport.reset(seed);
         self.next_broadcast = 0;
@@ -135,7 +142,7 @@ impl Simulation {
         self.notify_all(transport, MemberInput::Start);
         self.notify_all(transport, MemberInput::Neighbors);
 
-        let end_reason = self.run_to_end(transport);
+        let end_reason = self.run_to_end(transport, stop);
         // A trial can end in the middle of a multicast, which has then left the transport's queue.
         let traffic = &self.members.counters.trial.traffic;
         let is_in_flight = traffic.sent > traffic.received + traffic.dropped;
@@ -168,7 +175,7 @@ impl Simulation {
     }
 
     /// Processes events until the cluster is quiescent or a stop condition is met.
-    fn run_to_end(&mut self, transport: &mut impl Transport) -> EndReason {
+    fn run_to_end(&mut self, transport: &mut impl Transport, stop: &AtomicBool) -> EndReason {
         while !self.members.counters.finished {
             let fault_due = transport.next_fault_time();
             let broadcast_due = self.next_broadcast_time();
@@ -180,7 +187,7 @@ impl Simulation {
             if next == Time::MAX {
                 return EndReason::Quiescent;
             }
-            if next > self.horizon {
+            if next > self.horizon || stop.load(Ordering::Relaxed) {
                 return EndReason::Horizon;
             }
             if self.is_idle_at(next) {

@@ -191,7 +191,9 @@ impl TrialQueue<'_> {
                 }
             };
 
-            let outcome = catch_panic(|| measurements.add(cluster.run(seed), detail));
+            // After a stop, `work` discards the measurements.
+            let stop = self.control.stop;
+            let outcome = catch_panic(|| measurements.add(cluster.run_until(seed, stop), detail));
             outcome.map_err(|panic| CellError::Panicked {
                 strategy: cell.strategy.clone(),
                 nodes: cell.nodes,

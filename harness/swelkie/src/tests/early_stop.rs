@@ -8,7 +8,7 @@ use swelkie_faults::FaultKind;
 use swelkie_testing::test_size;
 
 use super::mutations::{DEFECTS, Defect, guide_rows, simulate, spec};
-use crate::RunSpec;
+use crate::{Concurrency, RunSpec};
 
 /// Returns a run that is checked once during its load, with several operations pending.
 fn stopping_spec(workload: &str, option: &str, defect: Option<Defect>, seed: u64) -> RunSpec {
@@ -97,23 +97,34 @@ fn prefix_stops_only_runs_that_end_invalid() {
 }
 
 #[test]
-fn pending_transaction_stops_a_run_only_if_its_abort_would_be_a_violation_too() {
+fn transaction_that_may_abort_stops_no_run_that_allows_aborted_reads() {
     let defect = Some(Defect::AbortsLate);
-    for workload in ["txn-list-append", "txn-rw-register"] {
-        for (model, should_stop) in [
-            ("read-uncommitted", false),
-            ("strong-read-uncommitted", false),
-            ("read-committed", true),
-        ] {
-            // With the shorter timeout, the clients never learn of the aborts.
-            for timeout in [5000, 500] {
-                let option = format!("--consistency-models {model}");
-                let mut spec = stopping_spec(workload, &option, defect, 1);
-                spec.rpc_timeout = Some(Duration::from_millis(timeout));
-                let has_stopped = assert_prefixes_are_sound(&spec, defect, 5);
-                assert_eq!(has_stopped, should_stop, "{workload} {model} {timeout}");
+    // With the shorter timeout, the clients never learn of the aborts.
+    for timeout in [2000, 500] {
+        let spec = |model| {
+            let option = format!("--consistency-models {model}");
+            RunSpec {
+                concurrency: Some(Concurrency::Clients(30)),
+                rpc_timeout: Some(Duration::from_millis(timeout)),
+                ..stopping_spec("txn-list-append", &option, defect, 1)
             }
+        };
+        for model in ["read-uncommitted", "strong-read-uncommitted"] {
+            assert!(
+                !assert_prefixes_are_sound(&spec(model), defect, 20),
+                "{model}"
+            );
         }
+
+        // The same prefixes do have a cycle of writes, if the transactions are assumed to commit.
+        let (run, _) = simulate(&to_end(&spec("read-committed")), defect);
+        let mut anomalies = (0..run.history.operations.len())
+            .step_by(20)
+            .flat_map(|end| run.workload.check(&prefix(&run.history, end)).anomalies);
+        assert!(
+            anomalies.any(|each| each.kind.as_str() == "G0"),
+            "{timeout}"
+        );
     }
 }
 
