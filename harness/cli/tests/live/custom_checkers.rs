@@ -99,7 +99,7 @@ fn checker_cannot_improve_verdict() {
     let idle = || echo().with(|options| options.rate = Some(Rate::PerSecond(0.0)));
     assert_eq!(checked_by(idle(), "exit 0").report().validity, Unknown);
     let rejected = checked_by(idle(), "echo bad; exit 1").report();
-    assert_eq!(keys(&rejected), ["bad", "no-operations"]);
+    assert_eq!(keys(&rejected), ["bad"]);
 
     let failing = echo().with(|options| options.assert = Some(vec!["ops.count < 1".to_owned()]));
     assert_eq!(checked_by(failing, "exit 0").report().validity, Invalid);
