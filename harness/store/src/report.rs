@@ -506,4 +506,13 @@ impl Report {
     pub fn is_finished(&self) -> bool {
         !self.in_progress
     }
+
+    /// Returns `false` if only the records can tell how far the run got: it has not finished, or an
+    /// interrupt has left it without milestones.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn has_known_end(&self) -> bool {
+        let is_abandoned = self.exit_status.is_interrupted() && self.milestones.end.nanos() == 0;
+        self.is_finished() && !is_abandoned
+    }
 }

@@ -164,7 +164,7 @@ fn check_debuggable(replay: &Replay, stored: &Archive, start: Time) -> Result<()
     }
 
     let end = stored.report.milestones.end;
-    if stored.report.is_finished() && start > end + ROUNDING {
+    if stored.report.has_known_end() && start > end + ROUNDING {
         bail_usage!("--at {start} is after the end of the run, at {end}");
     }
     Ok(())

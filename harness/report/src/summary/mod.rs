@@ -148,7 +148,7 @@ fn write_operations(out: &mut SummaryWriter, metrics: &Metrics) {
 /// Returns how long a run took: `took 5.20 s`, or `10.0 s simulated in 12.0 ms`.
 pub(crate) fn describe_duration(report: &Report) -> String {
     let wall = short_duration(Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default());
-    if report.spec.sim() {
+    if report.spec.sim() && report.has_known_end() {
         let simulated = Duration::from_nanos(report.milestones.end.nanos());
         format!("{} simulated in {wall}", short_duration(simulated))
     } else {

@@ -79,7 +79,7 @@ pub fn cutoff(run: &Archive) -> io::Result<Option<Time>> {
         .iter()
         .any(|warning| warning.kind == WarningKind::Storage);
 
-    if !report.is_finished() || has_storage_warning {
+    if !report.has_known_end() || has_storage_warning {
         Ok(Some(end_of_records(run)?))
     } else if report.exit_status.is_interrupted() {
         Ok(Some(report.milestones.end))

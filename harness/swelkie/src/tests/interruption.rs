@@ -143,4 +143,5 @@ fn run_that_does_not_poll_for_a_signal_is_abandoned() {
         .report;
     assert_eq!(stored.validity, Validity::Unknown);
     assert_eq!(stored.exit_status.code(), 130);
+    assert!(stored.is_finished() && !stored.has_known_end());
 }
