@@ -26,11 +26,11 @@ pub(crate) fn default_store() -> String {
 pub(crate) struct TestArguments {
     #[command(flatten)]
     pub flags: TestFlags,
-    /// Run up to N seeds, and stop when a run is not valid
-    #[arg(long, value_name = "N", default_value = "1", help_heading = SWEEPS)]
+    /// Run up to N seeds, and stop when a run is not valid [default: 1]
+    #[arg(long, value_name = "N", help_heading = SWEEPS)]
     #[arg(allow_negative_numbers = true, value_parser = parse::count)]
     #[arg(conflicts_with_all = [STRESS_COUNT, STRESS_DURATION])]
-    pub test_count: usize,
+    pub test_count: Option<usize>,
     #[command(flatten)]
     pub runner: RunnerArguments,
     #[command(flatten)]
@@ -45,23 +45,25 @@ impl TestArguments {
                 spec,
                 ..TestFlags::default()
             },
-            test_count: 1,
+            test_count: None,
             runner: RunnerArguments::default(),
             maelstrom: MaelstromFlags::default(),
         }
     }
 
-    /// Returns the seeds starting at `first` if the arguments request a sweep.
-    pub(crate) fn sweep_seeds(&self, first: u64) -> Option<Seeds> {
+    /// Returns the seeds starting at `first` if the arguments request a sweep, or if they name no
+    /// number of seeds and `default_count` is above 1.
+    pub(crate) fn sweep_seeds(&self, first: u64, default_count: usize) -> Option<Seeds> {
         if let Some(seeds) = self.flags.stress.seeds(first) {
             return Some(seeds);
         }
-        if self.test_count == 1 && self.runner.shard.is_none() {
+        let count = self.test_count.unwrap_or(default_count);
+        if count == 1 && self.runner.shard.is_none() {
             return None;
         }
         Some(Seeds::Consecutive {
             first,
-            count: Some(self.test_count as u64),
+            count: Some(count as u64),
             duration: None,
         })
     }

@@ -23,6 +23,9 @@ use crate::runner::{Runner, Suite, plan_test};
 /// The built-in suite whose defaults define the workload.
 const SCOREBOARD: &str = "scoreboard";
 
+/// The default number of runs in simulation. One run cannot show whether a difference is chance.
+const SIMULATED_RUNS: usize = 3;
+
 /// The options that built-in nodes do not accept.
 const PROGRAM_OPTIONS: [Key; 7] = [
     Key::Server,
@@ -77,7 +80,7 @@ fn overridden_keys() -> Vec<Key> {
         Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Latency, Key::Nemesis, Key::Seed,
     ])),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
-    mut_arg("test_count", |argument| argument.help("Run N seeds for each node")),
+    mut_arg("test_count", |argument| argument.help("Run N seeds for each node [default: 3; with a live node: 1]")),
 )]
 pub(crate) struct CompareArguments {
     /// Compare every gossip strategy, and show what each is good for
@@ -182,10 +185,6 @@ impl CompareArguments {
     fn suite(&self, harness: &Harness) -> Result<Suite> {
         let flags = self.test.runner.with_seed(&self.test.flags.spec)?;
         let seed = flags.seed().0;
-        let seeds = self
-            .test
-            .sweep_seeds(seed)
-            .unwrap_or(Seeds::List(vec![seed]));
 
         let mut base_spec = flags.or(&scoreboard_defaults());
         // Every node is measured over the same load, even if it fails.
@@ -207,6 +206,14 @@ impl CompareArguments {
                 name.escape_debug()
             );
         }
+
+        // Every contender gets the same seeds, so a live one decides for all.
+        let is_simulated = contenders.iter().all(|contender| contender.spec.sim());
+        let default_runs = if is_simulated { SIMULATED_RUNS } else { 1 };
+        let seeds = self
+            .test
+            .sweep_seeds(seed, default_runs)
+            .unwrap_or(Seeds::List(vec![seed]));
 
         let mut tests = Vec::new();
         let mut plans = Vec::new();

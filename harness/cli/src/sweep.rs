@@ -45,7 +45,7 @@ pub(crate) fn run(
     // `--test-count` stops at the first failure. The stress options conflict with it, and run every
     // seed.
     let mut runner = Runner::new(&suite, &arguments.runner, harness)?;
-    runner.fail_fast = arguments.test_count > 1;
+    runner.fail_fast = arguments.test_count.is_some_and(|count| count > 1);
     runner.report_skipped = false;
     let runs = runner.run(SuiteKind::Sweep, progress)?;
     link_first_failure(plan.spec().store(), &runs);

@@ -37,7 +37,7 @@ pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitSt
         ..harness.clone()
     };
 
-    let result = match arguments.sweep_seeds(spec.seed().0) {
+    let result = match arguments.sweep_seeds(spec.seed().0, 1) {
         Some(seeds) => sweep::run(arguments, &spec, seeds, &harness),
         None if arguments.runner.dry_run => dry_run(&spec, &harness),
         None => run_once(arguments, &spec, &harness),

@@ -28,6 +28,7 @@ pub mod cell;
 mod cluster;
 mod conditions;
 mod counters;
+pub mod curve;
 pub mod effect;
 pub mod estimate;
 mod executable;

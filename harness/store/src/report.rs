@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::node_assertions::NodeAssertion;
-use swelkie_checkers::{Anomaly, Metrics, Validity};
+use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
 use swelkie_spec::RunSpec;
@@ -107,6 +108,10 @@ pub struct Report {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub still_sending: bool,
+    /// The times of the last gossip before the progress phase. They are not stored.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub last_gossip: LastGossip,
     /// The planned faults and their effects.
     #[doc(hidden)]
     pub faults: Vec<FaultRecord>,
@@ -145,6 +150,15 @@ pub struct ValueSource {
     pub exact: bool,
     /// The message type and key path of each field, such as `gossip.messages[]`.
     pub carriers: Vec<String>,
+}
+
+/// The times at which gossip last happened, in nanoseconds since the start of the run.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LastGossip {
+    /// The last message between nodes and services.
+    pub sent: Option<u64>,
+    /// The last delivery of a value that was new to its recipient, if propagation was analyzed.
+    pub learned: Option<u64>,
 }
 
 /// The protocol violations of one kind by one node.
@@ -362,6 +376,24 @@ pub struct RunInfo {
 }
 
 impl Report {
+    /// Returns a `quantile`, such as `p50`, of the time in which messages took a value to all nodes.
+    ///
+    /// The contents of a program's messages are only inferred. The result is therefore `None` unless
+    /// the messages and the reads agree on the number of values that reached all nodes.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn time_to_all(&self, quantile: &str) -> Option<Duration> {
+        let workload = self.spec.workload();
+        let metric = |name: &str| self.metrics.get(&format!("{workload}.{name}"));
+        if metric("propagation.reached-all")? != metric("visibility.reached-all")? {
+            return None;
+        }
+        match metric(&format!("propagation.time-to-all.{quantile}"))? {
+            Metric::Duration(nanos) => Some(Duration::from_nanos(nanos)),
+            _ => None,
+        }
+    }
+
     /// Creates the placeholder report of a run that has just started. Its verdict is unknown.
     ///
     /// The placeholder is stored until the run ends, and remains if Swelkie is killed.
@@ -387,6 +419,7 @@ impl Report {
             warnings: Vec::new(),
             metrics: Metrics::default(),
             still_sending: false,
+            last_gossip: LastGossip::default(),
             faults: Vec::new(),
             ineffective_kinds: BTreeMap::new(),
             milestones: Milestones::default(),

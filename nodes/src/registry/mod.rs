@@ -34,6 +34,7 @@ use crate::node::Node;
 use crate::panic::catch_panic;
 use crate::parameters::Setting;
 use crate::strategies::hierarchy::Leader;
+use crate::strategies::sample::fanout::share_of;
 use crate::strategy::{Among, Strategy};
 
 pub use crate::parameters::{ConfigError, Guarantees, Kind, Parameter, Settings, TopologyUse};
@@ -96,6 +97,35 @@ pub struct ParsedSpec {
 }
 
 impl ParsedSpec {
+    /// Returns the parameter that sizes the node's sample of peers, if the sample is all of `peers`.
+    /// A value that asks for all, such as a share of 100%, does not count.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn saturated_parameter(&self, peers: u32) -> Option<&'static str> {
+        let ParsedSpec { entry, settings } = self;
+        let kind_of = |name| {
+            let parameter = entry
+                .parameters
+                .iter()
+                .find(|parameter| parameter.name == name);
+            parameter.map(|parameter| parameter.kind)
+        };
+        if !matches!(kind_of("fanout")?, Kind::Peers | Kind::Number) {
+            return None;
+        }
+
+        // A share or a probability replaces the fanout.
+        let has_fraction = |name| kind_of(name) == Some(Kind::Fraction) && settings.is_given(name);
+        if has_fraction("share") {
+            let share = settings.fraction("share");
+            (share < 1.0 && share_of(peers, share) == peers).then_some("share")
+        } else if has_fraction("probability") {
+            None
+        } else {
+            (settings.number_u32("fanout") >= peers.max(1)).then_some("fanout")
+        }
+    }
+
     /// Returns whether the node sends along the links of the topology, or `None` if it does not
     /// declare that.
     #[must_use]

@@ -48,7 +48,9 @@ use swelkie_checkers::{Validity, Verdict, excuses};
 use swelkie_engine::{EndReason, FinishedRun, LoggedPanic, UnreadInput};
 use swelkie_store::ExitStatus;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
-use swelkie_store::report::{Cause, LinkReport, ValueSource, ViolationReport, WorkloadVerdict};
+use swelkie_store::report::{
+    Cause, LastGossip, LinkReport, ValueSource, ViolationReport, WorkloadVerdict,
+};
 use swelkie_store::report::{Warning, WarningKind};
 
 use crate::causes::requests::RequestAnalysis;
@@ -125,6 +127,8 @@ pub struct CheckResult {
     pub propagation: Option<ValueSource>,
     /// `true` if the metrics of the traffic between nodes are only lower bounds.
     pub still_sending: bool,
+    /// The times of the last gossip before the progress phase.
+    pub last_gossip: LastGossip,
 }
 
 /// The analysis of a run's message journal and node logs.
@@ -183,6 +187,10 @@ pub fn check_run(
         causes,
         propagation: propagation.map(Propagation::source),
         still_sending: metrics::is_still_sending(run),
+        last_gossip: LastGossip {
+            sent: run.traffic.last_server_send.map(|time| time.0),
+            learned: propagation.and_then(Propagation::last_arrival),
+        },
         verdict,
     }
 }

@@ -130,6 +130,11 @@ impl Arrivals {
         (self.cells[self.cell(value, endpoint)] >> HOP_BITS).checked_sub(1)
     }
 
+    /// Returns the latest of all first arrivals.
+    pub(super) fn last_arrival(&self) -> Option<Nanos> {
+        (self.cells.iter().max()? >> HOP_BITS).checked_sub(1)
+    }
+
     /// Returns the number of messages between nodes and services on the value's path.
     pub(super) fn hops(&self, value: ValueId, endpoint: usize) -> u64 {
         self.cells[self.cell(value, endpoint)] & MAX_HOPS

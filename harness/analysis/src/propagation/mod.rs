@@ -192,6 +192,11 @@ impl Propagation {
             .map(|peer| peer as usize)
     }
 
+    /// Returns the latest time at which any value first reached any node or service.
+    pub(crate) fn last_arrival(&self) -> Option<Nanos> {
+        self.arrivals.last_arrival()
+    }
+
     /// Returns the time at which a value first reached a node, if it did.
     #[must_use]
     pub fn first_arrival(&self, value: ValueId, node: usize) -> Option<Nanos> {

@@ -14,7 +14,7 @@ use swelkie_lab::experiment::store::{Record, ResultStore};
 use swelkie_lab::experiment::table::Table;
 use swelkie_lab::result::{self, CellResult};
 use swelkie_lab::runner::{self, Control};
-use swelkie_lab::threshold::{Outcome, SearchError, Threshold};
+use swelkie_lab::threshold::{Outcome, Threshold};
 use swelkie_protocol::Seed;
 use swelkie_protocol::units::short_duration;
 use swelkie_report::summary::safe;
@@ -22,7 +22,7 @@ use swelkie_report::summary::safe;
 use super::progress::ExperimentProgress;
 use super::results::{ExperimentResults, report_results};
 use super::shards::RunningShard;
-use super::{ExperimentFlags, RunFlags, program};
+use super::{ExperimentFlags, RunFlags};
 use crate::error::{bail_usage, usage_error};
 use crate::{Signals, cores, print, terminal};
 
@@ -31,13 +31,8 @@ const INTERRUPTED: ExitStatus = ExitStatus::Interrupted {
     signal: libc::SIGINT as u8,
 };
 
-/// Runs the experiments in sequence. Returns the exit status.
-#[expect(clippy::disallowed_methods, reason = "reports the wall time")]
-pub(crate) fn run_all(
-    experiments: Vec<Experiment>,
-    flags: &RunFlags,
-    harness: &Harness,
-) -> Result<ExitStatus> {
+/// Checks `flags`, and installs the signal handlers.
+pub(super) fn start(flags: &RunFlags) -> Result<Signals> {
     if flags.jobs == Some(0) {
         bail_usage!("--jobs 0: expected at least 1 thread");
     }
@@ -45,6 +40,17 @@ pub(crate) fn run_all(
     if !swelkie_lab::IS_OPTIMIZED && !flags.common.quiet {
         terminal::note_unoptimized();
     }
+    Ok(signals)
+}
+
+/// Runs the experiments in sequence. Returns the exit status.
+#[expect(clippy::disallowed_methods, reason = "reports the wall time")]
+pub(crate) fn run_all(
+    experiments: Vec<Experiment>,
+    flags: &RunFlags,
+    harness: &Harness,
+) -> Result<ExitStatus> {
+    let signals = start(flags)?;
 
     let has_several = experiments.len() > 1;
     let mut summary_rows = Vec::new();
@@ -130,14 +136,9 @@ fn run_experiment(
     let done = results.finished_tasks();
     let total = task_count(experiment);
     if done < total {
-        let mut searches = experiment.searches.iter();
-        if searches.any(|search| search.program.is_some()) {
-            eprintln!("interrupted: {done} of {total} searches have finished");
-        } else {
-            eprintln!(
-                "interrupted: {done} of {total} results are stored; rerun the same command to resume"
-            );
-        }
+        eprintln!(
+            "interrupted: {done} of {total} results are stored; rerun the same command to resume"
+        );
         return Ok((INTERRUPTED, results));
     }
     if let Some(shard) = flags.shard
@@ -207,15 +208,12 @@ fn run_tasks(
             let task = experiment.cells.len() + index;
             progress.start_task(task);
             let on_step = |so_far: &Threshold| progress.show_range(task, so_far);
-            match search.run(experiment.seed, control, &on_step) {
-                Ok(Outcome::Finished(threshold)) => Ok(Some(threshold)),
-                Ok(Outcome::Canceled(so_far)) => {
+            match search.run(experiment.seed, control, &on_step)? {
+                Outcome::Finished(threshold) => Ok(Some(threshold)),
+                Outcome::Canceled(so_far) => {
                     unfinished = Some(so_far).filter(|so_far| so_far.trials() > 0);
                     Ok(None)
                 }
-                // The type of the inner error decides how it is reported.
-                Err(SearchError::Cell(error)) => Err(error.into()),
-                Err(SearchError::Program(error)) => Err(program::unbox(error)),
             }
         },
     )?;

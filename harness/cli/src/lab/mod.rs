@@ -3,6 +3,7 @@
 //! Exit statuses: 0 done, 1 a result disagrees with its expected value or a node misbehaved, 2
 //! too few trials, 130 interrupted (finished cells are kept), 254 usage error, 255 internal error.
 
+mod curves;
 mod execute;
 mod program;
 mod progress;
@@ -99,7 +100,7 @@ enum LabCommand {
         #[command(flatten)]
         flags: RunFlags,
     },
-    /// Find the smallest parameter value that reaches all nodes, and compare it with theory
+    /// Find the values of a parameter that are enough to reach all nodes, and what they cost
     #[command(after_help = threshold::EXAMPLES)]
     Threshold(Box<threshold::ThresholdArguments>),
     /// List the built-in experiments

@@ -1,16 +1,17 @@
-//! The trials of a threshold search for an ordinary program: simulated runs of `broadcast`.
+//! The measurements of an ordinary program: simulated runs of `broadcast`.
 
 use std::ffi::{OsStr, OsString};
 use std::fmt;
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use anyhow::Result;
 use itertools::Itertools as _;
 use rand::RngExt as _;
 use swelkie::internal::Plan;
 use swelkie::{
-    ExitStatus, Harness, InputFile, Report, RunError, RunSpec, Seed, TopologyChoice, Validity,
+    ExitStatus, Harness, InputFile, Keep, Report, RunError, RunSpec, Seed, TopologyChoice, Validity,
 };
 use swelkie_analysis::warnings::Warnings;
 use swelkie_checkers::AnomalyKind;
@@ -18,10 +19,8 @@ use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_faults::ScheduleSpec;
 use swelkie_faults::format::{Document, NetworkTable, OperationTable};
 use swelkie_lab::cell::{Cell, CellTopology};
-use swelkie_lab::interval::Proportion;
-use swelkie_lab::threshold::{
-    LOAD_TIME, Program, ProgramError, ProgramRun, VALUES_PER_RUN, WAIT_TIME, placeholder,
-};
+use swelkie_lab::curve::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
+use swelkie_lab::threshold::placeholder;
 use swelkie_protocol::units::{HumanDuration, Percentage};
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
 use swelkie_store::Watcher;
@@ -31,11 +30,17 @@ use crate::{environment, print, terminal, test};
 
 const WORKLOAD: &str = "broadcast";
 
+/// The time from the last broadcast to the end of the load. A whole interval would lengthen the wait
+/// at a low rate.
+const LOAD_SLACK: Duration = Duration::from_millis(10);
+
 /// A program whose arguments or variables contain the placeholder of a parameter.
 #[derive(Debug)]
 pub(super) struct NodeProgram {
-    /// The program, its arguments and its variables.
+    /// The program, its arguments and variables, and the wait.
     template: RunSpec,
+    /// The time between two broadcasts.
+    interval: Duration,
     parameter: String,
     harness: Harness,
     /// Protocol violations that a test only warns about would be the same in every run.
@@ -43,13 +48,19 @@ pub(super) struct NodeProgram {
 }
 
 impl NodeProgram {
-    /// Creates the program of `template`.
+    /// Creates the program of `template`, which gets `rate` values per second.
     ///
     /// # Errors
     /// Returns a usage error if nothing passes `parameter` to the program.
-    pub(super) fn new(template: RunSpec, parameter: &str, harness: &Harness) -> Result<Self> {
+    pub(super) fn new(
+        template: RunSpec,
+        parameter: &str,
+        rate: f64,
+        harness: &Harness,
+    ) -> Result<Self> {
         let program = NodeProgram {
             template,
+            interval: Duration::from_secs_f64(1.0 / rate),
             parameter: parameter.to_owned(),
             harness: harness.clone(),
             warning: Once::new(),
@@ -89,8 +100,7 @@ impl NodeProgram {
             sim: Some(true),
             node_count: Some(cell.nodes as usize),
             topology: Some(topology),
-            time_limit: Some(LOAD_TIME),
-            recovery: Some(WAIT_TIME),
+            time_limit: Some(self.interval * (VALUES_PER_RUN as u32 - 1) + LOAD_SLACK),
             // Most runs lose values, and would be read again and again.
             recovery_fixed: Some(true),
             run_to_end: Some(true),
@@ -98,15 +108,15 @@ impl NodeProgram {
             ..self.with_value(value)
         };
         spec.set_latency(cell.latency);
-        spec.faults = Some(schedule(&spec.nodes(), cell.loss, seed).into());
+        spec.faults = Some(schedule(&spec, self.interval, cell.loss, seed).into());
         spec
     }
 }
 
 /// Returns a schedule that broadcasts each value at a random node. The only reads are the final ones.
-fn schedule(nodes: &[String], loss: f64, seed: Seed) -> ScheduleSpec {
+fn schedule(spec: &RunSpec, interval: Duration, loss: f64, seed: Seed) -> ScheduleSpec {
+    let nodes = spec.nodes();
     let mut origins = seed.fork("origins");
-    let interval = LOAD_TIME / VALUES_PER_RUN as u32;
     let operation = (0..VALUES_PER_RUN as u32)
         .map(|value| OperationTable {
             at: HumanDuration(interval * value).into(),
@@ -152,19 +162,22 @@ impl Program for NodeProgram {
         stop: &AtomicBool,
     ) -> Result<Option<ProgramRun>, ProgramError> {
         let spec = self.spec(value, cell, seed);
-        let unrecorded = RunSpec {
-            no_store: Some(true),
-            no_messages: Some(true),
+        // The times of values are read from the journal, which needs a store.
+        let scratch = swelkie_drivers::scratch::create_in_memory()?;
+        let discarded = RunSpec {
+            store: Some(scratch.path().to_owned()),
+            keep: Some(Keep::None),
             ..spec.clone()
         };
-        let plan = Plan::with_harness(&unrecorded, &self.harness).map_err(RunError::from)?;
+        let plan = Plan::with_harness(&discarded, &self.harness).map_err(RunError::from)?;
         environment::warn_about_dropped([&spec], &self.harness);
 
+        let wait = plan.recovery();
         let report = plan.run(&mut StopFlag(stop))?;
         if report.exit_status.is_interrupted() {
             return Ok(None);
         }
-        let Some(run) = measure(&report) else {
+        let Some(run) = measure(&report, wait) else {
             let assignment = format!("{}={value}", self.parameter);
             return Err(Box::new(FailedRun { assignment, spec }));
         };
@@ -178,7 +191,7 @@ impl Program for NodeProgram {
 }
 
 /// Returns the measurements of a run, or `None` if anything went wrong apart from lost values.
-fn measure(report: &Report) -> Option<ProgramRun> {
+fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
     let only_loses_values = report
         .anomalies
         .iter()
@@ -191,14 +204,22 @@ fn measure(report: &Report) -> Option<ProgramRun> {
     let metrics = &report.metrics;
     let lost = metrics.get(&format!("{WORKLOAD}.{ACKNOWLEDGED_LOST}"))?;
     let acknowledged = metrics.count_of(&format!("{WORKLOAD}.acknowledged-count"));
+    // A refused value counts as lost. Otherwise a node could reach any target by refusing most.
+    let reached_all = acknowledged - lost.as_f64() as u64;
+
+    // A node with a slow timer is silent at most instants, so the whole second half of the wait counts.
+    let midpoint = report.milestones.settled? + wait / 2;
+    let is_late = |nanos: Option<u64>| nanos.is_some_and(|nanos| nanos > midpoint.0);
+    let is_sending =
+        is_late(report.last_gossip.sent) || metrics.count_of("net.in-flight-at-end") > 0;
+
     (acknowledged > 0).then(|| ProgramRun {
-        reached_all: Proportion {
-            successes: acknowledged - lost.as_f64() as u64,
-            // Otherwise a node could reach any target by refusing most values.
-            trials: VALUES_PER_RUN,
-        },
-        messages: metrics.count_of("net.servers.msgs"),
-        is_cut_off: metrics.count_of("net.in-flight-at-end") > 0,
+        acknowledged,
+        reached_all,
+        messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
+        median_time: report.time_to_all("p50"),
+        is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
+        wait,
         work: report.run.events.total,
     })
 }

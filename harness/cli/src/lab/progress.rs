@@ -12,6 +12,7 @@ pub(crate) struct ExperimentProgress {
     bar: ProgressBar,
     /// `true` to print a line per minute, because stderr is not a terminal.
     is_logged: bool,
+    quiet: bool,
     tasks: usize,
     /// The elapsed minutes at the last update in a log.
     minutes: AtomicU64,
@@ -32,6 +33,7 @@ impl ExperimentProgress {
         ExperimentProgress {
             bar: ProgressBar::with_draw_target(None, target).with_style(style),
             is_logged: !is_interactive && !quiet,
+            quiet,
             tasks,
             minutes: AtomicU64::new(0),
         }
@@ -49,6 +51,13 @@ impl ExperimentProgress {
         let parameter = &so_far.parameter;
         self.bar
             .set_message(format!("{task}, smallest {parameter} so far: {so_far}"));
+    }
+
+    /// Prints a line that stays above the status line.
+    pub(crate) fn print(&self, line: &str) {
+        if !self.quiet {
+            self.bar.suspend(|| eprintln!("{line}"));
+        }
     }
 
     fn describe_task(&self, index: usize) -> String {

@@ -141,7 +141,7 @@ pub(crate) fn report_results(
     flags: &ExperimentFlags,
     directory: &Path,
 ) -> Result<ExitStatus> {
-    write_files(experiment, results, directory)?;
+    write_csv(results, directory)?;
 
     let (status, verdict) = results.verdict();
     if !flags.quiet {
@@ -150,6 +150,9 @@ pub(crate) fn report_results(
         // A problem is reported even with `--quiet`.
         print(&format!("{}: {verdict}\n", experiment.name))?;
     }
+
+    // The page comes last, because a second signal may end the process while it is rendered.
+    save_page(experiment, results, directory)?;
     Ok(status)
 }
 
@@ -162,11 +165,7 @@ fn format_summary(
     let ExperimentResults {
         cells, thresholds, ..
     } = results;
-    let color = false;
-    let text_width = terminal::stdout_width()
-        .unwrap_or(DEFAULT_WIDTH)
-        .min(DEFAULT_WIDTH);
-    let mut out = SummaryWriter::new(color).with_width(text_width);
+    let mut out = summary_writer();
 
     for sentence in results.conclusion(experiment) {
         out.wrapped(&safe(&sentence), 0);
@@ -177,12 +176,7 @@ fn format_summary(
 
     let metrics = table::shown_metrics(&experiment.metrics, cells);
     for table in [table::brief(cells, &metrics), table::thresholds(thresholds)] {
-        if !table.rows.is_empty() {
-            out.blank_line();
-            for line in table.render(terminal::stdout_width()).lines() {
-                out.line(line);
-            }
-        }
+        write_table(&mut out, &table);
     }
 
     out.blank_line();
@@ -200,10 +194,33 @@ fn format_summary(
         }
     }
     if results.has_page() {
-        let page = directory.join(PageKind::Experiment.file_name());
-        out.line(&format!("Charts and details: {}", page.display()));
+        write_page_path(&mut out, directory);
     }
     out.into_text()
+}
+
+/// Returns a writer that wraps sentences at a readable width.
+pub(super) fn summary_writer() -> SummaryWriter {
+    let color = false;
+    let text_width = terminal::stdout_width()
+        .unwrap_or(DEFAULT_WIDTH)
+        .min(DEFAULT_WIDTH);
+    SummaryWriter::new(color).with_width(text_width)
+}
+
+/// Writes a blank line and `table`, unless the table has no rows.
+pub(super) fn write_table(out: &mut SummaryWriter, table: &table::Table) {
+    if !table.rows.is_empty() {
+        out.blank_line();
+        for line in table.render(terminal::stdout_width()).lines() {
+            out.line(line);
+        }
+    }
+}
+
+pub(super) fn write_page_path(out: &mut SummaryWriter, directory: &Path) {
+    let page = directory.join(PageKind::Experiment.file_name());
+    out.line(&format!("Charts and details: {}", page.display()));
 }
 
 /// Writes the CSV files and the HTML report. A file that would have no results is not written.
@@ -212,6 +229,11 @@ pub(super) fn write_files(
     results: &ExperimentResults,
     directory: &Path,
 ) -> Result<()> {
+    write_csv(results, directory)?;
+    save_page(experiment, results, directory)
+}
+
+fn write_csv(results: &ExperimentResults, directory: &Path) -> Result<()> {
     let ExperimentResults {
         cells, thresholds, ..
     } = results;
@@ -223,6 +245,10 @@ pub(super) fn write_files(
         let file = File::create(directory.join("thresholds.csv"))?;
         table::thresholds_csv(thresholds, BufWriter::new(file))?;
     }
+    Ok(())
+}
+
+fn save_page(experiment: &Experiment, results: &ExperimentResults, directory: &Path) -> Result<()> {
     if results.has_page() {
         page(experiment, results).save(directory)?;
     }

@@ -1,20 +1,20 @@
-//! `swelkie lab threshold`: finds the smallest parameter value that reaches all nodes.
+//! `swelkie lab threshold`: finds the values of a parameter that are enough to reach all nodes.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use clap::Args;
 use swelkie::nodes::registry::{SpecError, assignments, with_parameter};
 use swelkie::{ExitStatus, Harness, InputFile, NodePath, Registry, RunSpec, Seed};
 use swelkie_lab::PROGRAM_HELP;
+use swelkie_lab::curve::{Curve, Question, SAMPLING, SAMPLING_PARAMETER};
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
-use swelkie_lab::threshold::{Candidates, CandidatesError, FLOODING, placeholder};
+use swelkie_lab::threshold::{Candidates, CandidatesError, placeholder};
 use swelkie_spec::Key;
 
 use super::program::{FailedRun, NodeProgram};
-use super::{ExperimentFlags, RunFlags, execute};
+use super::{ExperimentFlags, RunFlags, curves, execute};
 use crate::error::{bail_usage, usage_error};
 
 /// The text at the end of `swelkie lab threshold --help`.
@@ -25,8 +25,8 @@ Examples:
   swelkie lab threshold --builtin sample --vary probability --n 25 --topology grid
   swelkie lab threshold --builtin sample --vary fanout --n 10,100 --loss 5% --target 99%
 
-A search does a fixed amount of work. A range such as 16–17 means that this was too little to tell
-those values apart. To narrow it, pass --trials.";
+A search does a limited amount of work. If that leaves values undecided, or a range such as 16–17,
+pass --trials.";
 
 /// The arguments of `swelkie lab threshold`.
 #[derive(Args, Debug)]
@@ -38,7 +38,7 @@ pub(crate) struct ThresholdArguments {
     /// Test this strategy, such as sample or rumor:interest=blind
     #[arg(long, value_name = "SPEC")]
     builtin: Option<String>,
-    /// Search for the smallest sufficient value of this parameter; a program needs bounds, such as
+    /// Search for sufficient values of this parameter; a program needs bounds, such as
     /// p=0..1 or c=0.0..4.0, or k=1..24 for whole numbers
     #[arg(long, value_name = "NAME[=MIN..MAX]", value_parser = parse_parameter)]
     vary: Parameter,
@@ -72,10 +72,22 @@ pub(crate) struct ThresholdArguments {
     /// Drop this fraction of messages [default: 0%]
     #[arg(long)]
     loss: Option<String>,
+    /// Give a program this many values per second; in `swelkie test`, half of --rate is reads
+    #[arg(
+        long,
+        value_name = "N",
+        default_value = "100",
+        conflicts_with = "builtin"
+    )]
+    #[arg(value_parser = parse_rate)]
+    rate: f64,
+    /// Wait this long after a program's last value; at least ten latencies [default: 10s]
+    #[arg(long, value_name = "SECONDS", conflicts_with = "builtin")]
+    recovery: Option<OsString>,
     /// Inject the faults of this schedule into the trials of a strategy
     #[arg(long, value_name = "FILE", conflicts_with = "bin")]
     faults: Option<PathBuf>,
-    /// Store results in this directory; rerunning an interrupted command resumes it
+    /// Store results in this directory; rerunning a strategy's search resumes it
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
     out: PathBuf,
     /// Discard stored results and rerun everything
@@ -110,13 +122,15 @@ fn parse_parameter(text: &str) -> Result<Parameter, CandidatesError> {
     })
 }
 
+fn parse_rate(text: &str) -> Result<f64, &'static str> {
+    match text.parse() {
+        Ok(rate @ 0.01..=10_000.0) => Ok(rate),
+        _ => Err("expected a number of values per second, from 0.01 to 10000"),
+    }
+}
+
 /// Runs the threshold search. Returns the exit status.
 pub(crate) fn run(arguments: &ThresholdArguments, harness: &Harness) -> Result<ExitStatus> {
-    let experiment = match (&arguments.bin, &arguments.builtin) {
-        (Some(path), _) => arguments.for_program(path, harness)?,
-        (None, Some(spec)) => arguments.for_strategy(spec.trim(), &harness.registry)?,
-        (None, None) => unreachable!("clap requires a program or a strategy"),
-    };
     let flags = RunFlags {
         common: ExperimentFlags {
             out: arguments.out.clone(),
@@ -125,28 +139,39 @@ pub(crate) fn run(arguments: &ThresholdArguments, harness: &Harness) -> Result<E
             metrics: Vec::new(),
             quiet: arguments.quiet,
         },
-        // Any file that a program reads may have been edited since its results were stored.
-        from_scratch: arguments.from_scratch || arguments.bin.is_some(),
+        from_scratch: arguments.from_scratch,
         jobs: arguments.jobs,
         shard: None,
     };
 
-    match execute::run_all(vec![experiment], &flags, harness) {
-        Ok(status) => Ok(status),
-        Err(error) => error.downcast::<FailedRun>()?.report(harness),
+    match (&arguments.bin, &arguments.builtin) {
+        (Some(path), _) => match arguments.run_program(path, &flags, harness) {
+            Ok(status) => Ok(status),
+            Err(error) => error.downcast::<FailedRun>()?.report(harness),
+        },
+        (None, Some(spec)) => {
+            let experiment = arguments.for_strategy(spec.trim(), &harness.registry)?;
+            execute::run_all(vec![experiment], &flags, harness)
+        }
+        (None, None) => unreachable!("clap requires a program or a strategy"),
     }
 }
 
 impl ThresholdArguments {
-    /// Returns an experiment that consists of the search for a program.
-    fn for_program(&self, path: &Path, harness: &Harness) -> Result<Experiment> {
+    /// Measures a curve of the program for each cluster size and target. Stored results are never
+    /// reused, because any file that a program reads may have been edited since.
+    fn run_program(&self, path: &Path, flags: &RunFlags, harness: &Harness) -> Result<ExitStatus> {
         let vary = &self.vary.name;
-        if self.vary.candidates.is_none() {
+        let Some(mut candidates) = self.vary.candidates else {
             bail_usage!(
                 "--vary {vary}: a program's parameter needs bounds\n\
                  help: use --vary {vary}=0..1 for fractions, or --vary {vary}=1..24 for whole numbers"
             );
+        };
+        if let Some(step) = self.resolution {
+            candidates = candidates.with_step(step, vary).map_err(usage_error)?;
         }
+
         let mut spec = RunSpec {
             bin: Some(vec![NodePath::new(path)]),
             args: Some(self.args.clone()).filter(|args| !args.is_empty()),
@@ -156,15 +181,51 @@ impl ThresholdArguments {
             spec.parse_option(Key::Env, &self.env)
                 .map_err(usage_error)?;
         }
-        let program = NodeProgram::new(spec, vary, harness)?;
+        if self.recovery.is_some() {
+            spec.parse_option(Key::Recovery, self.recovery.as_slice())
+                .map_err(|error| usage_error(anyhow!("{}: {error}", Key::Recovery)))?;
+        }
+        let wait = spec.recovery().timeout;
+        let program = NodeProgram::new(spec, vary, self.rate, harness)?;
 
-        let title = format!("The smallest {vary} of {program} that reaches all nodes");
-        let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+        let strategy = with_parameter(
+            SAMPLING,
+            SAMPLING_PARAMETER,
+            &placeholder(SAMPLING_PARAMETER),
+        );
         let block = SearchBlock {
-            program: Some(Arc::new(program)),
-            ..self.search_block(FLOODING.to_owned())
+            parameter: SAMPLING_PARAMETER.to_owned(),
+            resolution: None,
+            candidates: None,
+            ..self.search_block(strategy)
         };
-        self.experiment(&stem, title, block, &harness.registry)
+        let baseline = self.experiment(SAMPLING, String::new(), block, &harness.registry)?;
+
+        // Other questions keep their results. The name of the baseline has a digest of the conditions.
+        let inputs = format!(
+            "{} {program} {candidates} {} {wait:?}",
+            baseline.name, self.rate
+        );
+        let digest = baseline.seed.child(&inputs).0 as u32;
+        let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+        let directory = self
+            .out
+            .join(format!("threshold-{stem}-{vary}-{digest:08x}"));
+
+        let questions = baseline.searches.into_iter().map(|sampling| Question {
+            parameter: vary.clone(),
+            candidates,
+            rate: self.rate,
+            trials: self.trials,
+            sampling,
+        });
+        curves::run(
+            questions.map(Curve::new).collect(),
+            &program,
+            baseline.seed,
+            &directory,
+            flags,
+        )
     }
 
     /// Returns an experiment that consists of the search for a strategy.
@@ -232,7 +293,6 @@ impl ThresholdArguments {
             trials: self.trials,
             expect: None,
             candidates: self.vary.candidates,
-            program: None,
         }
     }
 }

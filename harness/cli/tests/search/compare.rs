@@ -17,7 +17,7 @@ fn compare(directory: &Path, line: &str) -> Output {
     command.output().expect("failed to start swelkie")
 }
 
-const SHORT: &str = "--node-count 5 --time-limit 2 --recovery 2 --rate 20 --seed 7";
+const SHORT: &str = "--node-count 5 --time-limit 2 --recovery 2 --rate 20 --seed 7 --test-count 1";
 
 #[test]
 fn builtins_and_programs_are_ranked_together() {
@@ -54,7 +54,10 @@ fn builtins_and_programs_are_ranked_together() {
 #[test]
 fn lossy_strategy_ranks_last_and_is_reproducible() {
     let directory = tempfile::tempdir().unwrap();
-    let line = format!("--builtin broken-never-gossip --builtin flood --stress-count 3 {SHORT}");
+    let line = format!(
+        "--builtin broken-never-gossip --builtin flood {}",
+        SHORT.replace("--test-count 1", "")
+    );
     let output = compare(directory.path(), &line);
     let out = text(&output.stdout);
     assert_eq!(
@@ -94,7 +97,12 @@ fn conclusion_names_the_best_of_the_nodes_that_passed() {
         "--builtin hop-limit:hops=7 --builtin flood",
         "--builtin unique-ids -w unique-ids",
     ] {
-        let line = format!("{nodes} --time-limit 1 --rate 20 --seed 7 --no-store");
+        let runs = if nodes.contains("--stress-count") {
+            "--keep none --no-report"
+        } else {
+            "--test-count 1 --no-store"
+        };
+        let line = format!("{nodes} {runs} --time-limit 1 --rate 20 --seed 7");
         let out = text(&compare(directory.path(), &line).stdout);
         let (conclusion, _) = out.split_once("\n\n").expect(&out);
         conclusions += &format!("$ compare {nodes}\n{conclusion}\n\n");
@@ -163,7 +171,7 @@ fn latency_of_a_lossy_node_is_that_of_the_values_that_arrived() {
     let directory = tempfile::tempdir().unwrap();
     // Only the values of the middle three nodes reach both ends.
     let line = "--builtin hop-limit:hops=3 --topology line --node-count 5 --time-limit 2 \
-                --recovery 2 --seed 1 --no-store --json";
+                --recovery 2 --seed 1 --stress-count 1 --no-store --json";
     let output = compare(directory.path(), line);
     let json: Value = serde_json::from_slice(&output.stdout).unwrap();
     let number = |name: &str| json["nodes"][0][name].as_f64().expect(name);
@@ -178,6 +186,7 @@ fn sample_follows_the_default_topology() {
     let [default, named] = ["", "--topology grid"]
         .map(|flag| text(&compare(directory.path(), &format!("{line} {flag}")).stdout));
     assert!(default.contains("grid topology"), "{default}");
+    assert!(default.contains("`fanout` has no effect"), "{default}");
     assert_eq!(default, named);
 }
 
@@ -197,7 +206,10 @@ fn each_priority_has_a_latency_with_a_unit() {
         assert!(bulk.expect(&out).contains("s max"), "{out}");
     }
 
-    let out = run(&format!("compare {options}"));
+    // Reads measure a latency only if they are frequent, and if the load lasts much longer.
+    let out = run(
+        "compare --builtin leader --priorities urgent,bulk --node-count 5 --time-limit 3 --recovery 1 --seed 7 --test-count 1 --no-store",
+    );
     let row = out.lines().rfind(|line| line.starts_with("leader"));
     assert!(out.contains("urgent") && !out.contains("normal"), "{out}");
     assert_eq!(row.expect(&out).matches(" ms").count(), 4, "{out}");
@@ -206,7 +218,8 @@ fn each_priority_has_a_latency_with_a_unit() {
 #[test]
 fn quiet_output_includes_the_seed() {
     let directory = tempfile::tempdir().unwrap();
-    let line = "--builtin flood --builtin flood-retry --time-limit 2 --no-store -q";
+    let line =
+        "--builtin flood --builtin flood-retry --time-limit 2 --stress-count 1 --no-store -q";
     let output = compare(directory.path(), line);
     let out = text(&output.stdout);
     assert_eq!(text(&output.stderr), "");
@@ -234,7 +247,7 @@ fn all_strategies_run_the_scoreboard_workload() {
     assert!(names.len() > 20, "{strategies}");
     for name in &names {
         assert!(
-            out.contains(&format!("{name}: expected valid, seeds 1\n")),
+            out.contains(&format!("{name}: expected valid, seeds 1…3\n")),
             "{name}\n{out}"
         );
     }
@@ -246,7 +259,8 @@ fn all_strategies_run_the_scoreboard_workload() {
 #[ignore = "slow"]
 fn all_strategies_are_sorted_by_fault_tolerance() {
     let directory = tempfile::tempdir().unwrap();
-    let line = "--all -q --node-count 5 --time-limit 1 --recovery 2 --rate 5 --seed 7";
+    let line =
+        "--all -q --node-count 5 --time-limit 1 --recovery 2 --rate 5 --seed 7 --stress-count 1";
     let output = compare(directory.path(), line);
     let out = text(&output.stdout);
     let rows: Vec<&str> = out
@@ -355,13 +369,42 @@ fn fraction_that_reached_all_nodes_agrees_with_theory() {
     let line = "--builtin sample:fanout=3 --builtin flood --node-count 5 --topology total \
                 --time-limit 10 --stress-count 3 --seed 1 --json";
     let json: Value = serde_json::from_slice(&compare(directory.path(), line).stdout).unwrap();
-    let interval = |row: usize| {
-        ["reached_all_low", "reached_all_high"].map(|key| json["nodes"][row][key].as_f64().unwrap())
-    };
+    let share = |row: usize| json["nodes"][row]["reached_all"].as_f64().unwrap();
 
-    let [low, high] = interval(0);
-    assert!(low > 0.99 && high == 1.0, "{json}");
+    assert_eq!(share(0), 1.0, "{json}");
     // A node is missed only if each of the four others leaves it out.
-    let [low, high] = interval(1);
-    assert!((low..high).contains(&(63.0 / 64.0)) && low > 0.95, "{json}");
+    assert!((share(1) - 63.0 / 64.0).abs() < 0.01, "{json}");
+}
+
+#[test]
+fn latency_that_reads_cannot_measure_is_that_of_the_messages() {
+    let directory = tempfile::tempdir().unwrap();
+    let median = |options: &str| {
+        let line = format!(
+            "--builtin flood --node-count 2 --seed 1 --stress-count 1 --no-report --json {options}"
+        );
+        let json: Value = serde_json::from_slice(&compare(directory.path(), &line).stdout).unwrap();
+        json["nodes"][0]["median"].as_f64()
+    };
+    for (options, latency) in [
+        ("--rate 1", 100.0),
+        ("--time-limit 1 --rate 40 --latency 3000", 3000.0),
+    ] {
+        assert_eq!(median(options), Some(latency), "{options}");
+        // A run that is not stored has no journal of its messages.
+        assert_eq!(median(&format!("{options} --no-store")), None, "{options}");
+    }
+}
+
+#[test]
+fn live_contenders_run_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let out = text(
+        &compare(
+            directory.path(),
+            "--builtin flood --live --dry-run --seed 1",
+        )
+        .stdout,
+    );
+    assert!(out.contains("seeds 1\n"), "{out}");
 }

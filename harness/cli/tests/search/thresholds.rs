@@ -1,10 +1,13 @@
 //! Command-line tests of `swelkie lab threshold`.
 
+use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::Output;
+use std::process::{Output, Stdio};
+
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::common::project::Project;
-use crate::common::{swelkie, text};
+use crate::common::{program, swelkie, text};
 
 fn threshold(directory: &Path, arguments: &[&str]) -> Output {
     swelkie(directory, &[&["lab", "threshold"], arguments].concat())
@@ -146,9 +149,77 @@ fn program_has_a_threshold() {
     );
 
     // Both links must be used, and 0.5² < 0.4 < 0.75².
-    let expected = "On a line of 3 nodes, `python3 share.py {p}` needs a p of 75% for 40%";
+    let expected = "On a line of 3 nodes, the tested settings p=0.75 to 1.00 were enough for 40%";
     assert!(search.stdout.starts_with(expected), "{search}");
-    assert!(search.stdout.contains("with flooding 2."), "{search}");
+    for setting in ["p=1.00", "flood"] {
+        let cells = row(&search.stdout, setting);
+        assert_eq!(cells[1..3], ["100%", "2"], "{search}");
+        assert!(cells[3].starts_with("2.") && cells[4] == "ms", "{search}");
+    }
+    assert!(search.stdout.contains("sample:probability=0.6"), "{search}");
+}
+
+/// Returns the words of the table's row for `setting`.
+fn row<'a>(out: &'a str, setting: &str) -> Vec<&'a str> {
+    let line = out.lines().rfind(|line| line.starts_with(setting));
+    line.expect(out).split_whitespace().collect()
+}
+
+#[test]
+#[ignore = "slow"]
+fn rate_and_wait_decide_about_a_program_with_a_timer() {
+    let project = Project::new();
+    project.write("ticker.py", include_str!("../nodes/ticker.py"));
+    let search = |options: &str| {
+        let line = format!(
+            "lab threshold --bin python3 --vary ms=100..101 --n 2 --target 10% --trials 100 {options} -- ticker.py {{ms}}"
+        );
+        project.run(&line).stdout
+    };
+
+    // Each of the two nodes sends ten values per second, and never falls silent.
+    let hurried = search("--recovery 2");
+    assert!(
+        hurried.replace('\n', " ").contains("within 2 s"),
+        "{hurried}"
+    );
+    assert!(
+        hurried.contains("* Values were still spreading"),
+        "{hurried}"
+    );
+    for options in ["--recovery 7", "--recovery 2 --rate 10"] {
+        let out = search(options);
+        assert_eq!(row(&out, "ms=100")[1..3], ["100%", "–"], "{out}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn interrupted_search_keeps_the_rows_that_it_has_announced() {
+    let project = Project::new();
+    project.write("share.py", include_str!("../nodes/share.py"));
+    let line = "lab threshold --bin python3 --vary p=0..1 --n 2 --trials 1000000 -- share.py {p}";
+    let mut child = program()
+        .args(line.split(' '))
+        .current_dir(project.path(""))
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut progress = BufReader::new(child.stderr.take().unwrap()).lines();
+    assert!(progress.any(|line| line.unwrap().starts_with("p=0.00")));
+
+    let results = result_directories(&project.path("")).remove(0);
+    let csv = std::fs::read_to_string(results.join("settings.csv")).unwrap();
+    assert!(csv.contains("p=0.00"), "{csv}");
+
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    let output = child.wait_with_output().unwrap();
+    let out = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(130), "{out}");
+    assert!(out.starts_with("The search did not finish."), "{out}");
+    assert_eq!(row(&out, "p=0.00")[1], "0%");
+    assert!(results.join("report.html").exists());
 }
 
 #[test]
@@ -159,7 +230,8 @@ fn values_that_a_program_refuses_do_not_reach_all_nodes() {
     let search =
         project.run("lab threshold --bin python3 --vary k=1..2 --n 2 --target 80% -- picky.py {k}");
 
-    assert!(search.stdout.contains("no k was found"), "{search}");
+    assert!(search.stdout.contains("refused them"), "{search}");
+    assert!(search.stdout.contains("no tested setting of k"), "{search}");
 }
 
 #[test]

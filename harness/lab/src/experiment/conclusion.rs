@@ -278,9 +278,6 @@ fn requirement(search: &Search, value: &str) -> String {
     } else {
         format!("a {parameter} of {value}")
     };
-    if let Some(program) = &search.program {
-        return format!("`{program}` needs {amount}");
-    }
 
     let cell = search.candidate_cell(0);
     let parsed = cell.parsed_strategy();
@@ -320,7 +317,7 @@ fn describe_tried(threshold: &Threshold) -> String {
     let mut text = format!("Tried: {}.", list(&tried, tried.len()));
 
     if let Some(best) = peak(&evidence) {
-        let estimate = Estimate::proportion(evidence[&best].independent, Confidence::P95);
+        let estimate = Estimate::proportion(evidence[&best].reached_all, Confidence::P95);
         text += &format!(
             " The best was {}, with {}, and a larger one did worse.",
             display(best),
@@ -335,13 +332,8 @@ fn cost(threshold: &Threshold) -> Option<String> {
     let [_, value] = threshold.values();
     let value = threshold.candidates.display(value?);
     let messages = three_digits(threshold.messages_per_value()?);
-    let qualifier = if threshold.sufficient()?.is_cut_off {
-        "at least "
-    } else {
-        ""
-    };
 
-    let mut text = format!("At {value}, a value costs {qualifier}{messages} messages");
+    let mut text = format!("At {value}, a value costs {messages} messages");
     if let Some(flooding) = threshold.observed.flooding {
         text += &format!(", and with flooding {}", three_digits(flooding));
     }
@@ -349,7 +341,7 @@ fn cost(threshold: &Threshold) -> Option<String> {
 }
 
 /// Describes the conditions that had an effect, as in `On a grid of 25 nodes with 5% loss`.
-pub(super) fn describe_setting(cell: &Cell, ineffective: &[Ineffective]) -> String {
+pub(crate) fn describe_setting(cell: &Cell, ineffective: &[Ineffective]) -> String {
     let nodes = counted(cell.nodes.into(), "node", "nodes");
     let topology_reason = ineffective
         .iter()

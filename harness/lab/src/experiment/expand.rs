@@ -14,8 +14,8 @@ use crate::cell::{Cell, Expectation, STRATEGY};
 use crate::estimate::ExpectedValue;
 use crate::measure::Metric;
 use crate::threshold::{
-    Candidates, CandidatesError, PROGRAM_BUDGET, STRATEGY_BUDGET, Search, TARGET, default_trials,
-    min_trials, placeholder,
+    Candidates, CandidatesError, STRATEGY_BUDGET, Search, TARGET, default_trials, min_trials,
+    placeholder,
 };
 
 /// Checks that some strategy uses each variable of `blocks` and of the defaults. Otherwise, the
@@ -202,7 +202,7 @@ fn expected_value(
 fn parse_search(block: &SearchBlock, parser: &CellParser) -> Result<Search, Diagnostic> {
     let cell = parser.cell()?;
     let placeholder = placeholder(&block.parameter);
-    if block.program.is_none() && !cell.strategy.contains(&placeholder) {
+    if !cell.strategy.contains(&placeholder) {
         let message = format!("the strategy has no `{placeholder}` placeholder");
         return Err(parser
             .error("strategy", message)
@@ -212,19 +212,14 @@ fn parse_search(block: &SearchBlock, parser: &CellParser) -> Result<Search, Diag
     let target = parse_target(parser)?;
     let trials = block.trials.unwrap_or(default_trials(target));
     check_trials(trials, target, parser)?;
-    let budget = match block.program {
-        Some(_) => PROGRAM_BUDGET,
-        None => STRATEGY_BUDGET,
-    };
 
     let mut search = Search {
         candidates: candidates(block, &cell, parser)?,
         cell,
-        program: block.program.clone(),
         parameter: block.parameter.clone(),
         target,
         trials,
-        budget: block.trials.is_none().then_some(budget),
+        budget: block.trials.is_none().then_some(STRATEGY_BUDGET),
         expect: None,
     };
 
@@ -249,21 +244,16 @@ fn candidates(
         return Err(located(CandidatesError::TooFewNodes));
     }
 
-    let candidates = match block.candidates {
-        Some(candidates) if block.program.is_some() => candidates,
-        bounds => {
-            let strategy = cell.registry.get(&cell.strategy);
-            let strategy = strategy.map_err(|error| parser.error("strategy", error.to_string()))?;
-            Candidates::of_parameter(
-                strategy,
-                &block.parameter,
-                cell.nodes,
-                bounds,
-                block.resolution,
-            )
-            .map_err(located)?
-        }
-    };
+    let strategy = cell.registry.get(&cell.strategy);
+    let strategy = strategy.map_err(|error| parser.error("strategy", error.to_string()))?;
+    let candidates = Candidates::of_parameter(
+        strategy,
+        &block.parameter,
+        cell.nodes,
+        block.candidates,
+        block.resolution,
+    )
+    .map_err(located)?;
     match block.resolution {
         Some(step) => candidates
             .with_step(step, &block.parameter)

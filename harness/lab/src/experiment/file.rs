@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU64;
-use std::sync::Arc;
 
 use serde::Deserialize;
 use serde::de::{self, Deserializer, SeqAccess, Visitor};
@@ -14,7 +13,7 @@ use swelkie_protocol::diagnostic::{Span, Spanned};
 use swelkie_protocol::units::{deserialize_quantity, parse_fraction};
 
 use crate::measure::Metric;
-use crate::threshold::{Candidates, Program};
+use crate::threshold::Candidates;
 
 /// The top level of an experiment file.
 #[derive(Debug, Default, Deserialize)]
@@ -169,9 +168,6 @@ pub struct SearchBlock {
     /// The values to try instead of those that the strategy's parameter allows.
     #[serde(skip)]
     pub candidates: Option<Candidates>,
-    /// The program to run instead of the strategy. It needs `candidates`.
-    #[serde(skip)]
-    pub program: Option<Arc<dyn Program>>,
 }
 
 /// Deserializes a fraction written as `0.01` or `"1%"`.

@@ -184,11 +184,10 @@ fn digest_searches(searches: &[Search], seed: Seed) -> u32 {
     let mut digest = seed;
     for search in searches {
         let cell = search.cell.key();
-        let subject = search.subject();
         let Search {
             target, candidates, ..
         } = search;
-        digest = digest.child(&format!("{cell} {subject} {target} {candidates}"));
+        digest = digest.child(&format!("{cell} {target} {candidates}"));
     }
     digest.0 as u32
 }

@@ -15,7 +15,7 @@ use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::{CutOff, Metric};
 use crate::result::CellResult;
-use crate::threshold::{Candidates, LOAD_TIME, Threshold, VALUES_PER_RUN, WAIT_TIME};
+use crate::threshold::{Candidates, Threshold};
 
 /// Returns the metrics to show: those that were `chosen`, or else reliability, latency and cost.
 /// Trials that timed out are always shown.
@@ -50,7 +50,7 @@ pub(super) fn measured_values(results: &[CellResult], metric: Metric) -> impl It
 }
 
 /// The placeholder for a metric without data.
-const NO_DATA: &str = "–";
+pub(crate) const NO_DATA: &str = "–";
 
 /// A table of text.
 #[derive(Clone, Debug, Default)]
@@ -218,18 +218,15 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
     );
 
     notes.extend(describe_cut_off(cells));
+    let mut sufficient = thresholds.iter().filter_map(Threshold::sufficient);
+    if sufficient.any(|tally| tally.is_cut_off) {
+        notes.push(
+            "Messages have no total where trials ended with messages or timers pending.".to_owned(),
+        );
+    }
     let mut tallies = thresholds
         .iter()
         .flat_map(|threshold| threshold.observed.candidates.values());
-    // These decide the result of a program that gossips on a timer, or in batches.
-    if tallies.clone().any(|tally| !tally.runs.is_empty()) {
-        notes.push(format!(
-            "Each run: {VALUES_PER_RUN} values in {} s, then at least {} s for them to arrive. \
-             All its messages count.",
-            LOAD_TIME.as_secs(),
-            WAIT_TIME.as_secs()
-        ));
-    }
     if tallies.any(|tally| tally.timed_out > 0) {
         notes.push("The `horizon` cut off trials of a search, which count as failures.".to_owned());
     }
@@ -418,14 +415,9 @@ pub fn thresholds(thresholds: &[Threshold]) -> Table {
             });
         }
 
-        let is_cut_off = threshold.sufficient().is_some_and(|tally| tally.is_cut_off);
-        row.push(match threshold.messages_per_value() {
-            Some(messages) if is_cut_off => format!("≥{}", text::three_digits(messages)),
-            Some(messages) => text::three_digits(messages),
-            None => NO_DATA.to_owned(),
-        });
-        let flooding = threshold.observed.flooding;
-        row.push(flooding.map_or(NO_DATA.to_owned(), text::three_digits));
+        for messages in [threshold.messages_per_value(), threshold.observed.flooding] {
+            row.push(messages.map_or(NO_DATA.to_owned(), text::three_digits));
+        }
     }
     table
 }
@@ -486,7 +478,7 @@ fn format_bound(bound: f64) -> String {
     }
 }
 
-fn format_optional(value: Option<impl ToString>) -> String {
+pub(crate) fn format_optional(value: Option<impl ToString>) -> String {
     value.map_or(String::new(), |value| value.to_string())
 }
 

@@ -141,6 +141,16 @@ impl AddAssign for Proportion {
     }
 }
 
+/// Returns the Kullback-Leibler divergence between two Bernoulli distributions, in nats.
+pub(crate) fn divergence(observed: f64, target: f64) -> f64 {
+    let term = |share: f64, reference: f64| match share {
+        0.0 => 0.0,
+        _ => share * libm::log(share / reference),
+    };
+    // Rounding must not make the divergence of almost equal probabilities negative.
+    (term(observed, target) + term(1.0 - observed, 1.0 - target)).max(f64::MIN_POSITIVE)
+}
+
 /// Returns the `p` for which at least `successes` successes have probability `tail`.
 fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
     if successes == 0 {

@@ -177,7 +177,7 @@ impl Candidates {
     ///
     /// # Errors
     /// Returns an error if `step` is out of range, or if the candidates are integers.
-    pub(crate) fn with_step(self, step: f64, parameter: &str) -> Result<Self, CandidatesError> {
+    pub fn with_step(self, step: f64, parameter: &str) -> Result<Self, CandidatesError> {
         let Candidates::Fractions { min, max, .. } = self else {
             return Err(CandidatesError::ResolutionForCount(parameter.to_owned()));
         };

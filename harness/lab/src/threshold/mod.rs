@@ -12,17 +12,12 @@
 //! ```
 //!
 //! A search tests a candidate after each step, and almost never takes more than 400 steps. With a
-//! Bonferroni correction for 400 tests, they hold simultaneously with 99.9% confidence. The
-//! trials of a [`Program`] are a thousand times dearer, so it gets 95% confidence over 50 tests. That
-//! is approximate, because the dependence between its trials is estimated.
+//! Bonferroni correction for 400 tests, they hold simultaneously with 99.9% confidence.
 
 mod candidates;
 mod observations;
-mod program;
 mod result;
 mod steps;
-
-use std::sync::Arc;
 
 use swelkie_nodes::registry::ParsedSpec;
 use swelkie_protocol::{Peer, Seed};
@@ -39,7 +34,6 @@ use steps::Step;
 pub use candidates::{Candidates, CandidatesError};
 pub(crate) use observations::peak;
 pub use observations::{Observations, Tally};
-pub use program::{LOAD_TIME, Program, ProgramError, ProgramRun, VALUES_PER_RUN, WAIT_TIME};
 pub use result::Threshold;
 
 /// A search for one threshold.
@@ -47,8 +41,6 @@ pub use result::Threshold;
 pub struct Search {
     /// The conditions. The strategy contains a placeholder for the parameter, such as `{fanout}`.
     pub cell: Cell,
-    /// The program to run instead of the strategy, which is then [`FLOODING`].
-    pub program: Option<Arc<dyn Program>>,
     /// The name of the parameter to minimize.
     pub parameter: String,
     /// The candidate values of the parameter.
@@ -84,19 +76,8 @@ impl Outcome {
     }
 }
 
-/// An error that ends a search.
-#[derive(Debug, thiserror::Error)]
-pub enum SearchError {
-    /// A trial of a strategy could not be run.
-    #[error(transparent)]
-    Cell(#[from] CellError),
-    /// A run of a program measured nothing.
-    #[error(transparent)]
-    Program(ProgramError),
-}
-
 /// The strategy whose cost a threshold is compared with.
-pub const FLOODING: &str = "flood";
+pub(crate) const FLOODING: &str = "flood";
 
 /// The key of the target probability among the values of a search.
 pub(crate) const TARGET: &str = "target";
@@ -104,24 +85,11 @@ pub(crate) const TARGET: &str = "target";
 /// The confidence level of each test. Only one of its two tails can be wrong about a candidate.
 const TEST_CONFIDENCE: Confidence = Confidence(2.0 * 0.001 / 400.0);
 
-/// The same for a program.
-const PROGRAM_TEST_CONFIDENCE: Confidence = Confidence(2.0 * 0.05 / 50.0);
-
-/// The number of trials with which a candidate of a strategy starts.
+/// The number of trials with which a candidate starts.
 const INITIAL_TRIALS: u64 = 256;
-
-/// The same for a program. It takes two runs to see how much they differ.
-const INITIAL_PROGRAM_TRIALS: u64 = 2 * VALUES_PER_RUN;
 
 /// The default budget for a strategy: a few CPU seconds.
 pub(crate) const STRATEGY_BUDGET: u64 = 100_000_000;
-
-/// The default budget for a program, whose events are system calls: a few CPU minutes.
-pub(crate) const PROGRAM_BUDGET: u64 = 6_000_000;
-
-/// The width of a range, relative to its upper bound, at which a program's search ends within its
-/// budget. Halving the width takes four times the trials.
-const PROGRAM_TOLERANCE: f64 = 0.05;
 
 /// The number of events that a node of a trial costs, apart from its messages and timers.
 const EVENTS_PER_NODE: u64 = 5;
@@ -160,23 +128,12 @@ impl Search {
         }
     }
 
-    /// Returns the strategy or the command of the program, with a placeholder for the parameter.
-    #[must_use]
-    pub fn subject(&self) -> String {
-        match &self.program {
-            Some(program) => program.to_string(),
-            None => self.cell.strategy.clone(),
-        }
-    }
-
-    /// Returns a string that identifies the inputs of the search. For a program, these do not include
-    /// its files, so its stored results cannot be reused.
+    /// Returns a string that identifies the inputs of the search.
     #[must_use]
     pub fn key(&self, seed: Seed) -> String {
         format!(
-            "{} subject={:?} parameter={} candidates={} target={} trials={} budget={:?} seed={}",
+            "{} parameter={} candidates={} target={} trials={} budget={:?} seed={}",
             self.cell.result_key(),
-            self.subject(),
             self.parameter,
             self.candidates,
             self.target,
@@ -189,14 +146,14 @@ impl Search {
     /// Runs the search, and calls `on_step` with the range so far after each step.
     ///
     /// # Errors
-    /// Returns an error if a trial's topology or faults do not fit the cluster, if the strategy
-    /// panics, or if the program misbehaves.
+    /// Returns an error if a trial's topology or faults do not fit the cluster, or if the strategy
+    /// panics.
     pub fn run(
         &self,
         seed: Seed,
         control: Control,
         on_step: &dyn Fn(&Threshold),
-    ) -> Result<Outcome, SearchError> {
+    ) -> Result<Outcome, CellError> {
         let mut observed = Observations {
             flooding: self.measure_flooding(seed, control)?,
             ..Observations::default()
@@ -212,22 +169,6 @@ impl Search {
         Ok(Outcome::Finished(Threshold::new(self, seed, observed)))
     }
 
-    /// Returns the confidence level of each test of a candidate.
-    fn test_confidence(&self) -> Confidence {
-        match self.program {
-            Some(_) => PROGRAM_TEST_CONFIDENCE,
-            None => TEST_CONFIDENCE,
-        }
-    }
-
-    fn initial_trials(&self) -> u64 {
-        let trials = match self.program {
-            Some(_) => INITIAL_PROGRAM_TRIALS,
-            None => INITIAL_TRIALS,
-        };
-        trials.min(self.trials)
-    }
-
     /// Runs the trials that follow those in `observed`. Returns `None` if they were canceled.
     fn run_step(
         &self,
@@ -235,15 +176,8 @@ impl Search {
         observed: &mut Observations,
         seed: Seed,
         control: Control,
-    ) -> Result<Option<Tally>, SearchError> {
+    ) -> Result<Option<Tally>, CellError> {
         let so_far = observed.candidates.get(&step.candidate);
-        if let Some(program) = &self.program {
-            let value = self.candidates.format(step.candidate);
-            let first = so_far.map_or(0, |tally| tally.runs.len() as u64);
-            let runs = first..first + step.trials.div_ceil(VALUES_PER_RUN);
-            return program::run_all(&**program, &value, &self.cell, seed, runs, control)
-                .map_err(SearchError::Program);
-        }
 
         // Hops and bytes do not matter, so none of the trials is detailed.
         let cell = self.candidate_cell(step.candidate);
@@ -257,7 +191,6 @@ impl Search {
         let setup = step.trials * u64::from(cell.nodes) * EVENTS_PER_NODE;
         Ok(Some(Tally {
             reached_all: batch.reaching(Milestone::P100),
-            runs: Vec::new(),
             messages: batch.messages(),
             is_cut_off: batch.cut_off != CutOff::default() || batch.storms > 0,
             timed_out: batch.timed_out,

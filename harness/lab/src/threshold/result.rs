@@ -30,7 +30,7 @@ pub struct Threshold {
     pub labels: Vec<(String, String)>,
     /// The conditions that the experiment sets, but that had no effect.
     pub ineffective: Vec<Ineffective>,
-    /// The strategy or the command of the program, with a placeholder for the parameter.
+    /// The strategy, with a placeholder for the parameter.
     pub strategy: String,
     /// The name of the parameter.
     pub parameter: String,
@@ -91,7 +91,7 @@ impl Threshold {
             ineffective: search
                 .candidate_cell(0)
                 .ineffective_conditions(observed.activity),
-            strategy: search.subject(),
+            strategy: search.cell.strategy.clone(),
             parameter: search.parameter.clone(),
             candidates: search.candidates,
             nodes: search.cell.nodes,
@@ -123,9 +123,10 @@ impl Threshold {
         self.observed.candidates.get(&self.range[1])
     }
 
-    /// Returns the messages per value of that candidate.
+    /// Returns the messages per value of that candidate, unless its trials ended before the nodes
+    /// had finished. The count would then mostly measure the length of a trial.
     pub(crate) fn messages_per_value(&self) -> Option<f64> {
-        let tally = self.sufficient()?;
+        let tally = self.sufficient().filter(|tally| !tally.is_cut_off)?;
         let values = tally.reached_all.trials * u64::from(self.broadcasts);
         Some(tally.messages as f64 / values as f64)
     }

@@ -10,7 +10,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::observations::{Bounds, Evidence, Observations, bounds, peak};
-use super::{PROGRAM_TOLERANCE, Search};
+use super::{INITIAL_TRIALS, Search, TEST_CONFIDENCE};
+use crate::interval::divergence;
 
 /// The range is divided into this many parts, or up to twice as many.
 const RANGE_PARTS: usize = 3;
@@ -54,10 +55,6 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     fn next(&self) -> Option<Step> {
-        if self.is_narrow_enough() {
-            return None;
-        }
-
         let mut open = self.evidence.range(self.bounds.low..);
         let is_promising = open.any(|(_, evidence)| evidence.estimate >= self.search.target);
         let probes = self.probes();
@@ -73,24 +70,13 @@ impl Planner<'_> {
             untried.extend(&probes);
         }
         if let Some(&candidate) = untried.iter().find(|&&index| !self.was_tried(index)) {
-            let trials = self.search.initial_trials();
+            let trials = INITIAL_TRIALS.min(self.search.trials);
             return (self.remaining_work(true) > 0.0).then_some(Step { candidate, trials });
         }
 
         let steps = probes.iter().filter_map(|&probe| self.extension(probe));
         let (step, _) = steps.min_by(|(_, left), (_, right)| left.total_cmp(right))?;
         Some(step)
-    }
-
-    /// Returns `true` if a narrower range is not worth the rest of a program's budget.
-    fn is_narrow_enough(&self) -> bool {
-        let search = self.search;
-        let Bounds { low, high, .. } = self.bounds;
-        if search.program.is_none() || search.budget.is_none() || high == search.candidates.len() {
-            return false;
-        }
-        let [low, high] = [low, high].map(|index| search.candidates.value(index));
-        high - low <= PROGRAM_TOLERANCE * high
     }
 
     fn was_tried(&self, candidate: usize) -> bool {
@@ -167,8 +153,8 @@ impl Planner<'_> {
 
         // By the Chernoff bound, which is exact for a candidate that has never failed.
         let divergence = divergence(evidence.estimate, self.search.target);
-        let tail = self.search.test_confidence().0 / 2.0;
-        let needed = evidence.design_effect * -libm::log(tail) / divergence;
+        let tail = TEST_CONFIDENCE.0 / 2.0;
+        let needed = -libm::log(tail) / divergence;
 
         // Growing by at least a quarter limits the number of tests, and by at most double the waste.
         let total = needed.clamp(1.25 * so_far, 2.0 * so_far).ceil() as u64;
@@ -214,14 +200,4 @@ fn doubled(largest: usize) -> usize {
 fn grid(from: usize, to: usize, parts: usize) -> impl Iterator<Item = usize> {
     let stride = 1 << (to.saturating_sub(from) / parts).max(1).ilog2();
     (from.next_multiple_of(stride)..to).step_by(stride)
-}
-
-/// Returns the Kullback-Leibler divergence between two Bernoulli distributions, in nats.
-fn divergence(observed: f64, target: f64) -> f64 {
-    let term = |share: f64, reference: f64| match share {
-        0.0 => 0.0,
-        _ => share * libm::log(share / reference),
-    };
-    // Rounding must not make the divergence of almost equal probabilities negative.
-    (term(observed, target) + term(1.0 - observed, 1.0 - target)).max(f64::MIN_POSITIVE)
 }

@@ -53,6 +53,7 @@ pub(crate) fn valid() -> Report {
         exit_status: ExitStatus::Success,
         workload_verdict: None,
         still_sending: false,
+        last_gossip: swelkie_store::report::LastGossip::default(),
         spec: RunSpec {
             nodes: Some((0..5).map(|node| format!("n{node}")).collect()),
             ..RunSpec::builder("broadcast")

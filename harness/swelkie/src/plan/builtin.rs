@@ -1,11 +1,13 @@
 //! The options that describe a built-in node's surroundings, and that the node may ignore.
 
 use swelkie_nodes::registry::{ParsedSpec, Registry, TopologyUse};
+use swelkie_protocol::NodeId;
+use swelkie_protocol::text::counted;
 use swelkie_spec::{Key, RunSpec, TopologyChoice};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::topology::Shape;
 
-use super::unused_option;
+use super::{build_topology, unused_option};
 
 /// Returns the built-in node to run. It follows the topology if the user has named a sparse one and
 /// the node leaves that choice open.
@@ -50,6 +52,35 @@ pub(crate) fn ignored_options(spec: &RunSpec, registry: &Registry) -> Vec<Key> {
         keys.push(Key::Priorities);
     }
     keys
+}
+
+/// Explains that the built-in node's sample of peers is always all of them, if that is so.
+pub(crate) fn describe_saturated_sample(spec: &RunSpec, registry: &Registry) -> Option<String> {
+    let node = parse_node(spec, registry)?;
+    let names: Vec<NodeId> = spec
+        .nodes()
+        .iter()
+        .map(|name| name.as_str().into())
+        .collect();
+    let others = names.len() - 1;
+    let peers = if node.follows_topology()? {
+        let topology = build_topology(spec, &names).ok()??;
+        (0..names.len())
+            .map(|index| topology.neighbors(index).len())
+            .max()?
+    } else {
+        others
+    };
+
+    let parameter = node.saturated_parameter(peers as u32)?;
+    let remedy = match node.saturated_parameter(others as u32) {
+        Some(_) => "add nodes and use --topology total",
+        None => "use --topology total",
+    };
+    Some(format!(
+        "`{parameter}` has no effect, because a node has at most {} and picks all; lower it, or {remedy}",
+        counted(peers as u64, "peer", "peers")
+    ))
 }
 
 /// Returns a warning for each of the [`ignored_options`].
@@ -122,6 +153,30 @@ mod tests {
             let expected = format!("--topology has no effect, because {reason}");
             assert_eq!(warning_texts(&spec), [expected]);
             assert_eq!(warning_texts(&on(Shape::Total, node)), [""; 0]);
+        }
+    }
+
+    #[test]
+    fn sample_of_all_neighbors_is_recognized() {
+        for (topology, node, is_saturated) in [
+            (Shape::Grid, "sample", true),
+            (Shape::Grid, "sample:share=76%", true),
+            (Shape::Grid, "hop-limit:fanout=7", true),
+            (Shape::Total, "sample:fanout=24", true),
+            (Shape::Total, "sample:fanout=7", false),
+            (Shape::Grid, "sample:fanout=3", false),
+            (Shape::Grid, "sample:fanout=7,among=others", false),
+            (Shape::Grid, "sample:share=75%", false),
+            (Shape::Grid, "sample:probability=90%", false),
+            (Shape::Grid, "hop-limit", false),
+            (Shape::Grid, "flood", false),
+        ] {
+            let spec = RunSpec {
+                node_count: Some(25),
+                ..on(topology, node)
+            };
+            let text = describe_saturated_sample(&spec, &Registry::new());
+            assert_eq!(text.is_some(), is_saturated, "{node}");
         }
     }
 

@@ -36,7 +36,7 @@ use self::timeouts::Timeouts;
 use crate::harness::Harness;
 use crate::harness::container_command;
 
-pub(crate) use builtin::{ignored_options, ignores_topology};
+pub(crate) use builtin::{describe_saturated_sample, ignored_options, ignores_topology};
 pub use labels::ValueLabels;
 pub(crate) use programs::{Nodes, command_lines, passed_variables, user_commands};
 pub use programs::{model_program, node_command};
@@ -174,6 +174,12 @@ impl Plan {
     #[must_use]
     pub fn is_fifo(&self) -> bool {
         self.config.network.fifo
+    }
+
+    /// Returns the time that is allowed for recovery, which a slow network raises.
+    #[must_use]
+    pub fn recovery(&self) -> Duration {
+        self.config.recovery.timeout
     }
 
     /// Returns the neighbor graph, for workloads that have one.

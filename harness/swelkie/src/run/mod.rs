@@ -190,6 +190,7 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
     report.excused = checked.verdict.excused;
     report.metrics = checked.verdict.metrics;
     report.still_sending = checked.still_sending;
+    report.last_gossip = checked.last_gossip;
     report.causes = checked.causes;
     report.propagation = checked.propagation;
     report.violations = checked.violations;

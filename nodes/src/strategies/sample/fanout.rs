@@ -88,7 +88,7 @@ impl SampleSize {
 }
 
 /// Returns `share` of `peers`, rounded up.
-pub(super) fn share_of(peers: u32, share: f64) -> u32 {
+pub(crate) fn share_of(peers: u32, share: f64) -> u32 {
     // Decimal fractions are inexact in binary: 0.28 × 25 is slightly more than 7.
     const TOLERANCE: f64 = 1e-12;
 

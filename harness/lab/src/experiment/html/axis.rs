@@ -52,10 +52,17 @@ impl Axis {
         Axis { range, logarithmic }
     }
 
-    /// Creates a linear axis from zero to a little beyond `max`.
-    pub(super) fn up_to(max: f64) -> Axis {
+    /// Creates a linear axis that just covers `values`, of which at least one is not NaN.
+    pub(super) fn tight(values: impl Iterator<Item = f64> + Clone) -> Axis {
+        let min = values.clone().fold(f64::INFINITY, f64::min);
+        let max = values.fold(f64::NEG_INFINITY, f64::max);
+        let margin = if min < max {
+            (max - min) * LINEAR_MARGIN
+        } else {
+            linear_margin(min, max)
+        };
         Axis {
-            range: 0.0..max * (1.0 + LINEAR_MARGIN),
+            range: min - margin..max + margin,
             logarithmic: false,
         }
     }

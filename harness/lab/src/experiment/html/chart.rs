@@ -185,15 +185,11 @@ impl Chart {
         self
     }
 
-    /// Makes the y axis range from 0 to 100.
-    pub(super) fn with_percent_axis(mut self) -> Chart {
-        self.y = Axis::up_to(100.0);
-        self
-    }
-
-    /// Makes the x axis linear, from 0 to `max`.
-    pub(super) fn with_x_up_to(mut self, max: f64) -> Chart {
-        self.x = Axis::up_to(max);
+    /// Makes both axes linear, and no longer than the points need. There must be a measured point.
+    pub(super) fn with_tight_axes(mut self) -> Chart {
+        let points = self.series.iter().flat_map(|series| &series.points);
+        self.x = Axis::tight(points.clone().map(|point| point.x));
+        self.y = Axis::tight(points.flat_map(|point| [point.low, point.high]));
         self
     }
 

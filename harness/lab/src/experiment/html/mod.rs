@@ -20,6 +20,7 @@ use maud::{Markup, PreEscaped, html};
 use super::table::{self, Table};
 use super::{Experiment, conclusion};
 use crate::Milestone;
+use crate::curve::Curve;
 use crate::estimate::Estimate;
 use crate::interval::Confidence;
 use crate::measure::Metric;
@@ -81,8 +82,25 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
             }))
         }
     };
+    without_control_characters(markup)
+}
 
-    // Control characters are invalid in HTML and XML, even when escaped.
+/// Renders the content of the report of a program's `curves`, none of which may be empty.
+#[must_use]
+pub fn render_curves(curves: &[Curve]) -> Markup {
+    without_control_characters(html! {
+        @for curve in curves {
+            section {
+                (figures(&threshold::program_charts(curve)))
+                (render_table(&curve.table()))
+                @for note in curve.notes() { p.description { (note) } }
+            }
+        }
+    })
+}
+
+/// Replaces control characters, which are invalid in HTML and XML even when escaped.
+fn without_control_characters(markup: Markup) -> Markup {
     let text = markup.into_string();
     PreEscaped(text.replace(|c: char| c.is_control() && c != '\n', "\u{fffd}"))
 }

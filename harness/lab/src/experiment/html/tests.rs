@@ -170,3 +170,10 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn tight_axis_spreads_out_high_percentages() {
+    let range = axis::Axis::tight([98.4, f64::NAN, 100.0].into_iter()).range;
+    assert!((98.3..98.4).contains(&range.start) && (100.0..100.1).contains(&range.end));
+    assert!(!axis::Axis::tight([0.0].into_iter()).range.is_empty());
+}

@@ -7,10 +7,14 @@ use swelkie_protocol::units::exact_fraction;
 
 use super::chart::{Chart, Point, Series};
 use super::scaled_point;
+use crate::curve::Curve;
 use crate::estimate::Estimate;
 use crate::experiment::conclusion::describe_setting;
 use crate::interval::{Confidence, Proportion};
 use crate::threshold::{Search, Threshold};
+
+/// A close-up shows the settings that lose up to this many times the values that the target allows.
+const CLOSE_UP_FACTOR: f64 = 3.0;
 
 /// Returns a chart by cluster size for each parameter that was searched at several sizes, and then
 /// a curve for each set of conditions. `thresholds` are the results of the first `searches`.
@@ -57,7 +61,7 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     for threshold in targets {
         for (candidate, evidence) in threshold.observed.evidence() {
             let x = threshold.candidates.value(candidate) * scale;
-            measured.push((x, evidence.independent));
+            measured.push((x, evidence.reached_all));
         }
     }
     measured.sort_by(|(x, trials), (other_x, other)| {
@@ -71,7 +75,6 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
         .collect();
     let x_min = points.first().map_or(0.0, |point| point.x);
     let y_min = points.iter().map(|point| point.y).fold(100.0, f64::min);
-    let x_max = points.last().map_or(1.0, |point| point.x);
 
     let mut series = vec![Series::measured("", points)];
     for threshold in targets {
@@ -93,13 +96,36 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     }
 
     let setting = describe_setting(&search.cell, &targets[0].ineffective);
-    let title = format!("{setting}: {}", search.subject());
-    let chart = Chart::new(title, &x_label, "reached all (%)", series);
-    // Axes from zero would squeeze the curve of narrow bounds into a corner.
-    if x_min > x_max / 2.0 {
-        return chart;
+    let title = format!("{setting}: {}", search.cell.strategy);
+    Chart::new(title, &x_label, "reached all (%)", series).with_tight_axes()
+}
+
+/// Charts the whole curve of a program, and then the part near the target, which that scale flattens.
+///
+/// The points have no error bars, which would assume that no rare failure loses a whole run.
+pub(super) fn program_charts(curve: &Curve) -> Vec<Chart> {
+    let target = curve.target();
+    let all: Vec<Point> = curve
+        .points()
+        .into_iter()
+        .map(|(x, share)| Point::new(x, share * 100.0))
+        .collect();
+    let mut near = all.clone();
+    near.retain(|point| 1.0 - point.y / 100.0 <= CLOSE_UP_FACTOR * (1.0 - target));
+
+    let has_close_up = (2..all.len()).contains(&near.len());
+    let mut views = vec![(curve.setting(), Series::measured("", all))];
+    if has_close_up {
+        // A line would bridge the settings that are left out.
+        views.push(("Near the target".to_owned(), Series::scattered("", near)));
     }
-    chart.with_percent_axis().with_x_up_to(x_max)
+
+    let name = format!("target {}", exact_fraction(target));
+    let charts = views.into_iter().map(|(title, measured)| {
+        let series = vec![measured, Series::baseline(&name, target * 100.0)];
+        Chart::new(title, &curve.question.parameter, "reached all (%)", series).with_tight_axes()
+    });
+    charts.collect()
 }
 
 /// Returns the name of the series of a threshold, such as `topology grid, target 99%`.

@@ -1,15 +1,9 @@
-use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-
-use rand::RngExt as _;
 
 use crate::estimate::Agreement;
 use crate::interval::{Confidence, Proportion};
 use crate::runner::Control;
-use crate::threshold::{
-    Candidates, Observations, Outcome, Program, ProgramError, ProgramRun, Threshold, VALUES_PER_RUN,
-};
+use crate::threshold::{Candidates, Observations, Outcome, Tally, Threshold};
 use swelkie_nodes::Registry;
 use swelkie_protocol::Seed;
 
@@ -194,90 +188,13 @@ fn only_a_count_of_peers_ends_at_the_size_of_the_cluster() {
     assert!(searches(text)[0].candidates.len() > 50);
 }
 
-/// A program whose values reach all nodes with a known probability.
-#[derive(Debug)]
-struct Model {
-    probability: fn(f64) -> f64,
-    /// The number of consecutive values that succeed or fail together.
-    together: u64,
-}
-
-impl fmt::Display for Model {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str("model {p}")
-    }
-}
-
-impl Program for Model {
-    fn run(
-        &self,
-        value: &str,
-        _: &Cell,
-        seed: Seed,
-        stop: &AtomicBool,
-    ) -> Result<Option<ProgramRun>, ProgramError> {
-        let probability = (self.probability)(value.parse()?);
-        let mut rng = seed.rng();
-        let groups = (0..VALUES_PER_RUN / self.together).filter(|_| rng.random_bool(probability));
-        let run = ProgramRun {
-            reached_all: Proportion {
-                successes: groups.count() as u64 * self.together,
-                trials: VALUES_PER_RUN,
-            },
-            messages: 7 * VALUES_PER_RUN,
-            is_cut_off: false,
-            work: 1,
-        };
-        let is_canceled = stop.load(Ordering::Relaxed);
-        Ok((!is_canceled).then_some(run))
-    }
-}
-
-/// Returns a search for a target of 90% whose budget is `runs` runs of a [`Model`].
-fn model_search(bounds: &str, probability: fn(f64) -> f64, together: u64, runs: u64) -> Search {
-    let mut search = search("fanout", 2, "0.9", "");
-    search.cell.strategy = crate::threshold::FLOODING.to_owned();
-    Search {
-        program: Some(Arc::new(Model {
-            probability,
-            together,
-        })),
-        parameter: "p".to_owned(),
-        candidates: bounds.parse().unwrap(),
-        budget: Some(runs),
-        ..search
-    }
-}
-
-fn sentences(search: &Search) -> String {
-    conclusion::of_thresholds(std::slice::from_ref(search), &[threshold(search)]).join(" ")
-}
-
-#[test]
-fn range_holds_even_if_the_values_of_a_run_fail_together() {
-    let control = Control {
-        jobs: 1,
-        stop: &AtomicBool::new(false),
-        progress: &|_| {},
-    };
-    for together in [1, 10, 100] {
-        let search = model_search("0..1", |p| p, together, 200);
-        let mut misses = 0;
-        for seed in 0..20 {
-            let outcome = search.run(Seed(seed), control, &|_| {}).unwrap();
-            let [low, high] = outcome.finished().unwrap().values().map(Option::unwrap);
-            misses += usize::from(low > 0.9 || high < 0.9);
-            assert!(together > 1 || high - low < 0.05, "{seed}: {low}–{high}");
-        }
-        assert!(misses <= 1, "{together}: {misses}");
-    }
-}
-
 #[test]
 fn smaller_budget_widens_the_range() {
-    let [small, large] = [50, 1000].map(|runs| {
-        let found = threshold(&model_search("0..1", |p| p, 1, runs));
-        assert!(found.trials() <= runs * VALUES_PER_RUN, "{found:?}");
+    let [small, large] = [60_000, 400_000].map(|budget| {
+        let found = threshold(&Search {
+            budget: Some(budget),
+            ..search("probability", 2, "0.9", "")
+        });
         found.range[1] - found.range[0]
     });
     assert!(large < small, "{large} {small}");
@@ -285,16 +202,36 @@ fn smaller_budget_widens_the_range() {
 
 #[test]
 fn sentences_claim_only_what_was_tried() {
-    let window = |p: f64| (1.0 - (p - 10.0).abs() / 8.0).max(0.0);
-    let low_peak = |p: f64| (0.7 - (p - 10.0).abs() / 14.0).max(0.05);
-    let searches = [
-        model_search("1..24", window, 1, 200),
-        model_search("1..24", low_peak, 1, 200),
-        model_search("1..24", |p| p / 48.0, 1, 200),
-        model_search("1..24", |p| (p / 10.0).min(0.9), 1, 200),
-        model_search("5..24", |_| 0.99, 1, 200),
+    let sentences = |successes: [u64; 3], is_cut_off| {
+        let search = search("fanout", 4, "0.9", "");
+        let tallies = successes.map(|successes| Tally {
+            reached_all: Proportion {
+                successes,
+                trials: 1000,
+            },
+            messages: 7000,
+            is_cut_off,
+            ..Tally::default()
+        });
+        let observed = Observations {
+            candidates: tallies.into_iter().enumerate().collect(),
+            ..Observations::default()
+        };
+        let found = [Threshold::new(&search, SEED, observed)];
+        [
+            conclusion::of_thresholds(&[search], &found),
+            table::notes(&[], &found),
+        ]
+        .concat()
+        .join(" ")
+    };
+    let texts = [
+        sentences([100, 1000, 100], false),
+        sentences([100, 700, 100], false),
+        sentences([100, 900, 900], false),
+        sentences([100, 1000, 1000], true),
     ];
-    assert_snapshot!(searches.map(|search| sentences(&search)).join("\n"));
+    assert_snapshot!(texts.join("\n"));
 }
 
 #[test]
@@ -308,7 +245,7 @@ fn canceled_search_has_the_range_so_far() {
     let stop_at_first_answer = |so_far: &Threshold| {
         stop.store(so_far.values()[1].is_some(), Ordering::Relaxed);
     };
-    let search = model_search("0..1", |p| p, 1, 1000);
+    let search = search("probability", 2, "0.9", "");
     let Ok(Outcome::Canceled(so_far)) = search.run(SEED, control, &stop_at_first_answer) else {
         panic!("the search was not canceled");
     };

@@ -3,10 +3,12 @@
 
 use swelkie_lab::interval::Proportion;
 use swelkie_protocol::text::{counted, list};
+use swelkie_protocol::units::percent;
 
-use super::display::format_reach;
 use super::evidence::{is_lower, is_more_reliable};
-use super::{Ranking, RankingKind, RankingMetric, Tolerance, measure, reached_all, reports};
+use super::{
+    LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, measure, reached_all, reports,
+};
 use crate::suite::TestResults;
 use crate::suite::table::short_name;
 
@@ -56,9 +58,25 @@ impl Ranking<'_> {
             sentences: Vec::new(),
             has_ties: false,
         };
+        let missing: Vec<&TestResults> = nodes
+            .iter()
+            .filter(|node| node.counts().completed() == 0)
+            .collect();
+        if !missing.is_empty() {
+            conclusion.sentences.push(format!(
+                "This leaves out {}, of which no run finished.",
+                names(&missing)
+            ));
+        }
         match (passed.as_slice(), failed.as_slice()) {
             ([], []) => return Vec::new(),
-            ([only], []) => return vec![format!("{} passed{}.", self.name(only), cost(only))],
+            ([only], []) => {
+                return vec![format!(
+                    "{} passed{}.",
+                    self.name(only),
+                    cost(only, self.source)
+                )];
+            }
             ([], [only]) => {
                 let failure = format!("{} failed.", short_name(only.test));
                 return [failure].into_iter().chain(describe_losses(only)).collect();
@@ -100,8 +118,10 @@ impl Conclusion<'_> {
             && unlucky.is_empty()
         {
             let name = self.ranking.name(only);
-            self.sentences
-                .push(format!("Only {name} passed{}.", cost(only)));
+            self.sentences.push(format!(
+                "Only {name} passed{}.",
+                cost(only, self.ranking.source)
+            ));
             return;
         }
 
@@ -145,7 +165,7 @@ impl Conclusion<'_> {
             self.sentences.push(format!(
                 "{} came closest: {} of its values reached all nodes.",
                 short_name(best.test),
-                format_reach(&reach)
+                percent(reach.value)
             ));
         } else {
             self.add_tie("", &measured, "reliability");
@@ -188,11 +208,13 @@ impl Conclusion<'_> {
         };
 
         for metric in metrics {
-            let measured = ranked.iter().filter(|node| measure(node, metric).is_some());
+            let measured = ranked
+                .iter()
+                .filter(|node| measure(node, metric, self.ranking.source).is_some());
             if measured.count() < 2 {
                 continue;
             }
-            match leaders(&ranked, metric) {
+            match leaders(&ranked, metric, self.ranking.source) {
                 Some((value, leaders)) if leaders.len() == 1 => {
                     let name = self.ranking.name(leaders[0]);
                     self.sentences
@@ -209,7 +231,7 @@ impl Conclusion<'_> {
         for (need, metric, tolerances) in NEEDS {
             let mut candidates = passed.to_vec();
             candidates.retain(|node| tolerances.contains(&Tolerance::from_test(node.test)));
-            let Some((value, leaders)) = leaders(&candidates, metric) else {
+            let Some((value, leaders)) = leaders(&candidates, metric, self.ranking.source) else {
                 continue;
             };
 
@@ -286,14 +308,21 @@ impl RankingMetric {
 }
 
 /// Returns the lowest `metric` of `nodes`, with the node that has it, followed by those that the
-/// runs do not tell from that node. Returns `None` if no node has a value.
+/// runs do not tell from that node. Returns `None` if the lowest is unknown.
 fn leaders<'a>(
     nodes: &[&'a TestResults<'a>],
     metric: RankingMetric,
+    source: LatencySource,
 ) -> Option<(f64, Vec<&'a TestResults<'a>>)> {
+    // A latency that reads could not measure may be the lowest.
+    let mut runs = nodes.iter().flat_map(|node| reports(node));
+    if runs.any(|report| metric.value(report, source).is_err()) {
+        return None;
+    }
+
     let mut measured: Vec<(f64, &TestResults)> = nodes
         .iter()
-        .filter_map(|&node| Some((measure(node, metric)?.median, node)))
+        .filter_map(|&node| Some((measure(node, metric, source)?.median, node)))
         .collect();
     measured.sort_by(|(a, _), (b, _)| a.total_cmp(b));
 
@@ -301,7 +330,9 @@ fn leaders<'a>(
     let nodes = measured.into_iter().map(|(_, node)| node);
     Some((
         value,
-        nodes.filter(|node| !is_lower(best, node, metric)).collect(),
+        nodes
+            .filter(|node| !is_lower(best, node, metric, source))
+            .collect(),
     ))
 }
 
@@ -344,14 +375,14 @@ fn describe_losses(node: &TestResults) -> Option<String> {
     } else {
         Some(format!(
             "{} of its values reached all nodes.",
-            format_reach(&reach)
+            percent(reach.value)
         ))
     }
 }
 
 /// Returns a clause such as `, with 1.66 messages per operation and a median latency of 281 ms`.
-fn cost(node: &TestResults) -> String {
-    let median = |metric: RankingMetric| Some(metric.format(measure(node, metric)?.median));
+fn cost(node: &TestResults, source: LatencySource) -> String {
+    let median = |metric: RankingMetric| Some(metric.format(measure(node, metric, source)?.median));
     let Some(messages) = median(RankingMetric::Messages) else {
         return String::new();
     };

@@ -4,9 +4,7 @@ use std::path::Path;
 
 use itertools::Itertools as _;
 use swelkie_checkers::Validity;
-use swelkie_lab::estimate::Estimate;
 use swelkie_lab::experiment::html::tradeoff::{self, Better, Contender};
-use swelkie_lab::interval::Interval;
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, grouped, list, table, three_digits};
 use swelkie_protocol::units::percent;
@@ -15,11 +13,12 @@ use swelkie_report::shell;
 use swelkie_report::summary::{self, BAD, SummaryWriter, safe};
 use swelkie_spec::Key;
 
+use super::latency::{LatencySource, MEDIAN, Obstacle, obstacles};
 use super::{
-    Ranking, RankingKind, RankingMetric, Spread, Tolerance, measure, measure_priority, reached_all,
-    registry_entry, reports, validity,
+    Ranking, RankingKind, RankingMetric, Spread, Tolerance, measure, messages_per_value,
+    reach_with_range, reached_all, registry_entry, reports, spread, validity,
 };
-use crate::plan::{ignored_options, ignores_topology};
+use crate::plan::{describe_saturated_sample, ignored_options, ignores_topology};
 use crate::suite::failures::write_skipped;
 use crate::suite::table::{Table, describe_ignored, short_name, write_seeds, write_verdict};
 use crate::suite::{Counts, RunResult, TestResults, group_anomalies, page};
@@ -43,6 +42,8 @@ enum Medium {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Figure {
     Metric(RankingMetric),
+    /// The messages between nodes, per acknowledged value.
+    MessagesPerValue,
     /// The median latency of the values with one priority.
     Priority(Priority),
     /// The fraction of acknowledged values that reached all nodes.
@@ -51,8 +52,9 @@ enum Figure {
 
 impl Figure {
     /// The columns in their order. The number of lost values appears as the reach.
-    const ALL: [Figure; 8] = [
+    const ALL: [Figure; 9] = [
         Figure::Metric(RankingMetric::Messages),
+        Figure::MessagesPerValue,
         Figure::Metric(RankingMetric::MedianLatency),
         Figure::Metric(RankingMetric::MaxLatency),
         Figure::Priority(Priority::Urgent),
@@ -73,6 +75,7 @@ impl Figure {
     fn title(self) -> &'static str {
         match self {
             Figure::Metric(RankingMetric::Messages) => "messages\nper op",
+            Figure::MessagesPerValue => "messages\nper value",
             Figure::Metric(RankingMetric::MedianLatency) => "median\nlatency",
             Figure::Metric(RankingMetric::MaxLatency) => "max\nlatency",
             Figure::Priority(Priority::Urgent) => "median,\nurgent",
@@ -84,14 +87,17 @@ impl Figure {
     }
 
     /// Returns the cell of `node`, or `None` if nothing was measured.
-    fn cell(self, node: &TestResults, medium: Medium) -> Option<String> {
+    fn cell(self, node: &TestResults, medium: Medium, source: LatencySource) -> Option<String> {
         let (metric, Spread { median, min, max }) = match self {
-            Figure::Metric(metric) => (metric, measure(node, metric)?),
+            Figure::Metric(metric) => (metric, measure(node, metric, source)?),
+            Figure::MessagesPerValue => (RankingMetric::Messages, messages_per_value(node)?),
             Figure::Priority(priority) => (
                 RankingMetric::MedianLatency,
-                measure_priority(node, priority)?,
+                spread(node, |report| {
+                    source.latency(report, Some(priority), MEDIAN)
+                })?,
             ),
-            Figure::Reach => return Some(format_reach(&reached_all(node)?)),
+            Figure::Reach => return format_reach(node, medium),
         };
         let mut text = metric.format(median);
         if medium == Medium::Page && min < max {
@@ -137,7 +143,10 @@ impl Ranking<'_> {
         for node in self.guaranteed() {
             write_skipped(out, node);
         }
-        summary::warnings(out, &self.results.warnings());
+        summary::warnings(
+            out,
+            &[self.saturated_samples(), self.results.warnings()].concat(),
+        );
     }
 
     /// Returns the page of the ranking, which belongs in a directory of `store`.
@@ -157,6 +166,7 @@ impl Ranking<'_> {
         summary
             .notes
             .insert(0, format!("Conditions: {}.", self.conditions()));
+        summary.notes.extend(self.saturated_samples());
 
         let mut charts = Vec::new();
         if self.has_losses() {
@@ -167,14 +177,16 @@ impl Ranking<'_> {
                     "% of values that reached all nodes",
                 ],
                 Better::Higher,
-                &self.contenders(reach_in_percent),
+                &self.contenders(|node| Some(reach_with_range(node)?.map(|share| share * 100.0))),
             ));
         }
         charts.extend(tradeoff::figure(
             "Latency against cost, for the values that reached all nodes",
             ["messages per operation", "median latency in ms"],
             Better::Lower,
-            &self.contenders(|node| measure(node, RankingMetric::MedianLatency)),
+            &self.contenders(|node| {
+                measure(node, RankingMetric::MedianLatency, self.source).map(Spread::to_array)
+            }),
         ));
 
         summary.comparison_page(&charts, store)
@@ -245,6 +257,7 @@ impl Ranking<'_> {
 
         let mut expendable = vec![
             Figure::Metric(RankingMetric::Bytes),
+            Figure::MessagesPerValue,
             Figure::Metric(RankingMetric::MaxLatency),
         ];
         if self.kind == RankingKind::Survey {
@@ -270,7 +283,11 @@ impl Ranking<'_> {
         let figures: Vec<Figure> = figures
             .iter()
             .copied()
-            .filter(|figure| nodes.iter().any(|node| figure.cell(node, medium).is_some()))
+            .filter(|figure| {
+                nodes
+                    .iter()
+                    .any(|node| figure.cell(node, medium, self.source).is_some())
+            })
             .collect();
 
         let mut rows = Vec::new();
@@ -283,7 +300,11 @@ impl Ranking<'_> {
                 }
             }
             for figure in &figures {
-                row.push(figure.cell(node, medium).unwrap_or_else(|| "–".to_owned()));
+                row.push(
+                    figure
+                        .cell(node, medium, self.source)
+                        .unwrap_or_else(|| "–".to_owned()),
+                );
             }
             rows.push(row);
         }
@@ -294,19 +315,46 @@ impl Ranking<'_> {
         };
         let titles: Vec<&str> = figures.iter().map(|figure| figure.title()).collect();
         let mut table = Table::new(labels, &titles, &rows);
-        if figures.contains(&Figure::Metric(RankingMetric::MedianLatency)) {
-            let note =
-                "latency: the time until all reads return a value, for the values that reached all";
-            table.notes.push(note);
-        }
-        if figures.contains(&Figure::Reach) {
-            table.notes.push(if self.run_count() > 1 {
-                "reached all: with a 95% confidence interval"
-            } else {
-                "reached all: with a 95% confidence interval, if the values of a run are independent"
+        if figures
+            .iter()
+            .any(|figure| matches!(figure, Figure::Metric(metric) if metric.is_latency()))
+        {
+            table.notes.push(match self.source {
+                LatencySource::Reads => "latency: the time until all reads return a value, for the values that reached all",
+                LatencySource::Messages => "latency: the time until messages took a value to all nodes, if they did",
             });
         }
+        for obstacle in obstacles(nodes) {
+            table.notes.push(match obstacle {
+                Obstacle::RareReads => {
+                    "reads were too rare or slow to measure every latency; see --rate"
+                }
+                Obstacle::ShortLoad => {
+                    "the load was too short for reads to measure every latency; see --time-limit"
+                }
+            });
+        }
+        if figures.contains(&Figure::Reach) {
+            table
+                .notes
+                .push("reached all: of all values in these runs; other runs may lose more");
+        }
         table
+    }
+
+    /// Returns a line for each contender whose sample was all of its peers, in every run.
+    fn saturated_samples(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for node in &self.results.tests {
+            // A random topology differs between runs.
+            let texts: Option<Vec<String>> = reports(node)
+                .map(|report| describe_saturated_sample(&report.spec, &node.test.harness.registry))
+                .collect();
+            if let Some(text) = texts.unwrap_or_default().first() {
+                lines.push(format!("{}: {text}", short_name(node.test)));
+            }
+        }
+        lines
     }
 
     /// Returns the name of `node`, followed by the ways in which its conditions differ from those
@@ -339,16 +387,16 @@ impl Ranking<'_> {
         }
     }
 
-    /// Returns the points of a chart: the messages of each node, and its `benefit` if it has one.
-    fn contenders(&self, benefit: fn(&TestResults) -> Option<Spread>) -> Vec<Contender> {
+    /// Returns the points of a chart: the messages of each node, and any `benefit` with its range.
+    fn contenders(&self, benefit: impl Fn(&TestResults) -> Option<[f64; 3]>) -> Vec<Contender> {
         let point = |node: &TestResults| {
-            let Spread { median, min, max } = benefit(node)?;
+            let [value, low, high] = benefit(node)?;
             Some(Contender {
                 name: self.name(node),
-                cost: measure(node, RankingMetric::Messages)?.median,
-                value: median,
-                low: min,
-                high: max,
+                cost: measure(node, RankingMetric::Messages, self.source)?.median,
+                value,
+                low,
+                high,
             })
         };
         self.results.tests.iter().filter_map(point).collect()
@@ -365,24 +413,14 @@ fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
     }
 }
 
-fn reach_in_percent(node: &TestResults) -> Option<Spread> {
-    let reach = reached_all(node)?;
-    Some(Spread {
-        median: reach.value * 100.0,
-        min: reach.interval.low * 100.0,
-        max: reach.interval.high * 100.0,
-    })
-}
-
-/// Formats a fraction as a percentage, followed by its interval.
-pub(super) fn format_reach(reach: &Estimate) -> String {
-    let Interval { low, high } = reach.interval;
-    format!(
-        "{} ({} to {})",
-        reach.format_percent(),
-        percent(low),
-        percent(high)
-    )
+/// Formats the share of the values that reached all nodes. A page also has its range over the runs.
+fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
+    let [share, min, max] = reach_with_range(node)?;
+    let mut text = percent(share);
+    if medium == Medium::Page && min < max {
+        text += &format!(" ({} to {})", percent(min), percent(max));
+    }
+    Some(text)
 }
 
 fn result(node: &TestResults) -> &'static str {

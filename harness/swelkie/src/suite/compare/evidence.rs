@@ -8,7 +8,7 @@
 use swelkie_lab::estimate::Estimate;
 use swelkie_lab::interval::{Confidence, Moments};
 
-use super::{RankingMetric, reached_all, reports};
+use super::{LatencySource, RankingMetric, finished_report, reached_all, reports};
 use crate::suite::{FaultActivity, RunSummary, TestResults};
 
 /// The factor between two figures that counts as a difference without a test.
@@ -27,14 +27,19 @@ struct Pair {
 }
 
 /// Returns `true` if the runs show that `first` has a lower `metric` than `second`.
-pub(super) fn is_lower(first: &TestResults, second: &TestResults, metric: RankingMetric) -> bool {
+pub(super) fn is_lower(
+    first: &TestResults,
+    second: &TestResults,
+    metric: RankingMetric,
+    source: LatencySource,
+) -> bool {
     let pairs = first.runs.iter().filter_map(|run| {
         let mut others = second.runs.iter();
         let other =
             others.find(|other| (other.seed, other.repetition) == (run.seed, run.repetition))?;
         Some(Pair {
-            first: metric.value(run.report()?)?,
-            second: metric.value(other.report()?)?,
+            first: metric.value(finished_report(run)?, source).ok()??,
+            second: metric.value(finished_report(other)?, source).ok()??,
             clear_factor: clear_factor(run.summary()?),
         })
     });

@@ -6,21 +6,22 @@
 mod conclusion;
 mod display;
 mod evidence;
+mod latency;
 
 use std::cmp::Ordering;
 use std::io;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use swelkie_checkers::Validity;
-use swelkie_checkers::set::{ACKNOWLEDGED_LOST, ARRIVED_LATENCY};
+use swelkie_checkers::set::ACKNOWLEDGED_LOST;
+use swelkie_checkers::{Metric, Validity};
 use swelkie_lab::estimate::Estimate;
 use swelkie_lab::interval::{Confidence, Interval, Moments, Proportion};
 use swelkie_nodes::registry::NodeEntry;
-use swelkie_protocol::Priority;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
+use self::latency::{LatencySource, MAX, MEDIAN, Obstacle};
 use super::{Counts, Results, RunResult, TestCase, TestResults};
 
 /// A metric by which nodes are compared. Lower is better.
@@ -69,16 +70,16 @@ impl RankingMetric {
             .find(|metric| metric.key() == key)
     }
 
-    /// Returns the value of the metric in a run, if it was measured.
-    fn value(self, report: &Report) -> Option<f64> {
+    /// Returns the value of the metric in a run, or `Ok(None)` if the run has no such figure.
+    fn value(self, report: &Report, source: LatencySource) -> Result<Option<f64>, Obstacle> {
         let name = match self {
             RankingMetric::Messages => MESSAGES_PER_OPERATION.to_owned(),
-            RankingMetric::MedianLatency => return latency(report, "p50"),
-            RankingMetric::MaxLatency => return latency(report, "max"),
+            RankingMetric::MedianLatency => return source.latency(report, None, MEDIAN),
+            RankingMetric::MaxLatency => return source.latency(report, None, MAX),
             RankingMetric::Bytes => BYTES_PER_OPERATION.to_owned(),
             RankingMetric::Lost => format!("{}.anomalies.lost", report.spec.workload()),
         };
-        Some(report.metrics.get(&name)?.as_f64())
+        Ok(report.metrics.get(&name).map(Metric::as_f64))
     }
 
     fn is_latency(self) -> bool {
@@ -87,21 +88,6 @@ impl RankingMetric {
             RankingMetric::MedianLatency | RankingMetric::MaxLatency
         )
     }
-}
-
-/// Returns a `statistic`, such as `p50`, of the latency of the values that reached all nodes.
-fn latency(report: &Report, statistic: &str) -> Option<f64> {
-    // The stable latency includes lost values, if the node that was read last has them.
-    let has_losses = RankingMetric::Lost
-        .value(report)
-        .is_some_and(|lost| lost > 0.0);
-    let distribution = if has_losses {
-        ARRIVED_LATENCY
-    } else {
-        "stable-latency"
-    };
-    let name = format!("{}.{distribution}.{statistic}", report.spec.workload());
-    Some(report.metrics.get(&name)?.as_f64())
 }
 
 /// The purpose of a ranking.
@@ -121,6 +107,7 @@ pub struct Ranking<'a> {
     pub results: Results<'a>,
     metric: RankingMetric,
     kind: RankingKind,
+    source: LatencySource,
 }
 
 impl<'a> Ranking<'a> {
@@ -128,7 +115,8 @@ impl<'a> Ranking<'a> {
     /// [`reports`](super::SuiteLimits::reports).
     #[must_use]
     pub fn new(mut results: Results<'a>, metric: RankingMetric, kind: RankingKind) -> Ranking<'a> {
-        results.tests.sort_by(|a, b| rank(a, b, metric));
+        let source = LatencySource::choose(&results.tests);
+        results.tests.sort_by(|a, b| rank(a, b, metric, source));
         if kind == RankingKind::Survey {
             // The sort is stable, so nodes with the same tolerance stay ranked by the metric.
             results
@@ -140,6 +128,7 @@ impl<'a> Ranking<'a> {
             results,
             metric,
             kind,
+            source,
         };
         ranking.results.exit_status = ranking.exit_status();
         ranking
@@ -179,7 +168,7 @@ impl<'a> Ranking<'a> {
             .results
             .tests
             .iter()
-            .map(|node| Map::from_iter(fields(node)));
+            .map(|node| Map::from_iter(fields(node, self.source)));
 
         let mut json = super::json(&self.results);
         json["seed"] = json!(first_seed);
@@ -194,7 +183,7 @@ impl<'a> Ranking<'a> {
     pub fn csv(&self, out: impl io::Write) -> io::Result<()> {
         let mut csv = csv::Writer::from_writer(out);
         for (index, node) in self.results.tests.iter().enumerate() {
-            let mut row = fields(node);
+            let mut row = fields(node, self.source);
             row.push(("warnings".to_owned(), super::warnings(node.runs).into()));
 
             if index == 0 {
@@ -281,35 +270,71 @@ impl Spread {
         };
         Some(Spread { median, min, max })
     }
+
+    fn to_array(self) -> [f64; 3] {
+        [self.median, self.min, self.max]
+    }
 }
 
-/// Returns the reports of the completed runs of `node`.
+/// Returns the report of `run`, unless a signal cut the run short, which distorts its figures.
+fn finished_report(run: &RunResult) -> Option<&Report> {
+    run.report()
+        .filter(|report| !report.exit_status.is_interrupted())
+}
+
+/// Returns the reports of the finished runs of `node`.
 fn reports<'a>(node: &'a TestResults) -> impl Iterator<Item = &'a Report> {
-    node.runs.iter().filter_map(RunResult::report)
+    node.runs.iter().filter_map(finished_report)
 }
 
-/// Returns the spread of `metric`, or `None` if no run of the node has a value.
-fn measure(node: &TestResults, metric: RankingMetric) -> Option<Spread> {
-    Spread::of(
-        reports(node)
-            .filter_map(|report| metric.value(report))
-            .collect(),
-    )
+/// Returns the spread of a `figure` over the runs that have it. Returns `None` if some run could
+/// not measure it, because leaving out the fastest or slowest runs would bias the rest.
+fn spread(
+    node: &TestResults,
+    figure: impl Fn(&Report) -> Result<Option<f64>, Obstacle>,
+) -> Option<Spread> {
+    let mut values = Vec::new();
+    for report in reports(node) {
+        values.extend(figure(report).ok()?);
+    }
+    Spread::of(values)
 }
 
-/// Returns the spread of the median latency of the values with `priority`, if there were any.
-fn measure_priority(node: &TestResults, priority: Priority) -> Option<Spread> {
-    let statistic = format!("{}.p50", priority.as_str());
-    Spread::of(
-        reports(node)
-            .filter_map(|report| latency(report, &statistic))
-            .collect(),
-    )
+/// Returns the [`spread`] of `metric`.
+fn measure(node: &TestResults, metric: RankingMetric, source: LatencySource) -> Option<Spread> {
+    spread(node, |report| metric.value(report, source))
 }
 
-/// Estimates the probability that an acknowledged value is in the final reads of all nodes. Returns
-/// `None` if some run lacks the final read of a node.
+/// Returns the spread of the messages between nodes per acknowledged value, the unit of the lab.
+fn messages_per_value(node: &TestResults) -> Option<Spread> {
+    let acknowledged = format!("{}.acknowledged-count", node.test.spec.workload());
+    spread(node, |report| {
+        let values = report.metrics.count_of(&acknowledged);
+        let messages = report.metrics.count_of("net.servers.msgs");
+        let spreads_values = report.spec.workload_properties().propagates && values > 0;
+        Ok(spreads_values.then(|| messages as f64 / values as f64))
+    })
+}
+
+/// Estimates the probability that an acknowledged value is in the final reads of all nodes.
+///
+/// The interval only keeps the conclusion from naming a winner by chance, and is never shown: lucky
+/// runs do not reveal that a whole run can fail.
 fn reached_all(node: &TestResults) -> Option<Estimate> {
+    pool(&reach_by_run(node)?)
+}
+
+/// Returns the share of all values that reached all nodes, and the lowest and highest share of a run.
+fn reach_with_range(node: &TestResults) -> Option<[f64; 3]> {
+    let runs = reach_by_run(node)?;
+    let Spread { min, max, .. } =
+        Spread::of(runs.iter().filter_map(|run| run.estimate()).collect())?;
+    Some([pool(&runs)?.value, min, max])
+}
+
+/// Returns the acknowledged values of each run that are in the final reads of all nodes. Returns
+/// `None` if some run lacks the final read of a node.
+fn reach_by_run(node: &TestResults) -> Option<Vec<Proportion>> {
     let workload = node.test.spec.workload();
     let mut runs = Vec::new();
     for report in reports(node) {
@@ -327,7 +352,7 @@ fn reached_all(node: &TestResults) -> Option<Estimate> {
             });
         }
     }
-    pool(&runs)
+    Some(runs)
 }
 
 /// Combines the proportions of several runs, or returns `None` if there are none.
@@ -359,25 +384,35 @@ fn pool(runs: &[Proportion]) -> Option<Estimate> {
 }
 
 /// Orders valid nodes first, then by the median of `metric`, by messages, and by name.
-fn rank(a: &TestResults, b: &TestResults, metric: RankingMetric) -> Ordering {
+fn rank(
+    a: &TestResults,
+    b: &TestResults,
+    metric: RankingMetric,
+    source: LatencySource,
+) -> Ordering {
     let a_is_valid = validity(a) == Validity::Valid;
     let b_is_valid = validity(b) == Validity::Valid;
     b_is_valid
         .cmp(&a_is_valid)
-        .then_with(|| compare_medians(a, b, metric))
-        .then_with(|| compare_medians(a, b, RankingMetric::Messages))
+        .then_with(|| compare_medians(a, b, metric, source))
+        .then_with(|| compare_medians(a, b, RankingMetric::Messages, source))
         .then_with(|| a.test.name.cmp(&b.test.name))
 }
 
 /// Orders nodes by the median of `metric`. A node without a value comes last.
-fn compare_medians(a: &TestResults, b: &TestResults, metric: RankingMetric) -> Ordering {
-    let median_a = measure(a, metric).map_or(f64::INFINITY, |spread| spread.median);
-    let median_b = measure(b, metric).map_or(f64::INFINITY, |spread| spread.median);
+fn compare_medians(
+    a: &TestResults,
+    b: &TestResults,
+    metric: RankingMetric,
+    source: LatencySource,
+) -> Ordering {
+    let median_a = measure(a, metric, source).map_or(f64::INFINITY, |spread| spread.median);
+    let median_b = measure(b, metric, source).map_or(f64::INFINITY, |spread| spread.median);
     median_a.total_cmp(&median_b)
 }
 
 /// Returns the names and values of the fields that describe a node in JSON and CSV.
-fn fields(node: &TestResults) -> Vec<(String, Value)> {
+fn fields(node: &TestResults, source: LatencySource) -> Vec<(String, Value)> {
     let counts = node.counts();
     let mut fields = vec![
         ("node".to_owned(), json!(node.test.name)),
@@ -388,20 +423,29 @@ fn fields(node: &TestResults) -> Vec<(String, Value)> {
     ];
 
     let spreads = RankingMetric::ALL.map(|metric| {
-        let spread = measure(node, metric);
         (
             metric.key(),
-            spread.map(|spread| [spread.median, spread.min, spread.max]),
+            measure(node, metric, source).map(Spread::to_array),
         )
     });
-    let reach =
-        reached_all(node).map(|reach| [reach.value, reach.interval.low, reach.interval.high]);
-    for (key, numbers) in spreads.into_iter().chain([("reached_all", reach)]) {
+    let others = [
+        ("reached_all", reach_with_range(node)),
+        (
+            "msgs_per_value",
+            messages_per_value(node).map(Spread::to_array),
+        ),
+    ];
+    for (key, numbers) in spreads.into_iter().chain(others) {
         for (index, suffix) in ["", "_low", "_high"].into_iter().enumerate() {
             let number = numbers.map(|numbers| numbers[index]);
             fields.push((format!("{key}{suffix}"), json!(number)));
         }
     }
+    let source = match source {
+        LatencySource::Reads => "reads",
+        LatencySource::Messages => "messages",
+    };
+    fields.push(("latency_source".to_owned(), json!(source)));
     fields
 }
 

@@ -1,7 +1,6 @@
-//! Trials of an ordinary program, which the caller runs because the lab has no engine.
+//! Runs of an ordinary program, which the caller executes because the lab has no engine.
 
 use std::error::Error;
-use std::fmt;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -9,9 +8,7 @@ use std::{panic, thread};
 
 use swelkie_protocol::Seed;
 
-use super::Tally;
 use crate::cell::Cell;
-use crate::interval::Proportion;
 use crate::runner::Control;
 
 /// The number of values that one run of a program broadcasts. Each is a trial.
@@ -20,22 +17,14 @@ use crate::runner::Control;
 /// too few runs to tell how much they differ.
 pub const VALUES_PER_RUN: u64 = 100;
 
-/// The time within which a run broadcasts its values, at equal intervals.
-pub const LOAD_TIME: Duration = Duration::from_secs(1);
-
-/// The time for which a run then waits, unless the network is too slow for that. Values that take
-/// longer count as lost.
-pub const WAIT_TIME: Duration = Duration::from_secs(10);
-
 /// The reason why a run of a program measured nothing, such as a crash.
 pub type ProgramError = Box<dyn Error + Send + Sync>;
 
-/// A node program with a parameter. It is displayed as its command, with the placeholder.
-pub trait Program: fmt::Debug + fmt::Display + Send + Sync {
+/// A node program with a parameter.
+pub trait Program: Sync {
     /// Broadcasts [`VALUES_PER_RUN`] values at random nodes, with the parameter set to `value`.
     ///
-    /// The run lasts for [`LOAD_TIME`] and [`WAIT_TIME`]. The nodes, topology, latency and loss are
-    /// those of `cell`. Returns `None` if `stop` was set.
+    /// The nodes, topology, latency and loss are those of `cell`. Returns `None` if `stop` was set.
     ///
     /// # Errors
     /// Returns an error if the program cannot be run, or misbehaves in any way but losing values.
@@ -51,33 +40,24 @@ pub trait Program: fmt::Debug + fmt::Display + Send + Sync {
 /// The measurements of one run of a [`Program`].
 #[derive(Clone, Copy, Debug)]
 pub struct ProgramRun {
-    /// The values that were acknowledged and reached all nodes, out of all that were broadcast.
-    pub reached_all: Proportion,
-    /// The number of messages between nodes.
-    pub messages: u64,
-    /// `true` if the nodes were still sending at the end.
-    pub is_cut_off: bool,
+    /// The number of values that a node acknowledged.
+    pub acknowledged: u64,
+    /// The number of values that were acknowledged and reached all nodes.
+    pub reached_all: u64,
+    /// The number of messages between nodes, or `None` if they were still sending late in the wait.
+    pub messages: Option<u64>,
+    /// The median time in which those values reached all nodes, if the messages show it.
+    pub median_time: Option<Duration>,
+    /// `true` if some values did not reach all nodes, and nodes still learned values late in the wait.
+    pub is_spreading: bool,
+    /// The time from the end of the load to the final reads.
+    pub wait: Duration,
     /// The cost of the run in events and system calls.
     pub work: u64,
 }
 
-impl From<ProgramRun> for Tally {
-    fn from(run: ProgramRun) -> Tally {
-        Tally {
-            reached_all: run.reached_all,
-            runs: vec![run.reached_all],
-            messages: run.messages,
-            is_cut_off: run.is_cut_off,
-            timed_out: 0,
-            work: run.work,
-        }
-    }
-}
-
-/// Executes the runs with the given numbers in parallel. Returns `None` if they were canceled.
-///
-/// # Errors
-/// Returns the error of the first run that has one, with any number of threads.
+/// Executes the runs with the given numbers in parallel. Returns their outcomes in that order, at
+/// least up to the first run that failed or was canceled.
 pub(super) fn run_all(
     program: &dyn Program,
     value: &str,
@@ -85,7 +65,7 @@ pub(super) fn run_all(
     seed: Seed,
     numbers: Range<u64>,
     control: Control,
-) -> Result<Option<Tally>, ProgramError> {
+) -> Vec<Result<Option<ProgramRun>, ProgramError>> {
     let next = AtomicU64::new(numbers.start);
     let work = || {
         let mut outcomes = Vec::new();
@@ -118,13 +98,5 @@ pub(super) fn run_all(
         }
     });
     outcomes.sort_by_key(|(number, _)| *number);
-
-    let mut tally = Tally::default();
-    for (_, outcome) in outcomes {
-        let Some(run) = outcome? else {
-            return Ok(None);
-        };
-        tally += run.into();
-    }
-    Ok(Some(tally))
+    outcomes.into_iter().map(|(_, outcome)| outcome).collect()
 }

@@ -1,0 +1,137 @@
+//! Measures the curves of a program for `swelkie lab threshold --bin`, and reports them.
+
+use std::fs;
+use std::path::Path;
+use std::sync::atomic::Ordering;
+
+use anyhow::{Context as _, Result};
+use itertools::Itertools as _;
+use swelkie::{ExitStatus, Seed};
+use swelkie_lab::curve::{self, Curve, CurveError};
+use swelkie_lab::experiment::html;
+use swelkie_lab::runner::Control;
+use swelkie_report::page::{Badge, Fact, Page, PageKind};
+use swelkie_report::summary::safe;
+
+use super::program::{self, NodeProgram};
+use super::progress::ExperimentProgress;
+use super::{RunFlags, execute, results};
+use crate::error::usage_error;
+use crate::{cores, print};
+
+/// Measures `curves` in sequence, and stores them in `directory`. Whatever ends the search, the
+/// finished runs are reported. Returns the exit status.
+pub(super) fn run(
+    mut curves: Vec<Curve>,
+    program: &NodeProgram,
+    seed: Seed,
+    directory: &Path,
+    flags: &RunFlags,
+) -> Result<ExitStatus> {
+    let signals = execute::start(flags)?;
+    let progress = ExperimentProgress::new(curves.len(), flags.common.quiet);
+    let control = Control {
+        jobs: flags.jobs.unwrap_or_else(cores),
+        stop: signals.flag(),
+        progress: &|trials| progress.add_trials(trials),
+    };
+    let outcome = measure(&mut curves, program, seed, directory, control, &progress);
+    drop(progress);
+
+    let is_finished = curves.iter().all(Curve::is_finished);
+    let finished = curves.iter().filter(|curve| curve.is_finished()).count();
+    let total = curves.len();
+    curves.retain(|curve| !curve.is_empty());
+
+    let mut reported = Ok(());
+    if !curves.is_empty() {
+        if !flags.common.quiet {
+            print(&format_summary(&curves, directory))?;
+        }
+        let page = Page {
+            kind: PageKind::Experiment,
+            badge: (!is_finished).then_some(Badge::Incomplete),
+            subject: format!("The settings of {program} that reach all nodes"),
+            headline: curves.iter().flat_map(Curve::conclusion).join(" "),
+            facts: vec![Fact::new("seed", seed.0)],
+            body: html::render_curves(&curves),
+        };
+        reported = page.save(directory).map(drop);
+    }
+    // If the directory cannot be written, the first error has the advice.
+    outcome?;
+    reported?;
+
+    match signals.exit_status() {
+        Some(status) if !is_finished => {
+            eprintln!("interrupted: {finished} of {total} searches have finished");
+            Ok(status)
+        }
+        _ => Ok(ExitStatus::Success),
+    }
+}
+
+fn measure(
+    curves: &mut [Curve],
+    program: &NodeProgram,
+    seed: Seed,
+    directory: &Path,
+    control: Control,
+    progress: &ExperimentProgress,
+) -> Result<()> {
+    for index in 0..curves.len() {
+        progress.start_task(index);
+        while !curves[index].is_finished() && !control.stop.load(Ordering::Relaxed) {
+            let step = curves[index].advance(program, seed, control);
+            // A row is stored before it is announced, so that not even SIGKILL loses it.
+            if !curves[index].is_empty() {
+                store(curves, directory)?;
+            }
+            match step {
+                Ok(Some(line)) => progress.print(&safe(&line)),
+                Ok(None) => {}
+                // The type of the inner error decides how it is reported.
+                Err(CurveError::Cell(error)) => return Err(error.into()),
+                Err(CurveError::Program(error)) => return Err(program::unbox(error)),
+            }
+        }
+        if !curves[index].is_empty() {
+            progress.print("");
+        }
+    }
+    Ok(())
+}
+
+/// Replaces `settings.csv` atomically.
+fn store(curves: &[Curve], directory: &Path) -> Result<()> {
+    let draft = directory.join("settings.csv.new");
+    fs::create_dir_all(directory)
+        .and_then(|()| curve::write_csv(curves, fs::File::create(&draft)?))
+        .and_then(|()| fs::rename(&draft, directory.join("settings.csv")))
+        .with_context(|| {
+            format!(
+                "cannot store results in {} (see --out)",
+                directory.display()
+            )
+        })
+        .map_err(usage_error)
+}
+
+fn format_summary(curves: &[Curve], directory: &Path) -> String {
+    let mut out = results::summary_writer();
+    for (index, curve) in curves.iter().enumerate() {
+        if index > 0 {
+            out.blank_line();
+        }
+        for sentence in curve.conclusion() {
+            out.wrapped(&safe(&sentence), 0);
+        }
+        results::write_table(&mut out, &curve.table());
+        out.blank_line();
+        for note in curve.notes() {
+            out.wrapped(&note, 2);
+        }
+    }
+    results::write_page_path(&mut out, directory);
+    out.into_text()
+}

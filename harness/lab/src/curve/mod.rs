@@ -1,0 +1,139 @@
+//! Measures how the reliability of an ordinary program depends on one of its parameters.
+//!
+//! A [threshold search](crate::threshold) affords millions of independent trials, and assumes that
+//! more is better. A program affords a few hundred runs, whose values may fail together, and its
+//! curve can have any shape. The result is therefore the measured [`Curve`], which sentences only
+//! summarize.
+//!
+//! ```text
+//!   runs ─► rows, each with a verdict ─┬─► steps ─► more runs
+//!                                      └─► summary, with the baselines
+//! ```
+
+mod baselines;
+mod program;
+mod rows;
+mod steps;
+mod summary;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use swelkie_protocol::Seed;
+
+use crate::cell::CellError;
+use crate::runner::Control;
+use crate::threshold::{Candidates, Search};
+use baselines::Baselines;
+
+pub use baselines::{SAMPLING, SAMPLING_PARAMETER};
+pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
+pub use summary::write_csv;
+
+/// The question that a curve answers: which settings of a parameter are enough?
+#[derive(Clone, Debug)]
+pub struct Question {
+    /// The name of the parameter.
+    pub parameter: String,
+    /// The settings that may be tried.
+    pub candidates: Candidates,
+    /// The number of values that clients broadcast per second.
+    pub rate: f64,
+    /// The maximum number of values per setting, which replaces the default limits on work.
+    pub trials: Option<u64>,
+    /// The search for the threshold of [`SAMPLING`]. Its conditions and target are also the program's.
+    pub sampling: Search,
+}
+
+/// The measurements of a program so far.
+#[derive(Clone, Debug)]
+pub struct Curve {
+    pub(crate) question: Question,
+    /// The runs of each setting that has any, by the index of its candidate.
+    runs: BTreeMap<usize, Vec<ProgramRun>>,
+    baselines: Option<Baselines>,
+    is_finished: bool,
+}
+
+/// An error that ends the measurement of a curve.
+#[derive(Debug, thiserror::Error)]
+pub enum CurveError {
+    /// A trial of a baseline could not be run.
+    #[error(transparent)]
+    Cell(#[from] CellError),
+    /// A run of the program measured nothing.
+    #[error(transparent)]
+    Program(ProgramError),
+}
+
+impl Curve {
+    /// Creates a curve without measurements.
+    #[must_use]
+    pub fn new(question: Question) -> Curve {
+        Curve {
+            question,
+            runs: BTreeMap::new(),
+            baselines: None,
+            is_finished: false,
+        }
+    }
+
+    /// Returns `true` if no run has finished.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.runs.is_empty()
+    }
+
+    /// Returns `true` if the search has run to its end.
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        self.is_finished
+    }
+
+    pub(crate) fn target(&self) -> f64 {
+        self.question.sampling.target
+    }
+
+    /// Takes the next step of the search, or marks the search as finished. Returns the line of the
+    /// measured setting, if that setting is new or has just been decided.
+    ///
+    /// Finished runs are kept even if the step is canceled or fails.
+    ///
+    /// # Errors
+    /// Returns an error if the program misbehaves, or if the topology does not fit the cluster.
+    pub fn advance(
+        &mut self,
+        program: &dyn Program,
+        seed: Seed,
+        control: Control,
+    ) -> Result<Option<String>, CurveError> {
+        // The baselines must not delay the first rows, but an interrupted search should have them.
+        if self.baselines.is_none() && self.runs.len() >= steps::sweep(self).len() {
+            self.baselines = Baselines::measure(&self.question.sampling, seed, control)?;
+            return Ok(None);
+        }
+        let Some(step) = steps::next(self) else {
+            self.is_finished = true;
+            return Ok(None);
+        };
+
+        let value = self.question.candidates.format(step.candidate);
+        let cell = &self.question.sampling.cell;
+        let first = self.runs.get(&step.candidate).map_or(0, Vec::len) as u64;
+        let numbers = first..first + step.runs;
+        for outcome in program::run_all(program, &value, cell, seed, numbers, control) {
+            // Runs that lose their values end sooner, so those after a canceled run would be biased.
+            let Some(run) = outcome.map_err(CurveError::Program)? else {
+                return Ok(None);
+            };
+            self.runs.entry(step.candidate).or_default().push(run);
+        }
+
+        let rows = self.rows();
+        let news = rows
+            .iter()
+            .find(|row| row.candidate == step.candidate && (first == 0 || row.is_confirmed));
+        Ok(news.map(|row| self.progress_line(row)))
+    }
+}

@@ -1,0 +1,358 @@
+//! The table of a curve, and the sentences that summarize it.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use itertools::Itertools as _;
+use swelkie_protocol::text::{counted, grouped, list, three_digits};
+use swelkie_protocol::units::{exact_fraction, percent, short_duration};
+
+use super::baselines::Sampling;
+use super::rows::{Figures, Row, Side, best, borders, cheapest};
+use super::{Curve, SAMPLING, SAMPLING_PARAMETER, VALUES_PER_RUN, steps};
+use crate::experiment::conclusion::describe_setting;
+use crate::experiment::table::{NO_DATA, Table, format_optional};
+use crate::threshold::FLOODING;
+
+/// The factor between two costs that counts as a difference. The cost of a setting is a mean over
+/// hundreds of values, which varies by less.
+const COST_MARGIN: f64 = 1.03;
+
+impl Curve {
+    /// Returns the sentences that summarize the [table](Curve::table).
+    #[must_use]
+    pub fn conclusion(&self) -> Vec<String> {
+        let rows = self.rows();
+        let mut sentences = Vec::new();
+        if !self.is_finished {
+            sentences.push("The search did not finish. These are its results so far.".to_owned());
+        }
+        sentences.push(self.answer(&rows));
+
+        let short = borders(&rows, Side::Short);
+        let short: Vec<String> = short.iter().map(|row| self.label(row)).collect();
+        let undecided = self.ranges(&rows, None);
+        let mut limits = Vec::new();
+        if !short.is_empty() {
+            limits.push(format!("{} fell short.", list(&short, short.len())));
+        }
+        if !undecided.is_empty() {
+            let settings = list(&undecided, undecided.len());
+            limits.push(format!(
+                "It takes more runs (--trials) to decide on {settings}."
+            ));
+        }
+        if !limits.is_empty() {
+            sentences.push(limits.join(" "));
+        }
+
+        let recommended = cheapest(&rows);
+        if let Some(row) = recommended.or(best(&rows))
+            && row.is_flawless()
+        {
+            sentences.push(format!(
+                "At {}, no value was lost in {}, which says little about rarer failures of a whole run.",
+                self.label(row),
+                counted(row.figures.runs, "run", "runs")
+            ));
+        }
+        sentences.extend(recommended.and_then(|row| self.compare_with_sampling(row, &rows)));
+        sentences
+    }
+
+    fn answer(&self, rows: &[Row]) -> String {
+        let parameter = &self.question.parameter;
+        let enough = self.ranges(rows, Some(Side::Enough));
+        let is_several = rows
+            .iter()
+            .filter(|row| row.verdict == Some(Side::Enough))
+            .count()
+            > 1;
+        let subject = if is_several {
+            format!("the tested settings {} were", list(&enough, enough.len()))
+        } else if let [only] = enough.as_slice() {
+            format!("{only} was")
+        } else if rows.iter().all(|row| row.verdict == Some(Side::Short)) {
+            format!("no tested setting of {parameter} was")
+        } else {
+            format!("the runs do not show which {parameter} is")
+        };
+        format!(
+            "{}, {subject} enough for {} of the values to reach all nodes within {} s of the last \
+             broadcast.",
+            self.setting(),
+            exact_fraction(self.target()),
+            self.wait().as_secs_f64()
+        )
+    }
+
+    /// Describes the conditions, as in `On a grid of 25 nodes`.
+    pub(crate) fn setting(&self) -> String {
+        describe_setting(&self.question.sampling.cell, &[])
+    }
+
+    /// Returns the longest wait of any run.
+    fn wait(&self) -> Duration {
+        let waits = self.runs.values().flatten().map(|run| run.wait);
+        waits.max().unwrap_or_default()
+    }
+
+    /// Formats each stretch of rows with `verdict`, as in `p=0.37 to 0.53`.
+    fn ranges(&self, rows: &[Row], verdict: Option<Side>) -> Vec<String> {
+        let candidates = &self.question.candidates;
+        rows.chunk_by(|left, right| left.verdict == right.verdict)
+            .filter(|stretch| stretch[0].verdict == verdict)
+            .map(|stretch| match stretch {
+                [first, .., last] => {
+                    format!(
+                        "{} to {}",
+                        self.label(first),
+                        candidates.format(last.candidate)
+                    )
+                }
+                _ => self.label(&stretch[0]),
+            })
+            .collect()
+    }
+
+    fn label(&self, row: &Row) -> String {
+        let value = self.question.candidates.format(row.candidate);
+        format!("{}={value}", self.question.parameter)
+    }
+
+    /// Says whether the `recommended` row beats sampling, if both have a cost.
+    fn compare_with_sampling(&self, recommended: &Row, rows: &[Row]) -> Option<String> {
+        let Sampling {
+            figures,
+            least_cost,
+            ..
+        } = self.baselines.as_ref()?.sampling.as_ref()?;
+
+        // Both thresholds are only known within a range, so one range must be below the other.
+        let verdict = if recommended.figures.cost? * COST_MARGIN < *least_cost {
+            "The node is cheaper than sampling"
+        } else if self.is_finished && figures.cost? * COST_MARGIN < least_possible_cost(rows) {
+            "Sampling is cheaper"
+        } else {
+            "The runs do not show whether the node is cheaper than sampling"
+        };
+        Some(format!(
+            "{verdict}: a value takes {} at {}, and {} with `{SAMPLING}`.",
+            describe_cost(&recommended.figures)?,
+            self.label(recommended),
+            describe_cost(figures)?
+        ))
+    }
+
+    /// Returns the line with which a row is reported while the search runs.
+    pub(super) fn progress_line(&self, row: &Row) -> String {
+        let candidates = &self.question.candidates;
+        let widest = candidates.format(candidates.len() - 1).len();
+        let width = self.question.parameter.len() + 1 + widest;
+        let mut line = format!(
+            "{:width$} {:>6} of {:>6} values reached all nodes",
+            self.label(row),
+            format_share(row.share()),
+            grouped(row.figures.reached_all.trials)
+        );
+        if let Some(time) = row.figures.time {
+            line += &format!(", in a median of {}", short_duration(time));
+        }
+        if let Some(cost) = row.figures.cost {
+            line += &format!(", with {} messages per value", three_digits(cost));
+        }
+        line
+    }
+
+    /// Returns the rows of the sweep, the extremes, and the rows that the conclusion names.
+    fn shown_rows(&self) -> Vec<Row> {
+        let mut rows = self.rows();
+        let mut shown = steps::sweep(self);
+        for stretch in rows.chunk_by(|left, right| left.verdict == right.verdict) {
+            shown.extend([stretch[0].candidate, stretch[stretch.len() - 1].candidate]);
+        }
+        let worst = rows
+            .iter()
+            .min_by(|left, right| left.share().total_cmp(&right.share()));
+        let notable = [cheapest(&rows).or(best(&rows)), worst];
+        shown.extend(notable.into_iter().flatten().map(|row| row.candidate));
+
+        rows.retain(|row| shown.contains(&row.candidate));
+        rows
+    }
+
+    fn baseline_rows(&self) -> Vec<(String, Figures)> {
+        let mut rows = Vec::new();
+        if let Some(baselines) = &self.baselines {
+            if let Some(sampling) = &baselines.sampling {
+                let name = format!("{SAMPLING}:{SAMPLING_PARAMETER}={}", sampling.probability);
+                rows.push((name, sampling.figures));
+            }
+            rows.push((FLOODING.to_owned(), baselines.flooding));
+        }
+        rows
+    }
+
+    /// Returns a short table of settings, followed by the baselines.
+    #[must_use]
+    pub fn table(&self) -> Table {
+        let settings = self
+            .shown_rows()
+            .into_iter()
+            .map(|row| (self.label(&row), row.figures));
+        let mut rows = Vec::new();
+        for (name, figures) in settings.chain(self.baseline_rows()) {
+            let mark = if figures.is_spreading { " *" } else { "" };
+            rows.push(vec![
+                name + mark,
+                format_share(figures.share()),
+                figures.cost.map_or(NO_DATA.to_owned(), three_digits),
+                figures.time.map_or(NO_DATA.to_owned(), short_duration),
+                grouped(figures.reached_all.trials),
+                grouped(figures.runs),
+            ]);
+        }
+
+        let headers = [
+            "setting",
+            "reached all",
+            "messages per value",
+            "median time to all",
+            "values",
+            "runs",
+        ];
+        Table {
+            headers: headers.map(str::to_owned).to_vec(),
+            rows,
+            text_columns: 1,
+        }
+    }
+
+    /// Returns the lines that belong below the table.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        let shown: Vec<Figures> = self.shown_rows().iter().map(|row| row.figures).collect();
+        let mut notes = Vec::new();
+        if shown.iter().any(|row| row.is_spreading) {
+            notes.push("* Values were still spreading late in the wait. A longer --recovery may deliver more.");
+        }
+        if shown.iter().any(|row| row.cost.is_none()) {
+            notes.push(
+                "Messages have no total where the nodes were still sending late in the wait.",
+            );
+        }
+        if shown
+            .iter()
+            .any(|row| row.time.is_none() && row.share() > 0.0)
+        {
+            notes.push(
+                "Times are missing where the values could not be followed through the messages.",
+            );
+        }
+        if self
+            .runs
+            .values()
+            .flatten()
+            .any(|run| run.acknowledged < VALUES_PER_RUN)
+        {
+            notes.push("Some values count as lost because the nodes refused them, or were too slow for --rate.");
+        }
+
+        let mut notes: Vec<String> = notes.into_iter().map(str::to_owned).collect();
+        notes.push(format!(
+            "Each run of the node: {VALUES_PER_RUN} values at {} per second (--rate), then a wait of {} s (--recovery).",
+            self.question.rate,
+            self.wait().as_secs_f64()
+        ));
+        if let Some(baselines) = &self.baselines {
+            notes.push(match baselines.sampling {
+                Some(_) => format!(
+                    "`{SAMPLING}` forwards to each neighbor with the smallest probability that was found to be enough."
+                ),
+                None => format!("No probability was found to be enough for `{SAMPLING}`."),
+            });
+        }
+        notes
+    }
+}
+
+/// Returns the lowest cost that a sufficient setting within the bounds may have. An unknown cost
+/// counts as zero.
+fn least_possible_cost(rows: &[Row]) -> f64 {
+    let mut bounding: Vec<&Row> = rows
+        .iter()
+        .filter(|row| row.verdict != Some(Side::Short))
+        .collect();
+    // The untried settings next to a row that fell short may cost as little as that row.
+    for (low, high) in rows.iter().tuple_windows() {
+        if low.verdict != high.verdict && high.candidate - low.candidate > 1 {
+            bounding.extend([low, high]);
+        }
+    }
+    let costs = bounding.iter().map(|row| row.figures.cost.unwrap_or(0.0));
+    costs.fold(f64::INFINITY, f64::min)
+}
+
+/// Formats a share with a decimal, which tells the settings around a target apart.
+fn format_share(share: f64) -> String {
+    if (0.1..=0.9).contains(&share) {
+        format!("{:.1}%", share * 100.0)
+    } else {
+        percent(share)
+    }
+}
+
+/// Returns a text such as `13.9 messages and 4.00 ms`, or `None` if the cost is unknown.
+fn describe_cost(figures: &Figures) -> Option<String> {
+    let messages = format!("{} messages", three_digits(figures.cost?));
+    Some(match figures.time {
+        Some(time) => format!("{messages} and {}", short_duration(time)),
+        None => messages,
+    })
+}
+
+/// Writes every setting and baseline of `curves` as CSV. What is unknown is an empty field.
+///
+/// # Errors
+/// Returns an error if writing to `out` fails.
+pub fn write_csv(curves: &[Curve], out: impl Write) -> io::Result<()> {
+    let mut csv = csv::Writer::from_writer(out);
+    csv.write_record([
+        "nodes",
+        "target",
+        "setting",
+        "enough",
+        "reached-all",
+        "messages-per-value",
+        "median-ms",
+        "still-spreading",
+        "values",
+        "runs",
+    ])?;
+
+    for curve in curves {
+        let settings = curve
+            .rows()
+            .into_iter()
+            .map(|row| (curve.label(&row), row.figures, row.verdict));
+        let baselines = curve
+            .baseline_rows()
+            .into_iter()
+            .map(|(name, figures)| (name, figures, None));
+        for (name, figures, verdict) in settings.chain(baselines) {
+            csv.write_record([
+                curve.question.sampling.cell.nodes.to_string(),
+                curve.target().to_string(),
+                name,
+                format_optional(verdict.map(|side| side == Side::Enough)),
+                figures.share().to_string(),
+                format_optional(figures.cost),
+                format_optional(figures.time.map(|time| time.as_nanos() as f64 / 1e6)),
+                figures.is_spreading.to_string(),
+                figures.reached_all.trials.to_string(),
+                figures.runs.to_string(),
+            ])?;
+        }
+    }
+    csv.flush()
+}

@@ -1,0 +1,317 @@
+//! Searches on synthetic curves, whose truth is known.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use insta::assert_snapshot;
+use itertools::Itertools as _;
+use rand::RngExt as _;
+use swelkie_nodes::Registry;
+
+use super::baselines::Sampling;
+use super::rows::{Figures, Side, borders, cheapest};
+use super::*;
+use crate::cell::Cell;
+use crate::experiment::Experiment;
+use crate::interval::Proportion;
+
+const TARGET: f64 = 0.9;
+
+static NEVER_STOP: AtomicBool = AtomicBool::new(false);
+static CONTROL: Control = Control {
+    jobs: 1,
+    stop: &NEVER_STOP,
+    progress: &|_| {},
+};
+
+/// The probability that a value reaches all nodes, as a function of the setting.
+type Shape = fn(f64) -> f64;
+
+/// A program that sends as many messages per value as its setting says.
+struct Model {
+    shape: Shape,
+    /// The number of consecutive values that succeed or fail together.
+    together: u64,
+    is_periodic: bool,
+    work: u64,
+    /// The number of runs after which all are canceled.
+    runs_left: AtomicU64,
+}
+
+fn model(shape: Shape) -> Model {
+    Model {
+        shape,
+        together: 1,
+        is_periodic: false,
+        work: steps::BUDGET / 500,
+        runs_left: AtomicU64::new(u64::MAX),
+    }
+}
+
+impl Program for Model {
+    fn run(
+        &self,
+        value: &str,
+        _: &Cell,
+        seed: Seed,
+        _: &AtomicBool,
+    ) -> Result<Option<ProgramRun>, ProgramError> {
+        if self.runs_left.load(Ordering::Relaxed) == 0 {
+            return Ok(None);
+        }
+        self.runs_left.fetch_sub(1, Ordering::Relaxed);
+
+        let setting: f64 = value.parse()?;
+        let probability = (self.shape)(setting).clamp(0.0, 1.0);
+        let mut rng = seed.rng();
+        let groups = (0..VALUES_PER_RUN / self.together).filter(|_| rng.random_bool(probability));
+        let reached_all = groups.count() as u64 * self.together;
+        Ok(Some(ProgramRun {
+            acknowledged: VALUES_PER_RUN,
+            reached_all,
+            messages: (!self.is_periodic).then_some((setting * VALUES_PER_RUN as f64) as u64),
+            median_time: Some(Duration::from_millis(5)),
+            is_spreading: self.is_periodic && reached_all < VALUES_PER_RUN,
+            wait: Duration::from_secs(10),
+            work: self.work,
+        }))
+    }
+}
+
+/// Returns an empty curve on a line of three nodes, with made-up baselines that cost 9 to 10 messages.
+fn curve(bounds: &str) -> Curve {
+    let text = "[[threshold]]\nparameter = 'probability'\ntarget = 0.9\nresolution = 0.04\n\
+                conditions = { strategy = 'sample:probability={probability}', nodes = 3, topology = 'line' }";
+    let mut experiment = Experiment::parse("test", text, &Registry::new()).unwrap();
+    let mut curve = Curve::new(Question {
+        parameter: "x".to_owned(),
+        candidates: bounds.parse().unwrap(),
+        rate: 100.0,
+        trials: None,
+        sampling: experiment.searches.remove(0),
+    });
+
+    let figures = Figures {
+        reached_all: Proportion {
+            successes: 1000,
+            trials: 1000,
+        },
+        runs: 1000,
+        cost: Some(10.0),
+        time: Some(Duration::from_millis(2)),
+        is_spreading: false,
+    };
+    curve.baselines = Some(Baselines {
+        flooding: figures,
+        sampling: Some(Sampling {
+            probability: 0.5,
+            figures,
+            least_cost: 9.0,
+        }),
+    });
+    curve
+}
+
+fn search(mut curve: Curve, model: &Model, seed: u64) -> Curve {
+    while !curve.is_finished && model.runs_left.load(Ordering::Relaxed) > 0 {
+        curve.advance(model, Seed(seed), CONTROL).unwrap();
+    }
+    curve
+}
+
+fn total_runs(curve: &Curve) -> usize {
+    curve.runs.values().map(Vec::len).sum()
+}
+
+/// Returns `true` if a verdict contradicts `shape`. A setting on the target may have either.
+fn has_wrong_verdict(curve: &Curve, shape: Shape) -> bool {
+    curve.rows().iter().any(|row| {
+        let truth = shape(curve.question.candidates.value(row.candidate));
+        match row.verdict {
+            Some(Side::Enough) => truth < TARGET - 1e-9,
+            Some(Side::Short) => truth > TARGET + 1e-9,
+            None => false,
+        }
+    })
+}
+
+#[test]
+fn finds_every_crossing_in_either_direction() {
+    let shapes: [(&str, Shape, &[f64]); 6] = [
+        ("rising", |x| x, &[0.9]),
+        ("falling", |x| 1.0 - x, &[0.1]),
+        ("hump", |x| 1.2 - 4.0 * (x - 0.45).abs(), &[0.375, 0.525]),
+        (
+            "hump beside the sweep",
+            |x| 1.1 - 6.0 * (x - 0.35).abs(),
+            &[0.317, 0.383],
+        ),
+        (
+            "hidden hump",
+            |x| f64::from((x - 0.6).abs() < 0.045),
+            &[0.555, 0.645],
+        ),
+        ("valley", |x| 3.0 * (x - 0.5).abs(), &[0.2, 0.8]),
+    ];
+    let mut runs = Vec::new();
+    for ((name, shape, crossings), seed) in shapes.into_iter().cartesian_product(0..5) {
+        let found = search(curve("0..1"), &model(shape), seed);
+        let context = format!("{name}, seed {seed}: {:?}", found.conclusion());
+        assert!(!has_wrong_verdict(&found, shape), "{context}");
+        runs.push(total_runs(&found));
+
+        let rows = found.rows();
+        for side in [Side::Enough, Side::Short] {
+            let borders = borders(&rows, side);
+            assert_eq!(borders.len(), crossings.len(), "{context}");
+            for (row, crossing) in borders.iter().zip(crossings) {
+                let setting = found.question.candidates.value(row.candidate);
+                assert!((setting - crossing).abs() < 0.04, "{context}");
+            }
+        }
+    }
+
+    // Most searches stop long before the budget is spent.
+    runs.sort_unstable();
+    assert!(runs[runs.len() / 2] < 200, "{runs:?}");
+}
+
+#[test]
+fn begins_with_a_coarse_sweep() {
+    let mut curve = curve("0..1");
+    for setting in ["x=0.00", "x=0.25", "x=0.50", "x=0.75", "x=1.00"] {
+        let line = curve.advance(&model(|_| 1.0), Seed(0), CONTROL).unwrap();
+        assert!(line.unwrap().starts_with(setting));
+    }
+    assert_eq!(total_runs(&curve), 10);
+}
+
+#[test]
+fn stops_early_if_the_curve_never_crosses() {
+    let shapes: [(Shape, Side); 4] = [
+        (|_| 1.0, Side::Enough),
+        (|x| 0.96 + (x - 0.5).abs(), Side::Enough),
+        (|_| 0.0, Side::Short),
+        (|x| x / 2.0, Side::Short),
+    ];
+    for (shape, side) in shapes {
+        let found = search(curve("0..1"), &model(shape), 0);
+        let rows = found.rows();
+        assert!(rows.iter().all(|row| row.verdict == Some(side)), "{rows:?}");
+        assert!(total_runs(&found) <= 60, "{rows:?}");
+
+        let closest = rows
+            .iter()
+            .min_set_by_key(|row| ((row.share() - TARGET).abs() * 1e6) as u64);
+        assert!(closest.iter().any(|row| row.is_confirmed), "{rows:?}");
+    }
+}
+
+#[test]
+fn verdicts_hold_even_if_the_values_of_a_run_fail_together() {
+    for together in [10, 100] {
+        let model = Model {
+            together,
+            ..model(|x| x / 10.0 + 0.05)
+        };
+        let mut wrong = 0;
+        for seed in 0..20 {
+            let found = search(curve("1..12"), &model, seed);
+            assert!(cheapest(&found.rows()).is_some(), "{seed}");
+            wrong += usize::from(has_wrong_verdict(&found, model.shape));
+        }
+        assert!(wrong <= 1, "{together}: {wrong}");
+    }
+}
+
+#[test]
+fn expensive_program_gets_an_answer_within_the_budget() {
+    let model = Model {
+        work: steps::BUDGET / 50,
+        ..model(|x| x)
+    };
+    let found = search(curve("0..1"), &model, 0);
+    assert!(cheapest(&found.rows()).is_some());
+    // The work of a new setting is not known in advance.
+    assert!(total_runs(&found) <= 52, "{}", total_runs(&found));
+}
+
+#[test]
+fn lucky_runs_confirm_nothing_once_whole_runs_have_failed() {
+    // The chance that each of 25 nodes is among the `k` fixed peers of some other node.
+    let shape = |k: f64| libm::exp(-25.0 * libm::pow(1.0 - k / 24.0, 24.0));
+    let model = Model {
+        together: VALUES_PER_RUN,
+        work: steps::BUDGET / 100,
+        ..model(shape)
+    };
+    for seed in 0..10 {
+        let mut curve = curve("1..24");
+        curve.question.sampling.target = 0.99;
+        let found = search(curve, &model, seed);
+        let text = found.conclusion().join(" ");
+        assert!(
+            text.contains("do not show which x") && text.contains("no value was lost in"),
+            "{text}"
+        );
+        assert!(total_runs(&found) <= 200, "{}", total_runs(&found));
+    }
+}
+
+#[test]
+fn recommended_setting_gets_all_requested_trials() {
+    let mut curve = curve("1..4");
+    curve.question.trials = Some(5000);
+    let rows = search(curve, &model(|x| x - 1.0), 0).rows();
+    assert_eq!(cheapest(&rows).unwrap().figures.runs, 50);
+}
+
+#[test]
+fn baselines_agree_with_theory() {
+    let baselines = Baselines::measure(&curve("0..1").question.sampling, Seed(0), CONTROL);
+    let Baselines { flooding, sampling } = baselines.unwrap().unwrap();
+    // Two of the three origins are two hops from the other end.
+    assert_eq!(flooding.time, Some(Duration::from_millis(2)));
+    assert_eq!(flooding.cost, Some(2.0));
+
+    // Both links must be used, and 0.92² < 0.9 < 0.96².
+    let sampling = sampling.unwrap();
+    assert_eq!(sampling.probability, 0.96);
+    assert!((sampling.figures.cost.unwrap() - 1.894).abs() < 0.02);
+    assert!((sampling.least_cost - 1.791).abs() < 0.05);
+}
+
+#[test]
+fn sentences_summarize_the_table() {
+    let interrupted = |runs| Model {
+        runs_left: AtomicU64::new(runs),
+        ..model(|x| x / 20.0)
+    };
+    let models = [
+        ("cheap", model(|x| x / 4.0)),
+        ("like sampling", model(|x| 1.0 - (x - 10.0).abs() / 6.0)),
+        ("dear", model(|x| x / 20.0)),
+        ("low hump", model(|x| 0.7 - (x - 10.0).abs() / 14.0)),
+        ("on the target", model(|x| (x / 10.0).min(TARGET))),
+        (
+            "timer",
+            Model {
+                is_periodic: true,
+                ..model(|x| 2.0 - x / 6.0)
+            },
+        ),
+        ("interrupted in the sweep", interrupted(3)),
+        ("interrupted later", interrupted(40)),
+    ];
+    let texts = models.map(|(name, model)| {
+        let found = search(curve("1..24"), &model, 0);
+        let mut lines = vec![format!("# {name}")];
+        lines.extend(found.conclusion());
+        lines.push(found.table().render(None));
+        if model.is_periodic {
+            lines.extend(found.notes());
+        }
+        lines.join("\n")
+    });
+    assert_snapshot!(texts.join("\n\n"));
+}

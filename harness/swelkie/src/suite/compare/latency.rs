@@ -1,0 +1,135 @@
+//! The latency of the values that reached all nodes.
+//!
+//! As in the summary of a test, reads measure the latency if they can, and messages otherwise. Reads
+//! give lower figures than messages, so one source serves all contenders.
+
+use std::time::Duration;
+
+use swelkie_checkers::Metric;
+use swelkie_checkers::set::ARRIVED_LATENCY;
+use swelkie_checkers::set_full::Resolution;
+use swelkie_protocol::Priority;
+use swelkie_store::MESSAGES_PER_OPERATION;
+use swelkie_store::report::Report;
+
+use super::reports;
+use crate::suite::TestResults;
+
+pub(super) const MEDIAN: &str = "p50";
+pub(super) const MAX: &str = "max";
+
+/// The longest median and maximum that reads can measure, as fractions of the load.
+///
+/// Reads end with the load, which cuts the latency of every value that is still spreading. However
+/// slow a node is, its median then approaches half of the load, and its maximum the whole.
+const LONGEST_MEDIAN: f64 = 0.25;
+const LONGEST_MAX: f64 = 0.75;
+
+/// The records from which latencies are taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LatencySource {
+    Reads,
+    Messages,
+}
+
+/// The reason why reads did not measure a latency.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    RareReads,
+    ShortLoad,
+}
+
+impl LatencySource {
+    /// Returns the source for a comparison of `nodes`.
+    pub(super) fn choose(nodes: &[TestResults]) -> LatencySource {
+        // Messages give no figure for a single priority.
+        let messages_suffice = nodes.iter().flat_map(reports).all(|report| {
+            report.spec.priorities.is_none()
+                && (stable(report, None, MEDIAN).is_none() || report.time_to_all(MEDIAN).is_some())
+        });
+        if messages_suffice && !obstacles(nodes).is_empty() {
+            LatencySource::Messages
+        } else {
+            LatencySource::Reads
+        }
+    }
+
+    /// Returns a `quantile` of the latency in milliseconds, of the values with `priority` or of all.
+    /// Returns `Ok(None)` if no such value reached all nodes.
+    pub(super) fn latency(
+        self,
+        report: &Report,
+        priority: Option<Priority>,
+        quantile: &str,
+    ) -> Result<Option<f64>, Obstacle> {
+        let Some(by_reads) = stable(report, priority, quantile) else {
+            return Ok(None);
+        };
+        if self == LatencySource::Messages {
+            return Ok(report.time_to_all(quantile).map(millis));
+        }
+
+        let load = report.spec.time_limit();
+        if stable(report, priority, MEDIAN) > Some(load.mul_f64(LONGEST_MEDIAN))
+            || by_reads > load.mul_f64(LONGEST_MAX)
+        {
+            return Err(Obstacle::ShortLoad);
+        }
+        let name = format!("{}.stable-latency", report.spec.workload());
+        match Resolution::of(&name, &report.metrics) {
+            Some(resolution) if resolution.resolves(by_reads.as_nanos() as u64) => {
+                Ok(Some(millis(by_reads)))
+            }
+            _ => Err(Obstacle::RareReads),
+        }
+    }
+}
+
+/// Returns the distinct reasons why reads did not measure some latency of `nodes`.
+pub(super) fn obstacles(nodes: &[TestResults]) -> Vec<Obstacle> {
+    let overall = [MEDIAN, MAX].map(|quantile| (None, quantile));
+    let by_priority = [Priority::Urgent, Priority::Normal, Priority::Bulk]
+        .map(|priority| (Some(priority), MEDIAN));
+
+    let mut obstacles = Vec::new();
+    for report in nodes.iter().flat_map(reports) {
+        for (priority, quantile) in overall.into_iter().chain(by_priority) {
+            if let Err(obstacle) = LatencySource::Reads.latency(report, priority, quantile)
+                && !obstacles.contains(&obstacle)
+            {
+                obstacles.push(obstacle);
+            }
+        }
+    }
+    obstacles
+}
+
+/// Returns a `quantile` of the time for which reads missed a value that reached all nodes.
+fn stable(report: &Report, priority: Option<Priority>, quantile: &str) -> Option<Duration> {
+    // A run that broke off, as in a message storm, has no cost, and only part of its latencies.
+    report.metrics.get(MESSAGES_PER_OPERATION)?;
+
+    let workload = report.spec.workload();
+    // The stable latency includes lost values, if the node that was read last has them.
+    let has_losses = report
+        .metrics
+        .count_of(&format!("{workload}.anomalies.lost"))
+        > 0;
+    let distribution = if has_losses {
+        ARRIVED_LATENCY
+    } else {
+        "stable-latency"
+    };
+    let name = match priority {
+        Some(priority) => format!("{workload}.{distribution}.{}.{quantile}", priority.as_str()),
+        None => format!("{workload}.{distribution}.{quantile}"),
+    };
+    match report.metrics.get(&name)? {
+        Metric::Duration(nanos) => Some(Duration::from_nanos(nanos)),
+        _ => None,
+    }
+}
+
+fn millis(duration: Duration) -> f64 {
+    duration.as_nanos() as f64 / 1e6
+}
