@@ -48,7 +48,7 @@ use std::collections::BTreeMap;
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Outcome, Phase, Value};
 use crate::index::Index;
-use crate::metrics::{Metric, ORDER_STATISTICS};
+use crate::metrics::{Metric, Metrics, ORDER_STATISTICS};
 use crate::set::{ARRIVED_LATENCY, Audiences, Read, Reads, Rules};
 use crate::value_table::ValueId;
 use crate::verdict::{StaleRead, Validity, Verdict};
@@ -110,6 +110,14 @@ pub(crate) struct Latency {
 pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
     let unrestricted = Audiences::default();
     analyze(history, rules, &Reads::new(history, rules), &unrestricted)
+}
+
+/// Removes the latencies under `prefix` that end at the last read which omits a value.
+pub fn discard_latencies(prefix: &str, metrics: &mut Metrics) {
+    for distribution in ["stable-latency", ARRIVED_LATENCY] {
+        let stem = format!("{prefix}.{distribution}.");
+        metrics.0.retain(|name, _| !name.starts_with(&stem));
+    }
 }
 
 /// The state of one value across all nodes.

@@ -119,7 +119,7 @@ func NewNode() *Node {
 	return node
 }
 
-// Handle registers the handler of a message type. A handler for init is optional.
+// Handle registers the handler of a message type. A handler for init is optional, but must reply.
 func (n *Node) Handle(messageType string, handler Handler) {
 	n.handlers[messageType] = handler
 }

@@ -16,6 +16,7 @@
 //! has seen all messages that were acknowledged or that another node returned, or when a poll
 //! returns nothing. In a later round, it continues with the first message that it lacks.
 
+mod commits;
 mod listed;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,9 +47,6 @@ use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 const CRASH_ONE_IN: u32 = 100;
 /// One in this many of the other operations is an `assign`.
 const ASSIGN_ONE_IN: u32 = 32;
-
-/// The number of replies without a commit that cause a warning. A single one may just be stale.
-const MIN_FORGOTTEN: usize = 2;
 
 // These metrics count what is otherwise only a warning, so that a test can forbid it.
 const FORGOTTEN_COMMITS: &str = "kafka.forgotten-commits";
@@ -115,7 +113,7 @@ pub(crate) struct Kafka {
     /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
     commits: Offsets,
     /// The number of replies that reported an offset above those `commits`. A history does not
-    /// record such offsets, so this is `None` until the workload has seen a reply itself.
+    /// record such offsets, so this is `None` unless the workload has run the operations.
     invented_commits: Option<usize>,
     /// For each key, the acknowledged offsets that no poll has returned since.
     unpolled: Messages,
@@ -398,51 +396,6 @@ fn polled_offsets(output: &Value) -> Vec<PolledLog> {
     polled
 }
 
-/// Returns one forgotten key for each reply to `list_committed_offsets` that lacks an acknowledged
-/// commit. Returns none if stale replies can explain the history.
-///
-/// Offset 0 proves nothing either way, because many programs report it for a key without a commit.
-fn forgotten_commits(history: &History) -> Vec<String> {
-    // For each key with a commit above 0, the position of the first among the completions.
-    let mut committed: BTreeMap<String, usize> = BTreeMap::new();
-    let mut forgotten = Vec::new();
-    for (rank, (_, operation)) in history.completed().enumerate() {
-        if operation.f == POLL {
-            for log in polled_offsets(&operation.output) {
-                if log.highest <= 0 {
-                    // A node may keep the last commit rather than the highest.
-                    committed.remove(&log.key);
-                } else if operation.cause.is_none() {
-                    committed.entry(log.key).or_insert(rank);
-                }
-            }
-        }
-
-        // Only an `assign` of a list of keys asks the node. It resumes after the reported offset.
-        if operation.f == ASSIGN
-            && parse::<Vec<String>>(&operation.input).is_some()
-            && let Some(resumed) = parse::<Offsets>(&operation.output)
-        {
-            // One of several nodes may be stale, or know only the commits of its own clients.
-            if history.nodes.len() > 1 && resumed.values().any(|&next| next > 1) {
-                return Vec::new();
-            }
-            let lacking = resumed.into_iter().find(|(key, next)| {
-                *next <= 1
-                    && committed
-                        .get(key)
-                        .is_some_and(|&rank| rank < operation.prior_completions)
-            });
-            forgotten.extend(lacking.map(|(key, _)| key));
-        }
-    }
-
-    if forgotten.len() < MIN_FORGOTTEN {
-        forgotten.clear();
-    }
-    forgotten
-}
-
 impl Workload for Kafka {
     fn name(&self) -> &'static str {
         "kafka"
@@ -675,6 +628,8 @@ impl Workload for Kafka {
     }
 
     fn completed(&mut self, operation: &Operation) {
+        self.invented_commits.get_or_insert(0);
+
         match (operation.f, operation.outcome) {
             // The client continues as a new process, without keys.
             (CRASH, _) | (_, Outcome::Info) => {
@@ -756,7 +711,7 @@ impl Workload for Kafka {
             verdict.warn(logs::STALE_POLLS, node.text);
         }
 
-        let forgotten = forgotten_commits(history);
+        let forgotten = commits::forgotten(history);
         verdict.metrics.count(FORGOTTEN_COMMITS, forgotten.len());
         if let Some(key) = forgotten.first() {
             let text = format!(

@@ -93,19 +93,26 @@ pub(super) fn find(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
         .collect()
 }
 
-/// Returns the stale values that services returned during the read, and what the sum would have been
-/// with the current ones.
+/// Returns the stale values that services last returned to the node, and what the sum would have
+/// been with the current ones.
 fn stale_values<'a>(
     sum: &WrongSum,
     records: &Records<'a>,
 ) -> (Vec<(&'a Location, &'a KeyLog, Read)>, i128) {
+    // A node may answer from what it has polled since the adds ended. An earlier read may instead
+    // belong to an add.
+    let ends = acknowledged_adds(records.history).map(|(add, _)| add.end_time());
+    let since = ends.max().unwrap_or(0).min(sum.read.invoked);
+
     let mut stale = Vec::new();
     let mut corrected = sum.returned;
     for (location, log) in &records.requests.services {
         // A node that reads a key repeatedly uses the last result.
-        let mut reads = log.reads_between(sum.node, sum.read.invoked, sum.read.end_time());
+        let mut reads = log.reads_between(sum.node, since, sum.read.end_time());
         if let Some(&read) = reads.next()
             && log.sum(read.returned) != log.sum(read.current)
+            // A poll that a write followed may be part of a lost update.
+            && (read.sent >= sum.read.invoked || log.writes.iter().all(|write| write.time <= read.sent))
         {
             corrected += log.sum(read.current) - log.sum(read.returned);
             stale.push((location, log, read));
@@ -114,7 +121,7 @@ fn stale_values<'a>(
     (stale, corrected)
 }
 
-/// Describes a stale value that a service returned during the read, if the current values would have
+/// Describes a stale value that a service returned for the read, if the current values would have
 /// made the sum right.
 fn stale_read(sum: &WrongSum, records: &Records) -> Option<String> {
     let (stale, corrected) = stale_values(sum, records);

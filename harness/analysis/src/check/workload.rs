@@ -1,6 +1,8 @@
 //! Reports what the clients observed: the workload's property, availability, coverage and progress.
 
-use swelkie_checkers::{AnomalyKind, Class, Validity, Verdict, availability, coverage, stats};
+use swelkie_checkers::{
+    AnomalyKind, Class, Validity, Verdict, availability, coverage, set_full, stats,
+};
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_workloads::progress::with_revealed;
 
@@ -41,6 +43,11 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
         verdict.add_anomaly(Validity::Invalid, stall);
     }
     verdict.metrics.0.extend(stats::metrics(&run.history).0);
+
+    // Reads that end before the faults do would show only the start of a delay.
+    if run.operations_until.is_some() {
+        set_full::discard_latencies(run.workload.name(), &mut verdict.metrics);
+    }
     WorkloadCheck { verdict, own_count }
 }
 

@@ -11,11 +11,14 @@
 //!
 //! A history is therefore valid if some order of its ties is found to be, and invalid if it fails
 //! although all operations that meet in a tie overlap. Otherwise, the verdict is unknown.
+//!
+//! A tie ends at the invocation of a read that is marked as final. The mark says that the writes were
+//! over, and a read that overlapped one would no longer be checked as final.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand::seq::SliceRandom as _;
-use swelkie_checkers::{AnomalyKind, History, Nanos, Validity, Verdict};
+use swelkie_checkers::{AnomalyKind, History, Nanos, Phase, Validity, Verdict};
 use swelkie_protocol::{Rng, Seed};
 
 use super::error::Error;
@@ -34,9 +37,13 @@ pub(super) struct Ties(BTreeSet<Nanos>);
 impl Ties {
     /// Makes the operations that begin in a tie concurrent with all that end in it.
     pub(super) fn overlap(&self, history: &mut History) {
+        let mut ended_tie = None;
         for index in 0..history.operations.len() {
             let invoked = history.operations[index].invoked;
-            if self.0.contains(&invoked) {
+            if history.operations[index].phase == Phase::Final {
+                ended_tie = Some(invoked);
+            }
+            if self.0.contains(&invoked) && ended_tie != Some(invoked) {
                 let is_earlier = |&other: &usize| history.operations[other].end_time() < invoked;
                 let count = history.completions.partition_point(is_earlier);
                 history.operations[index].prior_completions = count;
@@ -53,6 +60,8 @@ struct Line<'a> {
     /// `None` for the nemesis.
     process: Option<u64>,
     is_invocation: bool,
+    /// `true` for the invocation of a final read.
+    ends_tie: bool,
 }
 
 /// Returns the verdict on the history in `bytes`. `check_text` checks the events of a text in their
@@ -101,6 +110,10 @@ fn search_orders(
     // A violation may depend only on the order within a process, which the other ties now keep.
     let mut verdict = check_text(&join(&lines), &ambiguous)?;
     if verdict.validity == Validity::Invalid {
+        verdict.warn(
+            "equal-times",
+            "operations with the same `time` may be numbered in another order than in the file",
+        );
         return Ok(verdict);
     }
 
@@ -154,12 +167,23 @@ fn read_lines(bytes: &[u8]) -> Option<Vec<Line<'_>>> {
             is_own &= event.op.map(str::parse) == Some(Ok(invocations)) && event.client().is_some();
             invocations += 1;
         }
+        let is_final = [event.is_final, event.recovery].contains(&Some("true"));
         lines.push(Line {
             text: source.event_text(),
             time,
             process,
             is_invocation,
+            ends_tie: false,
         });
+
+        // Either event of a read can carry its mark.
+        if is_final
+            && let Some(read) = lines
+                .iter_mut()
+                .rfind(|line| line.is_invocation && line.process == process)
+        {
+            read.ends_tie = true;
+        }
     }
 
     let start = lines.iter().find(|line| line.is_invocation)?.time;
@@ -177,7 +201,10 @@ fn join(lines: &[Line]) -> Vec<u8> {
 fn reorder(lines: &mut [Line], ties: &Ties, rng: &mut Rng) -> Ties {
     let mut ambiguous = Ties::default();
     let groups = lines.chunk_by_mut(|a, b| a.time == b.time);
-    for tie in groups.filter(|group| ties.0.contains(&group[0].time)) {
+    for group in groups.filter(|group| ties.0.contains(&group[0].time)) {
+        let length = group.iter().take_while(|line| !line.ends_tie).count();
+        let tie = &mut group[..length];
+
         // Faults come first, and so do the invocations that follow no completion of their process.
         let mut ordered = Vec::new();
         let mut remaining: BTreeMap<u64, VecDeque<Line>> = BTreeMap::new();
@@ -300,6 +327,23 @@ mod tests {
                 .iter()
                 .all(|each| each.kind != "equal-times")
         );
+    }
+
+    #[test]
+    fn final_read_in_a_tie_stays_final() {
+        let history = r#"
+            {"time": 0, "process": 1, "type": "invoke", "f": "add", "value": 1}
+            {"time": 1, "process": 1, "type": "ok", "f": "add", "value": 1}
+            {"time": 2, "process": 1, "type": "invoke", "f": "add", "value": 2}
+            {"time": 3, "process": 1, "type": "ok", "f": "add", "value": 2}
+            {"time": 3, "process": 0, "type": "invoke", "f": "read", "value": null}
+            {"time": 4, "process": 0, "type": "ok", "f": "read", "value": [2], "final": true}
+            {"time": 5, "process": 1, "type": "invoke", "f": "read", "value": null}
+            {"time": 6, "process": 1, "type": "ok", "f": "read", "value": [1, 2], "final": true}
+        "#;
+        let workload = registry::build("g-set", &Options::default()).unwrap();
+        let verdict = crate::histories::check(&mut history.as_bytes(), &*workload).unwrap();
+        assert_eq!(verdict.validity, Validity::Invalid);
     }
 
     #[test]

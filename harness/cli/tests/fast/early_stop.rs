@@ -1,5 +1,8 @@
 //! Tests of the commands around a run that stops at a violation, and of the end after a signal.
 
+use std::io::Write as _;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
 
@@ -71,14 +74,19 @@ fn second_signal_ends_a_command_that_does_not_poll_for_it() {
     let line = "test -w echo --builtin echo --sim --time-limit 1000000 --log-net-send --no-report";
     let arguments: Vec<&str> = line.split_whitespace().collect();
 
-    // Nothing reads the pipe, so the run blocks for good once the pipe is full.
+    // Stdout is full, so the command blocks for good on its summary, if not already on its log.
+    let (mut stdout, _unread) = UnixStream::pair().unwrap();
+    stdout.set_nonblocking(true).unwrap();
+    while stdout.write(b"x").is_ok() {}
+    stdout.set_nonblocking(false).unwrap();
+
     let mut child = command(directory.path(), &arguments)
-        .stdout(Stdio::null())
+        .stdout(OwnedFd::from(stdout))
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
     let stderr = child.stderr.take().unwrap();
-    eventually("the pipe is almost full", || {
+    eventually("the run has started", || {
         rustix::io::ioctl_fionread(&stderr).unwrap() > 8000
     });
 

@@ -138,6 +138,12 @@ async def increase(kv, key, delta):
 
 def grow_only_counter():
     kv = KV(node, "seq-kv")
+    polled = [0]
+
+    @node.every(15)
+    async def poll():
+        if mistake == "polls-rarely":
+            polled.append(await kv.read("total", default=0))
 
     async def catch_up():
         """Writes a new value, which brings this node's view of seq-kv up to date."""
@@ -153,6 +159,8 @@ def grow_only_counter():
 
     @node.on("read")
     async def read(request):
+        if mistake == "polls-rarely":
+            return {"value": polled[-1]}
         await catch_up()
         return {"value": await kv.read("total", default=0)}
 

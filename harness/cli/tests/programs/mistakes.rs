@@ -40,6 +40,7 @@ fn added_tests_catch_their_mistakes() {
         ("4 long", "leader-repeats n0", "INVALID: impossible-read"),
         ("4 long", "leader-repeats n2", "INVALID: impossible-read"),
         ("4 idle", "trusts-stale-reads", "INVALID: wrong-sum"),
+        ("4 idle", "polls-rarely", "returned the stale value"),
         ("4 idle", "repeats-its-barrier", "INVALID: wrong-sum"),
         (
             "5a consumers",

@@ -85,6 +85,16 @@ fn last_lines(log: &str) -> Vec<&str> {
     let trace_len = trailing_lines(lines.iter().rev()).count();
     lines.drain(..lines.len().saturating_sub(trace_len.max(MAX_LINES)));
     lines.retain(|line| !line.trim().is_empty());
+
+    // The reports of Go's race detector look like the start of the trace, and would displace its message.
+    let message = lines
+        .iter()
+        .position(|line| line.starts_with("fatal error: ") || line.starts_with("panic: "));
+    if let Some(message) = message
+        && lines[..message].contains(&"WARNING: DATA RACE")
+    {
+        lines.drain(..message);
+    }
     lines
 }
 
@@ -152,6 +162,12 @@ mod tests {
                 "panic: assignment to entry in nil map\n\ngoroutine 6 [running]:\n~created by main.main\n\t/srv/a.go:5 +0xc5\nexit status 2\n",
                 "main.handle(0x0?, 0x0?)\n\t/srv/a.go:4 +0x5e\n",
                 &["panic: assignment to entry in nil map"],
+            ),
+            (
+                "go -race",
+                "WARNING: DATA RACE\nRead at 0x1 by goroutine 6:\n~Previous write at 0x1 by goroutine 7:\n~==================\nfatal error: concurrent map writes\n\ngoroutine 6 [running]:\n~goroutine 7 [runnable]:\n~",
+                "  main.handle()\n      /srv/a.go:4 +0x5e\n",
+                &["fatal error: concurrent map writes"],
             ),
             (
                 "java",

@@ -230,6 +230,13 @@ fn operations_can_end_before_the_faults() {
         .unwrap();
     assert!((500..1000).contains(&millis(&events[first_final - 1])));
     assert!(millis(&events[first_final]) >= 5000);
+
+    // The reads saw at most one of the five seconds for which n0 lacked values.
+    assert!(
+        !project
+            .read("store/latest/results.json")
+            .contains("stable-latency")
+    );
 }
 
 #[test]
