@@ -111,9 +111,16 @@ fn stale_values<'a>(
         let mut reads = log.reads_between(sum.node, since, sum.read.end_time());
         if let Some(&read) = reads.next()
             && log.sum(read.returned) != log.sum(read.current)
-            // A poll that a write followed may be part of a lost update.
-            && (read.sent >= sum.read.invoked || log.writes.iter().all(|write| write.time <= read.sent))
         {
+            // A poll that a write followed may be part of a lost update.
+            let until_read = read.sent..sum.read.invoked;
+            if log
+                .writes
+                .iter()
+                .any(|write| until_read.contains(&write.time))
+            {
+                continue;
+            }
             corrected += log.sum(read.current) - log.sum(read.returned);
             stale.push((location, log, read));
         }

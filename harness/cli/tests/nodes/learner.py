@@ -228,9 +228,10 @@ def transactions():
     @node.on("txn")
     async def txn(request):
         results, writes = [], []
+        view = dict(store) if mistake == "misses-its-own-writes" else store
         for f, key, value in request.body["txn"]:
             if f == "r":
-                value = store.get(key)
+                value = view.get(key)
             else:
                 store[key] = value
                 if mistake in ("awaits-each-write", "sends-each-write"):

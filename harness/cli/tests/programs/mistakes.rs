@@ -10,7 +10,7 @@ fn simulate(test: &str, flags: &[&str], design: &str) -> String {
     let suite = format!("glomers/{test}");
 
     let mut arguments = vec!["suite", &suite, "--bin", node.to_str().unwrap()];
-    arguments.extend(["--sim", "--seed", "4", "--no-store"]);
+    arguments.extend(["--sim", "--seed", "4", "--no-report"]);
     arguments.extend(flags);
     arguments.extend(["--", &test[..1]]);
     arguments.extend(design.split_whitespace());
@@ -63,6 +63,7 @@ fn added_tests_catch_their_mistakes() {
             "`kafka.lagging-nodes == 0` does not",
         ),
         ("5b uneven", "skips-unfilled-offsets", "poll-skip"),
+        ("6a one", "misses-its-own-writes", "INVALID: internal"),
         ("6b long", "awaits-its-peers", "INVALID: unavailable"),
         ("6c uneven", "sends-each-write", "INVALID: G1b"),
     ] {
@@ -81,6 +82,7 @@ fn added_tests_require_only_what_the_challenges_do() {
         ("4 long", "leader n0"),
         ("4 long", "leader n2"),
         ("5a consumers", ""),
+        ("6a one", ""),
         // This node does not retry its replication.
         ("6c long", ""),
     ] {
