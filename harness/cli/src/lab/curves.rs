@@ -52,7 +52,7 @@ pub(super) fn run(
             kind: PageKind::Experiment,
             badge: (!is_finished).then_some(Badge::Incomplete),
             subject: format!("The settings of {program} that reach all nodes"),
-            headline: curves.iter().flat_map(Curve::conclusion).join(" "),
+            headline: curves.iter().map(Curve::answer).join(" "),
             facts: vec![Fact::new("seed", seed.0)],
             body: html::render_curves(&curves),
         };
@@ -81,6 +81,9 @@ fn measure(
 ) -> Result<()> {
     for index in 0..curves.len() {
         progress.start_task(index);
+        if curves.len() > 1 && !control.stop.load(Ordering::Relaxed) {
+            progress.print(&curves[index].heading());
+        }
         while !curves[index].is_finished() && !control.stop.load(Ordering::Relaxed) {
             let step = curves[index].advance(program, seed, control);
             // A row is stored before it is announced, so that not even SIGKILL loses it.

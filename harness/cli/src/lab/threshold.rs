@@ -8,7 +8,7 @@ use clap::Args;
 use swelkie::nodes::registry::{SpecError, assignments, with_parameter};
 use swelkie::{ExitStatus, Harness, InputFile, NodePath, Registry, RunSpec, Seed};
 use swelkie_lab::PROGRAM_HELP;
-use swelkie_lab::curve::{Curve, Question, SAMPLING, SAMPLING_PARAMETER};
+use swelkie_lab::curve::{Curve, Question, SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 use swelkie_lab::threshold::{Candidates, CandidatesError, placeholder};
 use swelkie_spec::Key;
@@ -55,8 +55,8 @@ pub(crate) struct ThresholdArguments {
     /// Use these comma-separated cluster sizes [default: 5,10,25,100,1000; --bin: 25]
     #[arg(long = "n", value_name = "NODES", value_delimiter = ',')]
     nodes: Vec<String>,
-    /// Run up to this many trials per candidate, however long that takes [default: a fixed amount
-    /// of work per search]
+    /// Broadcast up to this many values per candidate, however long that takes; a run of a program
+    /// has 100 [default: a fixed amount of work per search]
     #[arg(long)]
     trials: Option<u64>,
     /// Set the step between candidate fractions [default: 0.01 for 0..1; without bounds, 0.001 or
@@ -81,7 +81,7 @@ pub(crate) struct ThresholdArguments {
     )]
     #[arg(value_parser = parse_rate)]
     rate: f64,
-    /// Wait this long after a program's last value; at least ten latencies [default: 10s]
+    /// Wait this long after a program's last value, or longer on a slow or wide network [default: 10s]
     #[arg(long, value_name = "SECONDS", conflicts_with = "builtin")]
     recovery: Option<OsString>,
     /// Inject the faults of this schedule into the trials of a strategy
@@ -189,7 +189,7 @@ impl ThresholdArguments {
         let program = NodeProgram::new(spec, vary, self.rate, harness)?;
 
         let strategy = with_parameter(
-            SAMPLING,
+            SAMPLING_SPEC,
             SAMPLING_PARAMETER,
             &placeholder(SAMPLING_PARAMETER),
         );
@@ -216,6 +216,7 @@ impl ThresholdArguments {
             parameter: vary.clone(),
             candidates,
             rate: self.rate,
+            recovery: wait,
             trials: self.trials,
             sampling,
         });

@@ -149,7 +149,8 @@ fn program_has_a_threshold() {
     );
 
     // Both links must be used, and 0.5² < 0.4 < 0.75².
-    let expected = "On a line of 3 nodes, the tested settings p=0.75 to 1.00 were enough for 40%";
+    let expected =
+        "On a line of 3 nodes, the 2 settings tested in p=0.75 to 1.00 were enough for 40%";
     assert!(search.stdout.starts_with(expected), "{search}");
     for setting in ["p=1.00", "flood"] {
         let cells = row(&search.stdout, setting);
@@ -157,6 +158,20 @@ fn program_has_a_threshold() {
         assert!(cells[3].starts_with("2.") && cells[4] == "ms", "{search}");
     }
     assert!(search.stdout.contains("sample:probability=0.6"), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn baseline_on_a_complete_graph_does_not_send_back() {
+    let project = Project::new();
+    project.write("share.py", include_str!("../nodes/share.py"));
+    let search = project.run(
+        "lab threshold --bin python3 --vary p=1..2 --n 2 --target 70%,80% --trials 100 -- share.py {p}",
+    );
+
+    let cost: f64 = row(&search.stdout, "sample:")[2].parse().unwrap();
+    assert!(cost <= 1.0, "{search}");
+    assert!(search.stderr.contains("2 nodes, target 80%:"), "{search}");
 }
 
 /// Returns the words of the table's row for `setting`.

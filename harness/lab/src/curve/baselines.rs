@@ -16,6 +16,10 @@ use crate::{Cluster, Milestone};
 /// The strategy that a rule has to beat.
 pub const SAMPLING: &str = "sample";
 
+/// [`SAMPLING`] as it is measured. On a complete graph, it would by default also send a value back to
+/// its sender, and so cost more than flooding.
+pub const SAMPLING_SPEC: &str = "sample:back=no";
+
 /// The parameter of [`SAMPLING`] whose threshold is searched.
 pub const SAMPLING_PARAMETER: &str = "probability";
 

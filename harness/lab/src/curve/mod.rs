@@ -19,6 +19,7 @@ mod summary;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use swelkie_protocol::Seed;
 
@@ -27,7 +28,7 @@ use crate::runner::Control;
 use crate::threshold::{Candidates, Search};
 use baselines::Baselines;
 
-pub use baselines::{SAMPLING, SAMPLING_PARAMETER};
+pub use baselines::{SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
 pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
 pub use summary::write_csv;
 
@@ -40,6 +41,8 @@ pub struct Question {
     pub candidates: Candidates,
     /// The number of values that clients broadcast per second.
     pub rate: f64,
+    /// The requested wait after the last value. On a slow network, the runs wait longer.
+    pub recovery: Duration,
     /// The maximum number of values per setting, which replaces the default limits on work.
     pub trials: Option<u64>,
     /// The search for the threshold of [`SAMPLING`]. Its conditions and target are also the program's.

@@ -14,7 +14,11 @@ use super::{Curve, ProgramRun, VALUES_PER_RUN};
 use crate::interval::{Confidence, Proportion};
 
 /// The probability with which one test may put a setting on the wrong side of the target.
-pub(super) const TAIL: f64 = 0.005;
+const TAIL: f64 = 0.005;
+
+/// The same for a setting that has lost no value. Other settings are tested again after every step,
+/// but the first loss ends this test for good, so its errors do not add up.
+const TAIL_IF_FLAWLESS: f64 = 0.05;
 
 /// The fewest runs that confirm a verdict, so that differences between runs have a chance to show.
 /// A user acts on a setting that is enough, which therefore needs more.
@@ -184,7 +188,7 @@ impl Curve {
             successes: (share * worth).round() as u64,
             trials: worth as u64,
         };
-        let side = independent.compare(self.target(), Confidence(2.0 * TAIL));
+        let side = independent.compare(self.target(), Confidence(2.0 * tail(share)));
         Row {
             candidate,
             figures,
@@ -212,6 +216,16 @@ impl Curve {
         let ratio = student.inverse_cdf(TAIL) / Normal::standard().inverse_cdf(TAIL);
         Some((sum / degrees_of_freedom).max(1.0) * ratio * ratio)
     }
+}
+
+/// Returns the probability of error that the test of a setting with this `share` is allowed.
+pub(super) fn tail(share: f64) -> f64 {
+    if share == 1.0 { TAIL_IF_FLAWLESS } else { TAIL }
+}
+
+/// Returns the row at `index` and those next to it.
+pub(super) fn around(rows: &[Row], index: usize) -> &[Row] {
+    &rows[index.saturating_sub(1)..rows.len().min(index + 2)]
 }
 
 /// Returns Pearson's χ² for the differences between `runs`, and its degrees of freedom. Returns
@@ -249,6 +263,14 @@ fn is_implied(rows: &[Row], index: usize) -> bool {
         return false;
     }
 
+    // On the way to a setting that seems to fall short, a few good runs may be luck.
+    let is_open = |other: &&Row| !other.is_confirmed;
+    let below = rows[..index].iter().rev().take_while(is_open);
+    let mut open = below.chain(rows[index..].iter().take_while(is_open));
+    if row.leaning == Side::Enough && open.any(|other| other.leaning == Side::Short) {
+        return false;
+    }
+
     let has_answer = rows
         .iter()
         .any(|other| other.is_confirmed && other.leaning == Side::Enough);
@@ -273,7 +295,7 @@ pub(super) fn best(rows: &[Row]) -> Option<&Row> {
 pub(super) fn borders(rows: &[Row], side: Side) -> Vec<&Row> {
     let mut borders = Vec::new();
     for (index, row) in rows.iter().enumerate() {
-        let around = &rows[index.saturating_sub(1)..rows.len().min(index + 2)];
+        let around = around(rows, index);
         if row.verdict == Some(side) && around.iter().any(|other| other.verdict != Some(side)) {
             borders.push(row);
         }

@@ -7,9 +7,11 @@
 //!    crossing lies between two confirmed settings that are close. Unlike bisection, this spends
 //!    little on a setting that happens to lie on the target.
 
+use std::mem;
+
 use itertools::Itertools as _;
 
-use super::rows::{Row, Side, TAIL, best, cheapest, confirmed_neighbors};
+use super::rows::{Row, Side, around, best, cheapest, confirmed_neighbors, tail};
 use super::{Curve, ProgramRun, VALUES_PER_RUN};
 use crate::interval::divergence;
 use crate::threshold::Candidates;
@@ -28,6 +30,9 @@ const INITIAL_RUNS: u64 = 2;
 
 /// The runs after which a setting that loses values is left undecided.
 const MAX_RUNS: u64 = 200;
+
+/// If even a flawless setting needs more runs than this, a search can afford few attempts.
+const MANY_RUNS: f64 = 100.0;
 
 /// A setting is assumed to need at most this many times the runs that it has. A few runs that happen
 /// to be close to the target would otherwise postpone it forever.
@@ -85,6 +90,7 @@ pub(super) fn next(curve: &Curve) -> Option<Step> {
     planner
         .bisect()
         .or_else(|| planner.subdivide_crossing())
+        .or_else(|| planner.confirm_with_margin())
         .or_else(|| planner.decide())
         .or_else(|| planner.look_around_best())
         .or_else(|| planner.complete_answer())
@@ -116,6 +122,47 @@ impl Planner<'_> {
 
     fn bisect(&self) -> Option<Step> {
         self.split(|low, high| low.leaning != high.leaning && !self.are_close(low, high))
+    }
+
+    /// Extends the middle of the widest flawless stretch, if a first answer takes many runs. A setting
+    /// next to the losses would likely fail halfway, and one at the far end would say little.
+    fn confirm_with_margin(&self) -> Option<Step> {
+        // A setting that falls short comes first: it takes few runs, and shows how much they differ.
+        if self.has_answer() || !self.rows.iter().any(|row| row.is_confirmed) {
+            return None;
+        }
+        let lossy = self.rows.iter().filter(|row| !row.is_flawless());
+        let ends = lossy
+            .map(|row| row.candidate)
+            .chain([self.curve.question.candidates.len()]);
+        let mut start = 0;
+        let stretch = ends
+            .map(|end| mem::replace(&mut start, end + 1)..end)
+            .filter(|stretch| self.rows.iter().any(|row| stretch.contains(&row.candidate)))
+            .max_by_key(ExactSizeIterator::len)?;
+
+        let middle = stretch.start.midpoint(stretch.end - 1);
+        let offset = |row: &&Row| row.candidate.abs_diff(middle);
+        let row = self
+            .rows
+            .iter()
+            .min_by_key(offset)
+            .filter(|row| self.needs_many_runs(row))?;
+        if offset(&row) > stretch.len() / 4 {
+            return Some(self.first_runs(middle));
+        }
+        self.extension(row).map(|(step, _)| step)
+    }
+
+    /// Returns the runs that confirm `row` if it ends up with `share`, by the Chernoff bound, which is
+    /// exact for a setting that has lost no value.
+    fn runs_to_confirm(&self, row: &Row, share: f64) -> f64 {
+        let trials = -libm::log(tail(share)) / divergence(share, self.curve.target());
+        trials * row.design_effect / VALUES_PER_RUN as f64
+    }
+
+    fn needs_many_runs(&self, row: &Row) -> bool {
+        self.runs_to_confirm(row, 1.0) > MANY_RUNS
     }
 
     fn look_around_best(&self) -> Option<Step> {
@@ -150,6 +197,7 @@ impl Planner<'_> {
 
     /// Extends the undecided setting that is expected to settle the most candidates per work.
     fn decide(&self) -> Option<Step> {
+        let has_losses = !self.rows.iter().all(Row::is_flawless);
         let mut options = Vec::new();
         for (index, row) in self.rows.iter().enumerate() {
             let neighbors = confirmed_neighbors(&self.rows, index);
@@ -157,7 +205,11 @@ impl Planner<'_> {
                 neighbors[..],
                 [low, high] if low.leaning != high.leaning && self.are_close(low, high)
             );
-            if row.verdict.is_some() || is_in_narrow_crossing {
+            // Flawless rows need equally many runs, and the one next to the losses implies the rest.
+            let can_wait = has_losses
+                && !self.has_answer()
+                && around(&self.rows, index).iter().all(Row::is_flawless);
+            if row.verdict.is_some() || is_in_narrow_crossing || can_wait {
                 continue;
             }
 
@@ -182,9 +234,8 @@ impl Planner<'_> {
         let runs = &self.curve.runs[&row.candidate];
         let work_per_run = work_of(runs) as f64 / so_far;
 
-        // By the Chernoff bound, which is exact for a setting that has lost no value.
-        let trials = -libm::log(TAIL) / divergence(row.share(), self.curve.target());
-        let needed = (trials * row.design_effect / VALUES_PER_RUN as f64)
+        let needed = self
+            .runs_to_confirm(row, row.share())
             .max(self.curve.min_runs(row.leaning) as f64)
             .max(so_far + 1.0);
         let foreseen = if row.is_flawless() {
@@ -257,7 +308,11 @@ impl Planner<'_> {
         }
         // An answer needs a confirmed setting on each side of the target.
         let mut confirmed = self.rows.iter().filter(|row| row.is_confirmed);
-        let budget = if confirmed.any(|row| row.leaning == leaning) {
+        // Where that takes hundreds of runs, it is enough to report how many lost no value.
+        let is_too_dear = leaning == Side::Enough
+            && self.rows.iter().all(|row| self.needs_many_runs(row))
+            && self.rows.iter().any(|row| row.is_confirmed);
+        let budget = if is_too_dear || confirmed.any(|row| row.leaning == leaning) {
             BUDGET
         } else {
             BUDGET * BUDGET_WITHOUT_ANSWER

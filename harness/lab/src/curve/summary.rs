@@ -8,8 +8,8 @@ use swelkie_protocol::text::{counted, grouped, list, three_digits};
 use swelkie_protocol::units::{exact_fraction, percent, short_duration};
 
 use super::baselines::Sampling;
-use super::rows::{Figures, Row, Side, best, borders, cheapest};
-use super::{Curve, SAMPLING, SAMPLING_PARAMETER, VALUES_PER_RUN, steps};
+use super::rows::{Figures, Row, Side, best, borders, cheapest, tail};
+use super::{Curve, SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC, VALUES_PER_RUN, steps};
 use crate::experiment::conclusion::describe_setting;
 use crate::experiment::table::{NO_DATA, Table, format_optional};
 use crate::threshold::FLOODING;
@@ -27,20 +27,26 @@ impl Curve {
         if !self.is_finished {
             sentences.push("The search did not finish. These are its results so far.".to_owned());
         }
-        sentences.push(self.answer(&rows));
+        sentences.push(self.answer());
 
         let short = borders(&rows, Side::Short);
         let short: Vec<String> = short.iter().map(|row| self.label(row)).collect();
-        let undecided = self.ranges(&rows, None);
+        let undecided = self.undecided_ranges(&rows);
         let mut limits = Vec::new();
         if !short.is_empty() {
             limits.push(format!("{} fell short.", list(&short, short.len())));
         }
         if !undecided.is_empty() {
             let settings = list(&undecided, undecided.len());
-            limits.push(format!(
-                "It takes more runs (--trials) to decide on {settings}."
-            ));
+            limits.push(format!("The runs leave {settings} undecided."));
+            if self.is_finished {
+                let runs = self.suggested_runs(&rows);
+                limits.push(format!(
+                    "--trials {} allows {} runs per setting.",
+                    runs * VALUES_PER_RUN,
+                    grouped(runs)
+                ));
+            }
         }
         if !limits.is_empty() {
             sentences.push(limits.join(" "));
@@ -51,7 +57,7 @@ impl Curve {
             && row.is_flawless()
         {
             sentences.push(format!(
-                "At {}, no value was lost in {}, which says little about rarer failures of a whole run.",
+                "At {}, no value was lost in {}. More runs may still reveal a rare failure.",
                 self.label(row),
                 counted(row.figures.runs, "run", "runs")
             ));
@@ -60,16 +66,37 @@ impl Curve {
         sentences
     }
 
-    fn answer(&self, rows: &[Row]) -> String {
+    /// Returns a limit on runs that goes well beyond those of the undecided rows, and that confirms a
+    /// flawless setting even if each run is worth only one trial.
+    fn suggested_runs(&self, rows: &[Row]) -> u64 {
+        let flawless = (libm::log(tail(1.0)) / libm::log(self.target())).ceil() as u64;
+        let undecided = rows.iter().filter(|row| row.verdict.is_none());
+        let so_far = undecided
+            .map(|row| row.figures.runs)
+            .chain(self.requested_runs());
+        so_far
+            .map(|runs| 2 * runs)
+            .fold(flawless, u64::max)
+            .next_multiple_of(100)
+    }
+
+    /// Returns the sentence of the [conclusion](Curve::conclusion) that says which settings are enough.
+    #[must_use]
+    pub fn answer(&self) -> String {
+        let rows = self.rows();
         let parameter = &self.question.parameter;
-        let enough = self.ranges(rows, Some(Side::Enough));
-        let is_several = rows
-            .iter()
-            .filter(|row| row.verdict == Some(Side::Enough))
-            .count()
-            > 1;
-        let subject = if is_several {
-            format!("the tested settings {} were", list(&enough, enough.len()))
+        let is_enough = |row: &Row| row.verdict == Some(Side::Enough);
+        let enough: Vec<String> = rows
+            .chunk_by(|left, right| left.verdict == right.verdict)
+            .filter(|stretch| is_enough(&stretch[0]))
+            .map(|stretch| self.range(stretch[0].candidate, stretch[stretch.len() - 1].candidate))
+            .collect();
+        let count = rows.iter().filter(|row| is_enough(row)).count();
+        let subject = if count > 1 {
+            format!(
+                "the {count} settings tested in {} were",
+                list(&enough, enough.len())
+            )
         } else if let [only] = enough.as_slice() {
             format!("{only} was")
         } else if rows.iter().all(|row| row.verdict == Some(Side::Short)) {
@@ -86,6 +113,13 @@ impl Curve {
         )
     }
 
+    /// Returns the line that tells the progress of this search from that of others.
+    #[must_use]
+    pub fn heading(&self) -> String {
+        let nodes = counted(self.question.sampling.cell.nodes.into(), "node", "nodes");
+        format!("{nodes}, target {}:", exact_fraction(self.target()))
+    }
+
     /// Describes the conditions, as in `On a grid of 25 nodes`.
     pub(crate) fn setting(&self) -> String {
         describe_setting(&self.question.sampling.cell, &[])
@@ -97,27 +131,34 @@ impl Curve {
         waits.max().unwrap_or_default()
     }
 
-    /// Formats each stretch of rows with `verdict`, as in `p=0.37 to 0.53`.
-    fn ranges(&self, rows: &[Row], verdict: Option<Side>) -> Vec<String> {
-        let candidates = &self.question.candidates;
-        rows.chunk_by(|left, right| left.verdict == right.verdict)
-            .filter(|stretch| stretch[0].verdict == verdict)
-            .map(|stretch| match stretch {
-                [first, .., last] => {
-                    format!(
-                        "{} to {}",
-                        self.label(first),
-                        candidates.format(last.candidate)
-                    )
-                }
-                _ => self.label(&stretch[0]),
-            })
-            .collect()
+    /// Formats each stretch of undecided rows, widened by the untested settings on both sides.
+    fn undecided_ranges(&self, rows: &[Row]) -> Vec<String> {
+        let decided = rows.iter().filter(|row| row.verdict.is_some());
+        let ends = decided
+            .map(|row| row.candidate)
+            .chain([self.question.candidates.len()]);
+        let mut ranges = Vec::new();
+        let mut start = 0;
+        for end in ends {
+            if rows.iter().any(|row| (start..end).contains(&row.candidate)) {
+                ranges.push(self.range(start, end - 1));
+            }
+            start = end + 1;
+        }
+        ranges
+    }
+
+    /// Formats the candidates from `first` to `last`, as in `p=0.37 to 0.53` or `p=0.37`.
+    fn range(&self, first: usize, last: usize) -> String {
+        let ends = [first, last].into_iter().dedup();
+        let values = ends
+            .map(|end| self.question.candidates.format(end))
+            .join(" to ");
+        format!("{}={values}", self.question.parameter)
     }
 
     fn label(&self, row: &Row) -> String {
-        let value = self.question.candidates.format(row.candidate);
-        format!("{}={value}", self.question.parameter)
+        self.range(row.candidate, row.candidate)
     }
 
     /// Says whether the `recommended` row beats sampling, if both have a cost.
@@ -150,16 +191,16 @@ impl Curve {
         let widest = candidates.format(candidates.len() - 1).len();
         let width = self.question.parameter.len() + 1 + widest;
         let mut line = format!(
-            "{:width$} {:>6} of {:>6} values reached all nodes",
+            "{:width$} {:>6} of {:>6} values reached all",
             self.label(row),
             format_share(row.share()),
             grouped(row.figures.reached_all.trials)
         );
         if let Some(time) = row.figures.time {
-            line += &format!(", in a median of {}", short_duration(time));
+            line += &format!(", median {}", short_duration(time));
         }
         if let Some(cost) = row.figures.cost {
-            line += &format!(", with {} messages per value", three_digits(cost));
+            line += &format!(", {} messages each", three_digits(cost));
         }
         line
     }
@@ -235,6 +276,11 @@ impl Curve {
         let mut notes = Vec::new();
         if shown.iter().any(|row| row.is_spreading) {
             notes.push("* Values were still spreading late in the wait. A longer --recovery may deliver more.");
+        } else if shown
+            .iter()
+            .any(|row| row.cost.is_none() && row.share() < 1.0)
+        {
+            notes.push("Where values were lost and nodes kept sending, a longer --recovery may deliver more.");
         }
         if shown.iter().any(|row| row.cost.is_none()) {
             notes.push(
@@ -259,15 +305,20 @@ impl Curve {
         }
 
         let mut notes: Vec<String> = notes.into_iter().map(str::to_owned).collect();
+        let origin = if self.wait() > self.question.recovery {
+            "longer than --recovery, to let values cross this network"
+        } else {
+            "--recovery"
+        };
         notes.push(format!(
-            "Each run of the node: {VALUES_PER_RUN} values at {} per second (--rate), then a wait of {} s (--recovery).",
+            "Each run of the node: {VALUES_PER_RUN} values at {} per second (--rate), then a wait of {} s ({origin}).",
             self.question.rate,
             self.wait().as_secs_f64()
         ));
         if let Some(baselines) = &self.baselines {
             notes.push(match baselines.sampling {
                 Some(_) => format!(
-                    "`{SAMPLING}` forwards to each neighbor with the smallest probability that was found to be enough."
+                    "The baseline is `{SAMPLING_SPEC}`, with the smallest probability that was found to be enough."
                 ),
                 None => format!("No probability was found to be enough for `{SAMPLING}`."),
             });

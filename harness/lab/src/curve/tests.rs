@@ -87,6 +87,7 @@ fn curve(bounds: &str) -> Curve {
         parameter: "x".to_owned(),
         candidates: bounds.parse().unwrap(),
         rate: 100.0,
+        recovery: Duration::from_secs(10),
         trials: None,
         sampling: experiment.searches.remove(0),
     });
@@ -254,8 +255,77 @@ fn lucky_runs_confirm_nothing_once_whole_runs_have_failed() {
             text.contains("do not show which x") && text.contains("no value was lost in"),
             "{text}"
         );
-        assert!(total_runs(&found) <= 200, "{}", total_runs(&found));
+        assert!(total_runs(&found) <= 110, "{}", total_runs(&found));
     }
+}
+
+#[test]
+fn many_runs_go_to_the_middle_of_the_flawless_settings() {
+    let model = Model {
+        together: VALUES_PER_RUN,
+        ..model(|x| 1.0 - libm::pow((x - 1200.0).max(0.0) / 5000.0, 2.0))
+    };
+    for seed in 0..5 {
+        let mut curve = curve("100..8000");
+        curve.question.sampling.target = 0.99;
+        let found = search(curve, &model, seed);
+        let text = found.conclusion().join(" ");
+        let rows = found.rows();
+        let row = rows::best(&rows).unwrap();
+        let setting = found.question.candidates.value(row.candidate);
+        assert!(
+            (400.0..1700.0).contains(&setting) && row.figures.runs > 100,
+            "{text}"
+        );
+        // The untested settings next to a sufficient one are undecided too.
+        let undecided = if row.is_confirmed {
+            setting + 1.0
+        } else {
+            100.0
+        };
+        assert!(text.contains(&format!("leave x={undecided} to")), "{text}");
+        assert!(total_runs(&found) <= 450, "{}", total_runs(&found));
+    }
+}
+
+#[test]
+fn suggested_trials_confirm_a_flawless_setting_although_whole_runs_fail() {
+    let model = Model {
+        together: VALUES_PER_RUN,
+        ..model(|x| x / 4.0)
+    };
+    for (trials, expected) in [
+        (5000, "--trials 30000 allows 300 runs"),
+        (30_000, "x=4 to 5 were enough"),
+    ] {
+        let mut curve = curve("1..5");
+        curve.question.sampling.target = 0.99;
+        curve.question.trials = Some(trials);
+        let text = search(curve, &model, 0).conclusion().join(" ");
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn notes_explain_the_wait() {
+    let mut found = search(curve("1..2"), &model(|_| 0.0), 0);
+    found.question.recovery = Duration::from_secs(1);
+    for run in found.runs.values_mut().flatten() {
+        run.messages = None;
+    }
+    let notes = found.notes().join(" ");
+    assert!(
+        notes.contains("a longer --recovery may deliver more"),
+        "{notes}"
+    );
+    assert!(notes.contains("10 s (longer than --recovery"), "{notes}");
+}
+
+#[test]
+fn page_shows_code_without_backticks() {
+    let found = search(curve("1..2"), &model(|_| 1.0), 0);
+    let page = crate::experiment::html::render_curves(&[found]).into_string();
+    assert!(page.contains("<code>sample</code>") && !page.contains('`'));
 }
 
 #[test]

@@ -74,6 +74,7 @@ pub(crate) fn describe_saturated_sample(spec: &RunSpec, registry: &Registry) -> 
 
     let parameter = node.saturated_parameter(peers as u32)?;
     let remedy = match node.saturated_parameter(others as u32) {
+        Some(_) if !has_sparse_topology(spec) || ignores_topology(spec, registry) => "add nodes",
         Some(_) => "add nodes and use --topology total",
         None => "use --topology total",
     };
@@ -112,6 +113,19 @@ mod tests {
     fn on(topology: Shape, node: &str) -> RunSpec {
         let builder = RunSpec::builder("broadcast").builtin(node).sim(true);
         builder.topology(topology).build()
+    }
+
+    #[test]
+    fn saturated_sample_is_not_told_to_use_the_topology_that_it_has() {
+        let advice = |shape| {
+            describe_saturated_sample(
+                &on(shape, "sample:fanout=99,among=neighbors"),
+                &Registry::new(),
+            )
+            .unwrap()
+        };
+        assert!(advice(Shape::Total).ends_with("or add nodes"));
+        assert!(advice(Shape::Line).ends_with("or add nodes and use --topology total"));
     }
 
     fn planned_node(spec: &RunSpec) -> String {

@@ -91,12 +91,22 @@ pub fn render_curves(curves: &[Curve]) -> Markup {
     without_control_characters(html! {
         @for curve in curves {
             section {
+                p.prose { (with_code(&curve.conclusion().join(" "))) }
                 (figures(&threshold::program_charts(curve)))
                 (render_table(&curve.table()))
-                @for note in curve.notes() { p.description { (note) } }
+                @for note in curve.notes() { p.description { (with_code(&note)) } }
             }
         }
     })
+}
+
+/// Renders the parts of `text` between backticks as code.
+fn with_code(text: &str) -> Markup {
+    html! {
+        @for (index, part) in text.split('`').enumerate() {
+            @if index % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
 }
 
 /// Replaces control characters, which are invalid in HTML and XML even when escaped.

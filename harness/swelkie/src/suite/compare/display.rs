@@ -315,6 +315,11 @@ impl Ranking<'_> {
         };
         let titles: Vec<&str> = figures.iter().map(|figure| figure.title()).collect();
         let mut table = Table::new(labels, &titles, &rows);
+        if figures.contains(&Figure::MessagesPerValue) {
+            table.notes.push(
+                "messages per value: includes all that nodes send in the wait after the load",
+            );
+        }
         if figures
             .iter()
             .any(|figure| matches!(figure, Figure::Metric(metric) if metric.is_latency()))

@@ -312,7 +312,9 @@ fn messages_per_value(node: &TestResults) -> Option<Spread> {
         let values = report.metrics.count_of(&acknowledged);
         let messages = report.metrics.count_of("net.servers.msgs");
         let spreads_values = report.spec.workload_properties().propagates && values > 0;
-        Ok(spreads_values.then(|| messages as f64 / values as f64))
+        // A run that ended early has no cost per operation either: its values were still spreading.
+        let has_cost = report.metrics.get(MESSAGES_PER_OPERATION).is_some();
+        Ok((spreads_values && has_cost).then(|| messages as f64 / values as f64))
     })
 }
 
