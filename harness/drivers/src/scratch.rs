@@ -2,7 +2,7 @@
 //!
 //! A killed process runs no destructors. The names of its directories therefore share a random
 //! prefix, and a helper process, the *janitor*, removes whatever has that prefix once its stdin is
-//! closed. Each [supervisor](crate::supervisor) holds that pipe open too, so the janitor waits until
+//! closed. Each [supervisor] holds that pipe open too, so the janitor waits until
 //! no node is left to write to a directory.
 
 use std::ffi::OsStr;
