@@ -20,7 +20,8 @@ fn simulate(test: &str, flags: &[&str], design: &str) -> String {
 /// Simulates the first `seconds` of an original test. The node must pass, and each of its
 /// `mistakes` must cause the anomaly that is paired with it.
 fn assert_caught(test: &str, seconds: &str, mistakes: &[(&str, &str)]) {
-    let flags = ["--time-limit", seconds];
+    // Without a journal, no cause groups the anomalies, so the verdict names each kind.
+    let flags = ["--time-limit", seconds, "--no-store"];
     let stdout = simulate(test, &flags, "");
     assert!(stdout.starts_with("Passed"), "{stdout}");
 
