@@ -46,10 +46,7 @@ fn unread_reply<'a>(anomaly: &Anomaly, records: &Records<'a>) -> Option<(usize, 
     ) {
         return None;
     }
-    let request = records
-        .history
-        .operations
-        .get(*anomaly.operations.first()?)?;
+    let request = records.history.operation(*anomaly.operations.first()?);
     // After a panic, the thread that reads stdin may be dead rather than blocked.
     let has_panicked = matches!(records.panics.get(request.node), Some(Some(_)));
     if has_panicked || request.cause_kind() != Some(&CauseKind::Timeout) {

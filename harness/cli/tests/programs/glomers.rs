@@ -157,7 +157,7 @@ fn failure_of_only_an_added_test_is_explained() {
     for flags in ["--nemesis-interval|2", "--only|3c long partition,3c burst"] {
         let output = run_swelkie(&format!("{line}|{flags}"));
         assert!(output.starts_with("FAILED"), "{output}");
-        assert!(!output.contains("The original"), "{output}");
+        assert!(!output.contains("Every original"), "{output}");
     }
 }
 

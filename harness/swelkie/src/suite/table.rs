@@ -84,8 +84,11 @@ pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
         short_duration(results.wall)
     );
     out.wrapped(&line, 2);
-    if let Some(sentence) = describe_passed_originals(results) {
-        out.line(&format!("  {sentence}"));
+    if only_additions_failed(results) {
+        // `--only` may have left out an original test that would fail.
+        out.line(
+            "  Every original test that ran has passed. What failed is Swelkie's addition (*).",
+        );
     }
     for test in results.tests.iter().filter(|test| test.never_succeeded()) {
         let name = short_name(test.test);
@@ -96,8 +99,8 @@ pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
     }
 }
 
-/// Returns a sentence if the original tests of a challenge all passed, but an added test failed.
-fn describe_passed_originals(results: &Results) -> Option<String> {
+/// Returns `true` if the selected original tests all passed, but an added test failed.
+fn only_additions_failed(results: &Results) -> bool {
     let (added, original): (Vec<&TestResults>, Vec<&TestResults>) = results
         .tests
         .iter()
@@ -113,14 +116,7 @@ fn describe_passed_originals(results: &Results) -> Option<String> {
         .iter()
         .filter(|test| test.runs.iter().all(RunResult::passed))
         .count();
-    if passed == 0 || passed < planned || added.iter().all(|test| test.counts().failed == 0) {
-        return None;
-    }
-
-    let tests = if passed == 1 { "test" } else { "tests" };
-    Some(format!(
-        "The original {tests} passed. What failed is Swelkie's addition (*)."
-    ))
+    passed > 0 && passed == planned && added.iter().any(|test| test.counts().failed > 0)
 }
 
 /// Returns a sentence such as `1 of 3 tests failed, 41 of 63 runs as expected`.
