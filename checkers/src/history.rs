@@ -291,7 +291,8 @@ impl History {
     }
 
     /// Describes where an operation ended, for example `n1 at 0.015 s (c2, operation 7)`.
-    pub(crate) fn describe_origin(&self, index: usize) -> String {
+    #[must_use]
+    pub fn describe_origin(&self, index: usize) -> String {
         let operation = &self.operations[index];
         format!(
             "{}{} (c{}, operation {index})",

@@ -116,6 +116,6 @@ pub use {
     },
     kinds::{CycleKind, CycleOrder, OtherKind, Phenomenon},
     value_table::{ValueId, ValueTable},
-    verdict::{MAX_EXAMPLES, MissingValue, StaleRead},
+    verdict::{MAX_EXAMPLES, MetricExample, MissingValue, StaleRead},
     violation_kind::ViolationKind,
 };

@@ -34,7 +34,7 @@ struct LastRequests {
     unanswered: Vec<usize>,
     /// The last request of the final phase.
     last_final: Option<usize>,
-    /// `true` if a request of the final phase succeeded.
+    /// `true` if a request of the final phase succeeded, and the node did not hang later in it.
     has_final_read: bool,
 }
 
@@ -130,6 +130,11 @@ fn last_requests(history: &History) -> Vec<LastRequests> {
             if !operation.is_affected() {
                 last.unanswered.push(index);
             }
+        }
+
+        // A final read can take many requests, and the node may answer only the first ones.
+        if operation.phase == Phase::Final && last.unanswered.len() >= MIN_UNANSWERED {
+            last.has_final_read = false;
         }
     }
     nodes

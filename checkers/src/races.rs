@@ -17,6 +17,8 @@ pub struct DataRace {
     pub identity: Option<Crash>,
     /// The later access, and then the earlier one, unless the report was cut short.
     pub accesses: Vec<MemoryAccess>,
+    /// `true` if Maelstrom's library made the write, to store the contents of `init`.
+    pub is_with_init: bool,
 }
 
 /// One side of a [`DataRace`].
@@ -41,28 +43,35 @@ pub struct SourceLine {
 
 /// The first report of each distinct race in a run.
 #[derive(Debug, Default)]
-pub struct DataRaces(Vec<Anomaly>);
+pub struct DataRaces {
+    in_own_code: Vec<Anomaly>,
+    /// One report stands for all races with `init`, which have the same remedy.
+    with_init: Option<Anomaly>,
+}
 
 impl DataRaces {
     /// Records a `race` of the node with the index `node`.
     pub fn record(&mut self, node: usize, origin: &Origin, race: &DataRace) {
-        let identity = race.identity.clone().map(Box::new);
-        if self.0.len() == MAX_RACES || self.0.iter().any(|known| known.crash == identity) {
-            return;
-        }
-        self.0.push(Anomaly {
+        let anomaly = Anomaly {
             node: Some(node),
             time: Some(origin.time.nanos()),
-            crash: identity,
+            crash: race.identity.clone().map(Box::new),
             ..Anomaly::new(AnomalyKind::DataRace, describe(origin, race))
-        });
+        };
+
+        let known = &mut self.in_own_code;
+        if race.is_with_init {
+            self.with_init.get_or_insert(anomaly);
+        } else if known.len() < MAX_RACES && known.iter().all(|each| each.crash != anomaly.crash) {
+            known.push(anomaly);
+        }
     }
 
-    /// Returns the verdict, with one anomaly for each race, earliest first.
+    /// Returns the verdict, with one anomaly for each race. Those in the user's code come first.
     #[must_use]
     pub fn check(&self) -> Verdict {
         let mut verdict = Verdict::valid();
-        for anomaly in &self.0 {
+        for anomaly in self.in_own_code.iter().chain(&self.with_init) {
             verdict.add_anomaly(Validity::Invalid, anomaly.clone());
         }
         verdict
@@ -84,6 +93,10 @@ fn describe(origin: &Origin, race: &DataRace) -> String {
         if let Some(code) = code {
             let _ = write!(text, ": {code}");
         }
+    }
+    if race.is_with_init {
+        text += "\nlikely cause: a goroutine uses the node before Maelstrom's library has handled \
+                 `init`. You cannot lock that write, so start the goroutine in an `init` handler.";
     }
     text + "\nthe node's stderr has the full report of Go's race detector"
 }

@@ -12,6 +12,7 @@ use crate::history::{History, Nanos};
 use crate::kinds::AnomalyKind;
 use crate::metrics::Metrics;
 use crate::value_table::ValueId;
+use crate::violation_kind::ViolationKind;
 
 /// The outcome of a check. Ordered from worst to best, so `min` combines two results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -252,6 +253,19 @@ pub struct StaleRead {
     pub was_acknowledged: bool,
 }
 
+/// One of the cases that a metric counts. An assertion on the metric quotes it if it fails.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MetricExample {
+    /// The name of the metric.
+    pub metric: &'static str,
+    /// A sentence with the evidence, without a final period.
+    pub text: String,
+    /// The kind of the warning that otherwise reports these cases.
+    pub warning: Option<&'static str>,
+    /// The kind of the protocol violation that otherwise reports these cases.
+    pub violation: Option<ViolationKind>,
+}
+
 /// A caveat that does not affect validity. Displayed and serialized as `kind: text`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
@@ -296,6 +310,10 @@ pub struct Verdict {
     #[serde(skip)]
     #[doc(hidden)]
     pub stale_reads: BTreeMap<String, StaleRead>,
+    /// An example for each metric that counts mistakes other than anomalies, unless it is 0.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub examples: Vec<MetricExample>,
     /// An additional observation about the history, as a phrase for the report's headline.
     #[serde(skip)]
     pub remark: Option<String>,
@@ -322,6 +340,7 @@ impl Verdict {
             missing: Vec::new(),
             metrics: Metrics::default(),
             stale_reads: BTreeMap::new(),
+            examples: Vec::new(),
             remark: None,
             counted_kinds: BTreeMap::new(),
             is_out_of_budget: false,
@@ -411,6 +430,7 @@ impl Verdict {
         self.missing.extend(other.missing);
         self.metrics.0.extend(other.metrics.0);
         self.stale_reads.extend(other.stale_reads);
+        self.examples.extend(other.examples);
         self.remark = self.remark.or(other.remark);
         self.counted_kinds.extend(other.counted_kinds);
         self.is_out_of_budget |= other.is_out_of_budget;

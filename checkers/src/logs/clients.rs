@@ -7,7 +7,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::evidence::{Finding, LogFindings, Succession};
 use super::order::LogOrder;
 use super::parse::{Assignment, Key, LogEntry, LogParser, Record};
-use crate::history::{History, Outcome};
+use crate::history::{History, Operation, Outcome, Phase};
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 
@@ -17,11 +17,15 @@ use crate::value_table::ValueId;
 pub(super) struct EmptyPolls(BTreeMap<(Key, i64), usize>);
 
 impl EmptyPolls {
-    /// Records that a poll from `offset` returned nothing for `key`. `prior_completions` is the
-    /// number of operations that had completed when the poll was invoked.
-    fn record(&mut self, key: Key, offset: i64, prior_completions: usize) {
-        let latest = self.0.entry((key, offset)).or_default();
-        *latest = prior_completions.max(*latest);
+    /// Records the keys for which a `poll` from the offsets `start` returned none of its `entries`.
+    fn record(&mut self, poll: &Operation, start: &BTreeMap<Key, i64>, entries: &[LogEntry]) {
+        let polled_keys: FxHashSet<Key> = entries.iter().map(|entry| entry.key).collect();
+        for (&key, &offset) in start {
+            if !polled_keys.contains(&key) {
+                let latest = self.0.entry((key, offset)).or_default();
+                *latest = poll.prior_completions.max(*latest);
+            }
+        }
     }
 
     /// Returns `true` if a poll that should have returned `entry` returned nothing, although it was
@@ -68,7 +72,7 @@ impl Consumer {
 
 /// Adds the anomalies in the order of each process's operations to `findings`.
 ///
-/// Returns the polls that found nothing for an assigned key, which tell an unseen value from one
+/// Returns the polls that found nothing for one of their keys, which tell an unseen value from one
 /// that was not polled.
 pub(super) fn check(
     history: &History,
@@ -82,9 +86,13 @@ pub(super) fn check(
         findings,
         last_sent: FxHashMap::default(),
         reported: FxHashSet::default(),
-        empty_polls: EmptyPolls::default(),
     };
     let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
+    let mut empty_polls = EmptyPolls::default();
+    let has_recovery = history
+        .operations
+        .iter()
+        .any(|each| each.phase == Phase::Final);
 
     for (index, operation) in history.completed() {
         // Another tool's history may reuse a process whose position is no longer known.
@@ -97,7 +105,7 @@ pub(super) fn check(
 
         let consumer = consumers.entry(operation.process).or_default();
         match operation.f {
-            "assign" => match parser.parse_assign(&operation.input, &operation.output) {
+            "assign" => match parser.parse_assign(&operation.input) {
                 Ok(assignment) => consumer.assign(assignment),
                 Err(error) => checker.findings.add_unreadable(index, error),
             },
@@ -107,11 +115,20 @@ pub(super) fn check(
                     checker.check_send(index, record);
                 }
             }
-            "poll" => checker.check_poll(index, parser.entries_of(index), consumer),
+            "poll" => {
+                checker.check_poll(index, parser.entries_of(index), consumer);
+
+                // Until the nodes recover, any poll may be stale.
+                if operation.phase != Phase::Main || !has_recovery {
+                    let start = parser.parse_poll_start(&operation.input);
+                    let start = start.as_ref().unwrap_or(&consumer.next);
+                    empty_polls.record(operation, start, parser.entries_of(index));
+                }
+            }
             _ => {}
         }
     }
-    checker.empty_polls
+    empty_polls
 }
 
 struct ClientChecker<'a> {
@@ -122,7 +139,6 @@ struct ClientChecker<'a> {
     last_sent: FxHashMap<(u64, Key), Observation>,
     /// The pairs of values that were polled out of order. Each is reported once per kind.
     reported: FxHashSet<(AnomalyKind, Key, ValueId, ValueId)>,
-    empty_polls: EmptyPolls,
 }
 
 impl ClientChecker<'_> {
@@ -145,7 +161,6 @@ impl ClientChecker<'_> {
 
     /// Checks the poll at `index`, which returned `entries`, and advances its consumer.
     fn check_poll(&mut self, index: usize, entries: &[LogEntry], consumer: &mut Consumer) {
-        let mut polled_keys: FxHashSet<Key> = FxHashSet::default();
         for entry in entries {
             let polled = Observation {
                 value: entry.value,
@@ -155,18 +170,8 @@ impl ClientChecker<'_> {
                 self.check_consecutive(succession(entry.key, previous, polled));
             }
 
-            polled_keys.insert(entry.key);
             if let Some(next) = consumer.next.get_mut(&entry.key) {
                 *next = entry.offset.saturating_add(1).max(*next);
-            }
-        }
-
-        // Remember the assigned keys for which the poll returned nothing. The poll should have
-        // seen the sends that had completed before it began.
-        let prior_completions = self.history.operations[index].prior_completions;
-        for (&key, &next) in &consumer.next {
-            if !polled_keys.contains(&key) {
-                self.empty_polls.record(key, next, prior_completions);
             }
         }
     }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use swelkie_protocol::text::counted;
+
 use super::parse::{Key, LogEntry, LogParser, ParseError, Record};
-use crate::history::History;
-use crate::kinds::AnomalyKind;
+use crate::history::{History, Outcome, Phase};
+use crate::kinds::{AnomalyKind, CauseKind};
 use crate::value_table::ValueId;
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
@@ -168,10 +170,14 @@ impl LogFindings {
 
         let max = history.max_examples();
         if let Some(not_polled) = self.by_kind.get(&AnomalyKind::NotPolled) {
-            for &finding in not_polled.listed(max) {
-                verdict.add_anomaly(Validity::Unknown, writer.anomaly(finding));
+            if let Some(timeout) = writer.final_timeout(not_polled.count) {
+                verdict.add_anomaly(Validity::Unknown, timeout);
+            } else {
+                for &finding in not_polled.listed(max) {
+                    verdict.add_anomaly(Validity::Unknown, writer.anomaly(finding));
+                }
+                verdict.add_omitted_without_metric(not_polled.omitted(max));
             }
-            verdict.add_omitted_without_metric(not_polled.omitted(max));
         }
 
         for (index, error) in self.unreadable.listed(max) {
@@ -202,6 +208,31 @@ impl EvidenceWriter<'_> {
             anomaly.operations.push(last);
         }
         anomaly
+    }
+
+    /// Returns one anomaly for all `unread` messages, if the last of the final polls timed out.
+    fn final_timeout(&self, unread: usize) -> Option<Anomaly> {
+        let operations = &self.history.operations;
+        let index = operations
+            .iter()
+            .rposition(|each| each.phase == Phase::Final)?;
+        let poll = &operations[index];
+        // A poll is `ok` if only its commit has timed out.
+        if poll.outcome == Outcome::Ok || poll.cause_kind() != Some(&CauseKind::Timeout) {
+            return None;
+        }
+
+        let text = format!(
+            "the final polls ended with a timeout on {}, before they had read {}\n\
+             help: if the node is only slow, raise --rpc-timeout",
+            self.history.describe_origin(index),
+            counted(unread as u64, "acknowledged value", "acknowledged values"),
+        );
+        let anomaly = Anomaly::new(AnomalyKind::NotPolled, text)
+            .with_node(self.history, poll.node)
+            .with_time(poll.end_time())
+            .with_operations([index]);
+        Some(anomaly)
     }
 
     /// Returns the text of the anomaly for `finding`.

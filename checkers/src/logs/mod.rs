@@ -48,7 +48,7 @@ pub use replicas::{LaggingNode, STALE_POLLS, lagging_nodes};
 /// ```text
 /// send    [["send","9",4]]     -> [["send","9",[17,4]]]             value 4 is at offset 17
 /// poll    [["poll",{"9":12}]]  -> [["poll",{"9":[[12,1],[13,2]]}]]  [offset, value] by key
-/// assign  ["9","8"]            -> {"9":12,"8":0}                    the offsets to resume from
+/// assign  ["9","8"]            -> {"9":11}                          the committed offsets
 /// ```
 #[must_use]
 pub fn check(history: &History) -> Verdict {

@@ -3,7 +3,7 @@
 //! ```text
 //!   send    [["send","9",4]]        ─► [["send","9",[17,4]]]         at offset 17
 //!   poll    [["poll",{"9":12}]]     ─► [["poll",{"9":[[12,1],[13,2]]}]]
-//!   assign  ["9","8"]               ─► {"9":12,"8":0}, the offsets to resume from
+//!   assign  ["9","8"]               ─► {"9":11}, the committed offsets
 //!   assign  {"9":0}                 seeks to these offsets, regardless of earlier polls
 //! ```
 
@@ -176,21 +176,23 @@ impl LogParser {
         &self.entries[start..end]
     }
 
+    /// Returns the offsets that a `poll` asked for, or `None` if its `input` lacks them, as it does
+    /// in Jepsen's histories.
+    pub(super) fn parse_poll_start(&mut self, input: &Value) -> Option<BTreeMap<Key, i64>> {
+        let ((_, by_name),): ((IgnoredAny, _),) = parse(input).ok()?;
+        Some(self.intern_keys(by_name))
+    }
+
     /// Parses an `assign`. Keys without an offset start at 0.
-    pub(super) fn parse_assign(
-        &mut self,
-        input: &Value,
-        output: &Value,
-    ) -> Result<Assignment, ParseError> {
+    pub(super) fn parse_assign(&mut self, input: &Value) -> Result<Assignment, ParseError> {
         if !matches!(input, Value::Json(_)) {
             return Err(ParseError::MissingArgument);
         }
 
-        // The offsets come from the result if it has any, and otherwise from the argument: either
-        // offsets to seek to, or a list of keys.
-        let by_name: BTreeMap<String, i64> = if is_object(output) {
-            parse(output)?
-        } else if is_object(input) {
+        // Unless the argument gives offsets to seek to, the client keeps its position in the keys
+        // that were already assigned.
+        let seeks = is_object(input);
+        let by_name = if seeks {
             parse(input)?
         } else {
             let keys: Vec<KeyName> = parse(input)?;
@@ -199,18 +201,17 @@ impl LogParser {
                 .collect()
         };
 
-        let offsets = by_name
-            .into_iter()
-            .map(|(name, offset)| (self.intern_key(&name), offset))
-            .collect();
-
-        // Unless the argument gives offsets to seek to, the client keeps its position in the keys
-        // that were already assigned.
-        let seeks = is_object(input);
         Ok(Assignment {
-            offsets,
+            offsets: self.intern_keys(by_name),
             resumes: !seeks,
         })
+    }
+
+    fn intern_keys(&mut self, by_name: BTreeMap<String, i64>) -> BTreeMap<Key, i64> {
+        by_name
+            .into_iter()
+            .map(|(name, offset)| (self.intern_key(&name), offset))
+            .collect()
     }
 
     fn intern_key(&mut self, key: &str) -> Key {

@@ -13,15 +13,15 @@ use crate::history::{History, Nanos, Outcome, Phase};
 /// The kind of the warning about a [`LaggingNode`].
 pub const STALE_POLLS: &str = "stale-polls";
 
-/// A node whose final polls succeeded, but omitted messages that those of other nodes returned.
+/// A node whose final polls succeeded, but omitted messages that other final polls returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LaggingNode {
     /// The node, as an index into [`History::nodes`].
     pub node: usize,
     /// The invocation time of the node's first poll in the recovery phase.
     pub since: Nanos,
-    /// `true` if another node had returned an omitted message before the last round. Otherwise the
-    /// message may just have arrived, or one poll may have been stale.
+    /// `true` if the omission was evident before the last round. Otherwise the message
+    /// may just have arrived, or one poll may have been stale.
     pub is_persistent: bool,
     /// A sentence with the evidence, without a final period.
     pub text: String,
@@ -33,6 +33,34 @@ struct NodePolls {
     /// The indices of the polls in the history.
     operations: Vec<usize>,
     returned: BTreeSet<(Key, i64)>,
+    /// The offsets at which a poll started that returned something for their key.
+    served_starts: BTreeSet<(Key, i64)>,
+    /// For each key whose last poll was empty, the offset at which that poll started.
+    dead_ends: BTreeMap<Key, i64>,
+    /// The first empty poll that started at each offset.
+    first_empty: BTreeMap<(Key, i64), usize>,
+}
+
+impl NodePolls {
+    /// Records that the poll at `index`, from the offsets `start`, returned `entries`.
+    fn record(&mut self, index: usize, start: BTreeMap<Key, i64>, entries: &[LogEntry]) {
+        for entry in entries {
+            self.returned.insert((entry.key, entry.offset));
+            if let Some(&offset) = start.get(&entry.key) {
+                self.served_starts.insert((entry.key, offset));
+            }
+        }
+
+        // A reply with messages of some keys may have had no room for the others.
+        for (key, offset) in start {
+            if entries.is_empty() {
+                self.dead_ends.insert(key, offset);
+                self.first_empty.entry((key, offset)).or_insert(index);
+            } else {
+                self.dead_ends.remove(&key);
+            }
+        }
+    }
 }
 
 /// Returns the checked nodes that lag behind the others at the end of the recovery phase.
@@ -48,20 +76,24 @@ pub fn lagging_nodes(history: &History) -> Vec<LaggingNode> {
         if poll.f != "poll" || !is_final || !history.nodes[poll.node].checked {
             continue;
         }
+        let polls = nodes.entry(poll.node).or_default();
+        polls.operations.push(index);
+        if poll.outcome != Outcome::Ok {
+            continue;
+        }
+
         // An unreadable poll may have returned any message. `check` reports it.
-        if poll.outcome == Outcome::Ok && parser.parse_poll(index, &poll.output).is_err() {
+        if parser.parse_poll(index, &poll.output).is_err() {
             return Vec::new();
         }
-        nodes.entry(poll.node).or_default().operations.push(index);
+        let start = parser.parse_poll_start(&poll.input).unwrap_or_default();
+        polls.record(index, start, parser.entries_of(index));
     }
 
     // The entries are in invocation order, so this keeps the first observation of each message.
     let mut messages: BTreeMap<(Key, i64), LogEntry> = BTreeMap::new();
     for &entry in &parser.entries {
-        let position = (entry.key, entry.offset);
-        messages.entry(position).or_insert(entry);
-        let node = history.operations[entry.operation()].node;
-        nodes.entry(node).or_default().returned.insert(position);
+        messages.entry((entry.key, entry.offset)).or_insert(entry);
     }
 
     nodes
@@ -84,36 +116,54 @@ fn find_lag(
     }
 
     // A reader that was still receiving messages has missed only those that it has passed.
-    let has_reached_end = parser.entries_of(last).is_empty();
     let mut omitted = Vec::new();
     for (&(key, offset), entry) in messages {
         let mut from_here = polls.returned.range((key, offset)..=(key, i64::MAX));
         let is_omitted = match from_here.next() {
             Some(&(_, next)) => next > offset,
-            None => has_reached_end,
+            None => polls.dead_ends.contains_key(&key),
         };
         if is_omitted {
             omitted.push(entry);
         }
     }
 
-    let example = omitted.iter().min_by_key(|entry| entry.operation())?;
-    let other = &history.operations[example.operation()];
-    let since = history.operations[polls.operations[0]].invoked;
-    let text = format!(
-        "the final polls of {}{} succeeded, but never returned {} that other nodes did, such as \
-         offset {} of key {} on {}",
-        history.nodes[node].name,
-        history.when("until", history.operations[last].end_time()),
-        counted(omitted.len() as u64, "message", "messages"),
-        example.offset,
-        parser.key_name(example.key),
-        history.nodes[other.node].name,
-    );
+    let (witness, problem) = if let Some(example) =
+        omitted.iter().min_by_key(|entry| entry.operation())
+    {
+        let other = &history.operations[example.operation()];
+        let problem = format!(
+            "never returned {} that other nodes did: {} returned offset {} of key {}",
+            counted(omitted.len() as u64, "message", "messages"),
+            history.nodes[other.node].name,
+            example.offset,
+            parser.key_name(example.key),
+        );
+        (example.operation(), problem)
+    } else {
+        // The node has every message, but a consumer that starts at one may still never get it.
+        let (key, offset) = polls
+            .dead_ends
+            .iter()
+            .map(|(&key, &offset)| (key, offset))
+            .filter(|start| polls.returned.contains(start) && !polls.served_starts.contains(start))
+            .min_by_key(|start| polls.first_empty[start])?;
+        let problem = format!(
+            "those that started at offset {offset} of key {} returned nothing, although an \
+             earlier poll had returned the message at that offset",
+            parser.key_name(key),
+        );
+        (polls.first_empty[&(key, offset)], problem)
+    };
+
     Some(LaggingNode {
         node,
-        since,
-        is_persistent: other.phase == Phase::Recovery,
-        text,
+        since: history.operations[polls.operations[0]].invoked,
+        is_persistent: history.operations[witness].phase == Phase::Recovery,
+        text: format!(
+            "the final polls of {}{} succeeded, but {problem}",
+            history.nodes[node].name,
+            history.when("until", history.operations[last].end_time()),
+        ),
     })
 }

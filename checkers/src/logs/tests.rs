@@ -97,6 +97,7 @@ fn node_lags_if_its_successful_final_polls_omit_what_others_return() {
     ];
     for (phase, polls, expected) in cases {
         let mut builder = HistoryBuilder::new(2);
+        let mut positions = [0, 0];
         let mut all = vec![(0, phase, Some(vec![0, 1]))];
         all.extend(polls.iter().map(|poll| (1, Phase::Final, poll.clone())));
         for (time, (node, phase, offsets)) in (0..).zip(all) {
@@ -104,7 +105,9 @@ fn node_lags_if_its_successful_final_polls_omit_what_others_return() {
             let offsets = offsets.into_iter().flatten();
             let messages: Vec<[i64; 2]> = offsets.map(|offset| [offset, offset]).collect();
             let output = Value::Json(json!([["poll", {"9": messages}]]).to_string().into());
-            builder.operation(node, "poll", Value::Nothing, span(time, time), output);
+            let input = Value::Json(json!([["poll", {"9": positions[node]}]]).to_string().into());
+            positions[node] += messages.len();
+            builder.operation(node, "poll", input, span(time, time), output);
             builder.operations.last_mut().unwrap().0.phase = phase;
         }
 
@@ -148,6 +151,13 @@ fn unseen_requires_an_empty_poll() {
     assert_eq!(log.kinds(), kinds(["not-polled"]));
     log.poll(2, &json!({}));
     assert_eq!(log.kinds(), kinds(["not-polled"]), "process 2 has no keys");
+    let other_key = json!([["poll", {"8": 0}]]);
+    log.push(1, "poll", other_key, Outcome::Ok, json!([["poll", {}]]));
+    assert_eq!(
+        log.kinds(),
+        kinds(["not-polled"]),
+        "key 9 was not asked for"
+    );
     log.poll(1, &json!({"9": []}));
     assert_eq!(log.kinds(), kinds(["unseen"]));
 }

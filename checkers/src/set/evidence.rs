@@ -10,7 +10,7 @@ use super::findings::{SetFindings, Sighting};
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::Rules;
 use super::scan::Vanished;
-use crate::history::{History, Operation};
+use crate::history::{History, Operation, Value};
 use crate::index::Index;
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::value_table::ValueId;
@@ -18,6 +18,8 @@ use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, MissingValue, Validity, Ve
 
 /// The maximum number of nodes named in one anomaly.
 const MAX_NAMED_NODES: usize = 5;
+/// The maximum number of values that are shown of a set.
+const MAX_LISTED_VALUES: usize = 6;
 
 /// Returns a verdict with the anomalies of the adds and reads, most significant kind first.
 pub(super) fn find_anomalies(
@@ -174,7 +176,15 @@ impl EvidenceWriter<'_> {
         self.add(&mut verdict, Lost, found.lost, Self::lost);
         self.add(&mut verdict, Partial, found.partial, Self::partial);
         self.add(&mut verdict, Vanished, found.vanished, Self::vanished);
+
+        // Reconstructing a read takes a pass over the history, so only the first example shows one.
+        let first_index = verdict.anomalies.len();
+        let first_sighting = found.unexpected.examples.first().copied();
         self.add(&mut verdict, Unexpected, found.unexpected, Self::unexpected);
+        if let Some(sighting) = first_sighting {
+            verdict.anomalies[first_index].text += &self.compare_with_sent(sighting.read);
+        }
+
         self.add(&mut verdict, FailedButVisible, found.failed, Self::failed);
         self.add(&mut verdict, Duplicate, found.duplicate, Self::duplicate);
         if self.ledger.audiences.any_restricted() {
@@ -355,6 +365,58 @@ impl EvidenceWriter<'_> {
         self.anomaly_at(sighting, AnomalyKind::Unexpected, text)
             .with_operations([sighting.read.get()])
             .with_operations(add.map(Index::get))
+    }
+
+    /// Returns a further line with all that `read` returned, and all that had been sent by its end.
+    fn compare_with_sent(&self, read: Index) -> String {
+        let mut returned = Vec::new();
+        let mut prior_completions = 0;
+        for (index, operation) in self.history.completed() {
+            if let Value::ReadDiff(diff) = &operation.output
+                && operation.node == self.operation(read).node
+            {
+                if !diff.removed.is_empty() {
+                    returned.retain(|value| diff.removed.binary_search(value).is_err());
+                }
+                returned.extend(&diff.added);
+            }
+            if index == read.get() {
+                break;
+            }
+            prior_completions += 1;
+        }
+
+        let mut sent = Vec::new();
+        for add in &self.history.operations {
+            if let Value::Interned(value) = add.input
+                && add.f == self.rules.add
+                && add.prior_completions <= prior_completions
+            {
+                sent.push(value);
+            }
+        }
+        format!(
+            "\nthat read returned {}, when clients had sent {}",
+            self.list_values(&returned),
+            self.list_values(&sent)
+        )
+    }
+
+    /// Lists `values`, or only the first and last few of many.
+    fn list_values(&self, values: &[ValueId]) -> String {
+        let texts: Vec<String> = values
+            .iter()
+            .map(|&value| short(self.history.values.text(value)))
+            .collect();
+        match texts.len() {
+            0 => "nothing".to_owned(),
+            count @ 1..=MAX_LISTED_VALUES => list(&texts, count),
+            count => format!(
+                "{count} values ({}, …, {})",
+                texts[..MAX_LISTED_VALUES / 2].join(", "),
+                texts[count - MAX_LISTED_VALUES / 2..].join(", ")
+            ),
+        }
     }
 
     fn failed(&self, (sighting, add): (Sighting, Index)) -> Anomaly {

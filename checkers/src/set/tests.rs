@@ -233,11 +233,9 @@ fn value_read_before_being_sent_is_unexpected() {
     builder.read(0, Main, ok(20, 30), &[0, 1]);
     builder.add(0, 1, ok(31, 32));
     add_final_reads(&mut builder, &[&[0, 1]]);
-    assert!(
-        only_anomaly(&builder, "unexpected")
-            .text
-            .contains("it was sent later at 0.031 s")
-    );
+    assert!(only_anomaly(&builder, "unexpected").text.contains(
+        "it was sent later at 0.031 s\nthat read returned 0 and 1, when clients had sent 0"
+    ));
     let mut builder = base_history(1);
     builder.read(0, Main, ok(20, 30), &[0, 1]);
     builder.add(0, 1, ok(29, 32));
@@ -455,4 +453,19 @@ fn fresh_reads_match_their_definition() {
         results.insert(verdict.validity);
     }
     assert!(results.contains(&Validity::Valid) && results.contains(&Validity::Invalid));
+}
+
+#[test]
+fn long_read_with_an_unexpected_value_is_abridged() {
+    let mut builder = base_history(1);
+    builder.add(0, 1, ok(20, 21));
+    builder.read(0, Main, ok(22, 23), &[0, 1]);
+    add_final_reads(&mut builder, &[&[0, 1, 2, 3, 4, 5, 99]]);
+    for value in 2..=5 {
+        builder.add(0, value, ok(30, 31));
+    }
+
+    let text = only_anomaly(&builder, "unexpected").text;
+    let expected = "7 values (0, 1, 2, …, 4, 5, 99), when clients had sent 0, 1, 2, 3, 4 and 5";
+    assert!(text.ends_with(expected), "{text}");
 }

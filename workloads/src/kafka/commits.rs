@@ -1,13 +1,17 @@
-//! Finds the commits that a log has acknowledged, but does not report.
+//! Compares the replies to `list_committed_offsets` with the commits of the clients.
 //!
 //! A node may keep either the highest commit of a key or the last. Offset 0 counts as no commit,
 //! because many programs report it for a key that has none.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use swelkie_checkers::History;
+use swelkie_checkers::{History, MetricExample, Outcome, Verdict, ViolationKind};
+use swelkie_protocol::text::short;
 
-use super::{ASSIGN, Offsets, POLL, parse, polled_offsets};
+use super::{ASSIGN, FORGOTTEN_COMMITS, INVENTED_COMMITS, Offsets, POLL, parse, polled_offsets};
+
+const FORGOTTEN_WARNING: &str = "forgotten-commits";
 
 /// The number of replies without a commit that cause a warning. A single one may just be stale.
 const MIN_FORGOTTEN: usize = 2;
@@ -27,17 +31,74 @@ impl Span {
 
 /// The commit of one key that followed a poll.
 struct Commit {
+    /// The index of the poll.
+    operation: usize,
     offset: i64,
     span: Span,
     is_acknowledged: bool,
 }
 
-/// Returns one forgotten key for each reply to `list_committed_offsets` that lacks an acknowledged
-/// commit. Returns none if stale replies can explain the history.
-pub(super) fn forgotten(history: &History) -> Vec<String> {
-    let mut commits: BTreeMap<String, Vec<Commit>> = BTreeMap::new();
-    let mut replies = Vec::new();
-    for (end, (_, operation)) in history.completed().enumerate() {
+/// A reply to `list_committed_offsets`.
+struct Listing {
+    /// The index of the `assign`.
+    operation: usize,
+    span: Span,
+    /// The keys that the client asked for.
+    keys: Vec<String>,
+    offsets: Offsets,
+}
+
+/// The commits of each key, in completion order.
+type Commits = BTreeMap<String, Vec<Commit>>;
+
+/// Counts the replies that list too low an offset, and those that list too high a one.
+pub(super) fn check(history: &History, verdict: &mut Verdict) {
+    let (commits, listings) = collect(history);
+
+    let mut forgotten: Vec<String> = listings
+        .iter()
+        .filter_map(|listing| describe_forgotten(history, listing, &commits))
+        .collect();
+    // One of several nodes may be stale, or know only the commits of its own clients.
+    let mut listed = listings.iter().flat_map(|listing| listing.offsets.values());
+    let may_be_stale = history.nodes.len() > 1 && listed.any(|&offset| offset > 0);
+    if may_be_stale || forgotten.len() < MIN_FORGOTTEN {
+        forgotten.clear();
+    }
+    verdict.metrics.count(FORGOTTEN_COMMITS, forgotten.len());
+    if let Some(text) = forgotten.first() {
+        verdict.warn(FORGOTTEN_WARNING, text);
+        verdict.examples.push(MetricExample {
+            metric: FORGOTTEN_COMMITS,
+            text: text.clone(),
+            warning: Some(FORGOTTEN_WARNING),
+            violation: None,
+        });
+    }
+
+    // A poll that was in flight when the run ended may have committed any offset.
+    let mut polls = history.operations.iter().filter(|each| each.f == POLL);
+    let pending = polls.find(|poll| poll.outcome == Outcome::Pending);
+    let invented: Vec<String> = listings
+        .iter()
+        .filter(|listing| pending.is_none_or(|poll| listing.span.end < poll.prior_completions))
+        .filter_map(|listing| describe_invented(history, listing, &commits))
+        .collect();
+    verdict.metrics.count(INVENTED_COMMITS, invented.len());
+    if let Some(text) = invented.first() {
+        verdict.examples.push(MetricExample {
+            metric: INVENTED_COMMITS,
+            text: text.clone(),
+            warning: None,
+            violation: Some(ViolationKind::InconsistentReply),
+        });
+    }
+}
+
+fn collect(history: &History) -> (Commits, Vec<Listing>) {
+    let mut commits = Commits::new();
+    let mut listings = Vec::new();
+    for (end, (index, operation)) in history.completed().enumerate() {
         let span = Span {
             start: operation.prior_completions,
             end,
@@ -45,6 +106,7 @@ pub(super) fn forgotten(history: &History) -> Vec<String> {
         if operation.f == POLL {
             for log in polled_offsets(&operation.output) {
                 commits.entry(log.key).or_default().push(Commit {
+                    operation: index,
                     offset: log.highest,
                     span,
                     is_acknowledged: operation.cause.is_none(),
@@ -52,49 +114,96 @@ pub(super) fn forgotten(history: &History) -> Vec<String> {
             }
         }
 
-        // Only an `assign` of a list of keys asks the node. It resumes after the reported offset.
+        // Only an `assign` of a list of keys asks the node.
         if operation.f == ASSIGN
-            && parse::<Vec<String>>(&operation.input).is_some()
-            && let Some(resumed) = parse::<Offsets>(&operation.output)
+            && let Some(keys) = parse(&operation.input)
+            && let Some(offsets) = parse(&operation.output)
         {
-            // One of several nodes may be stale, or know only the commits of its own clients.
-            if history.nodes.len() > 1 && resumed.values().any(|&next| next > 1) {
-                return Vec::new();
-            }
-            replies.push((span, resumed));
+            listings.push(Listing {
+                operation: index,
+                span,
+                keys,
+                offsets,
+            });
         }
     }
-
-    let mut keys = Vec::new();
-    for (request, resumed) in replies {
-        let outdated = resumed.into_iter().find(|(key, next)| {
-            let reported = next.saturating_sub(1).max(0);
-            commits
-                .get(key)
-                .is_some_and(|commits| is_outdated(reported, request, commits))
-        });
-        keys.extend(outdated.map(|(key, _)| key));
-    }
-    if keys.len() < MIN_FORGOTTEN {
-        keys.clear();
-    }
-    keys
+    (commits, listings)
 }
 
-/// Returns `true` if `reported` is below every commit that may have been the last one during
-/// `request`. The `commits` must be in completion order.
-fn is_outdated(reported: i64, request: Span, commits: &[Commit]) -> bool {
-    let earlier = &commits[..commits.partition_point(|commit| commit.span.precedes(request))];
-    let Some(last) = earlier.iter().rfind(|commit| commit.is_acknowledged) else {
-        return false;
+/// Describes an acknowledged commit that `listing` lacks, if there is one.
+fn describe_forgotten(history: &History, listing: &Listing, commits: &Commits) -> Option<String> {
+    let (key, commit) = listing.keys.iter().find_map(|key| {
+        let reported = listing.offsets.get(key).map_or(0, |&offset| offset.max(0));
+        Some((
+            key,
+            missed_commit(reported, listing.span, commits.get(key)?)?,
+        ))
+    })?;
+
+    let mut text = format!(
+        "{}, but a commit of offset {} had been acknowledged by {}",
+        describe_reply(history, listing, key),
+        commit.offset,
+        history.describe_origin(commit.operation),
+    );
+    if history.operations[commit.operation].client != history.operations[listing.operation].client {
+        text.push_str("; all clients share their commits");
+    }
+    Some(text)
+}
+
+/// Describes an offset of `listing` that is above every commit that the node could have received.
+fn describe_invented(history: &History, listing: &Listing, commits: &Commits) -> Option<String> {
+    for (key, &reported) in &listing.offsets {
+        let highest = commits
+            .get(key)
+            .into_iter()
+            .flatten()
+            .filter(|commit| !listing.span.precedes(commit.span))
+            .min_by_key(|commit| Reverse(commit.offset));
+
+        // Programs use 0 or -1 for a key without a commit.
+        if reported <= 0 || highest.is_some_and(|commit| reported <= commit.offset) {
+            continue;
+        }
+        let reply = describe_reply(history, listing, key);
+        return Some(match highest {
+            Some(commit) => format!(
+                "{reply}, but the highest commit was offset {}, on {}",
+                commit.offset,
+                history.describe_origin(commit.operation)
+            ),
+            None => format!("{reply}, but no client had committed that key"),
+        });
+    }
+    None
+}
+
+fn describe_reply(history: &History, listing: &Listing, key: &str) -> String {
+    let offset = match listing.offsets.get(key) {
+        Some(offset) => format!("offset {offset}"),
+        None => "no offset".to_owned(),
     };
+    format!(
+        "list_committed_offsets returned {offset} for key {} on {}",
+        short(key),
+        history.describe_origin(listing.operation)
+    )
+}
+
+/// Returns the last commit that was acknowledged before `request`, if `reported` is below every
+/// commit that may have been the last one during `request`.
+fn missed_commit(reported: i64, request: Span, commits: &[Commit]) -> Option<&Commit> {
+    let earlier = &commits[..commits.partition_point(|commit| commit.span.precedes(request))];
+    let last = earlier.iter().rfind(|commit| commit.is_acknowledged)?;
 
     // A commit without an acknowledgment can take effect at any later time.
     let mut rivals = commits.iter().filter(|commit| {
         let is_replaced = commit.is_acknowledged && commit.span.precedes(last.span);
         !is_replaced && !request.precedes(commit.span)
     });
-    reported < last.offset && rivals.all(|commit| reported < commit.offset)
+    let is_missed = reported < last.offset && rivals.all(|commit| reported < commit.offset);
+    is_missed.then_some(last)
 }
 
 #[cfg(test)]
@@ -116,11 +225,13 @@ mod tests {
         ] {
             let mut commits = [
                 Commit {
+                    operation: 0,
                     offset: 9,
                     span: Span { start: 4, end: 6 },
                     is_acknowledged: true,
                 },
                 Commit {
+                    operation: 1,
                     offset: 3,
                     span: Span { start, end },
                     is_acknowledged,
@@ -128,12 +239,12 @@ mod tests {
             ];
             commits.sort_by_key(|commit| commit.span.end);
             assert_eq!(
-                is_outdated(3, request, &commits),
+                missed_commit(3, request, &commits).is_some(),
                 expected,
                 "{start}..{end}"
             );
-            assert!(!is_outdated(9, request, &commits));
-            assert!(is_outdated(0, request, &commits));
+            assert!(missed_commit(9, request, &commits).is_none());
+            assert!(missed_commit(0, request, &commits).is_some());
         }
     }
 }

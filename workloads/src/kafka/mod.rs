@@ -12,11 +12,11 @@
 //! A client resumes after a reported offset only if some client has sent a commit at or above it.
 //! Otherwise, and when `assign` fails, it reads its new keys from offset 0.
 //!
-//! In the final phase, a new client of each node reads every log from offset 0. It stops when it
-//! has seen all messages that were acknowledged or that another node returned, or when a poll
-//! returns nothing. In a later round, it continues with the first message that it lacks.
+//! In the final phase, a new client of each node reads every log from offset 0, until it has seen
+//! all messages that were acknowledged or that another node returned.
 
 mod commits;
+mod final_reader;
 mod listed;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,8 @@ use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
 use swelkie_checkers::coverage::{Requests, Role};
 use swelkie_checkers::logs::{self, LaggingNode, PollResult};
 use swelkie_checkers::{
-    History, Operation, Outcome, Phase, Value, ValueTable, Verdict, liveness, stats,
+    History, MetricExample, Operation, Outcome, Phase, Value, ValueTable, Verdict, ViolationKind,
+    liveness, stats,
 };
 use swelkie_protocol::Body;
 use swelkie_protocol::text::short;
@@ -42,6 +43,7 @@ use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFields, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, natural, require_null};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
+use final_reader::FinalReader;
 
 /// One in this many operations is a `crash`.
 const CRASH_ONE_IN: u32 = 100;
@@ -89,18 +91,6 @@ type Offsets = BTreeMap<String, i64>;
 /// The offsets of some messages, by key.
 type Messages = BTreeMap<String, BTreeSet<i64>>;
 
-/// The client that makes the final reads of one node.
-#[derive(Default)]
-struct FinalReader {
-    process: u64,
-    /// `false` if its last successful poll returned no messages.
-    is_progressing: bool,
-    /// `true` if its last poll failed.
-    was_refused: bool,
-    /// The messages that the node has returned, in all rounds.
-    returned: Messages,
-}
-
 /// A workload that appends to logs and polls them.
 pub(crate) struct Kafka {
     keys: KeyPool,
@@ -112,9 +102,6 @@ pub(crate) struct Kafka {
     clients: FxHashMap<u64, Offsets>,
     /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
     commits: Offsets,
-    /// The number of replies that reported an offset above those `commits`. A history does not
-    /// record such offsets, so this is `None` unless the workload has run the operations.
-    invented_commits: Option<usize>,
     /// For each key, the acknowledged offsets that no poll has returned since.
     unpolled: Messages,
     /// The messages that every node should return: those that were acknowledged, and the others of
@@ -123,7 +110,7 @@ pub(crate) struct Kafka {
     /// The number of sends, acknowledged or not.
     sends: usize,
     /// The final reader of each node.
-    final_readers: FxHashMap<usize, FinalReader>,
+    final_readers: BTreeMap<usize, FinalReader>,
 }
 
 impl Kafka {
@@ -134,11 +121,10 @@ impl Kafka {
             highest_messages: BTreeMap::new(),
             clients: FxHashMap::default(),
             commits: Offsets::new(),
-            invented_commits: None,
             unpolled: BTreeMap::new(),
             expected: BTreeMap::new(),
             sends: 0,
-            final_readers: FxHashMap::default(),
+            final_readers: BTreeMap::new(),
         }
     }
 
@@ -184,62 +170,21 @@ impl Kafka {
         self.commits.get(key).is_some_and(|&sent| sent >= offset)
     }
 
-    /// Returns the offsets at which a client resumes `keys`, given a node's `reported` commits.
-    fn resume_offsets(&self, keys: Vec<String>, reported: &Offsets) -> Offsets {
+    /// Replaces the keys of a client after a successful `assign`.
+    fn on_assigned(&mut self, assign: &Operation) {
+        let reported: Offsets = parse(&assign.output).unwrap_or_default();
+        let previous = self.clients.remove(&assign.process).unwrap_or_default();
+
         let mut offsets = Offsets::new();
-        for key in keys {
-            let next = match reported.get(&key) {
-                Some(&last) if self.is_committed(&key, last) => last.saturating_add(1).max(0),
+        for key in parse::<Vec<String>>(&assign.input).unwrap_or_default() {
+            let next = match (previous.get(&key), reported.get(&key)) {
+                (Some(&position), _) => position,
+                (_, Some(&last)) if self.is_committed(&key, last) => last.saturating_add(1).max(0),
                 _ => 0,
             };
             offsets.insert(key, next);
         }
-        offsets
-    }
-
-    /// Returns the offsets at which a round of final polls starts on `node`. Each follows the last
-    /// message that the node has returned without omitting an earlier one.
-    fn final_offsets(&self, node: usize) -> Offsets {
-        let reader = self.final_readers.get(&node);
-        let mut offsets = Offsets::new();
-        for (key, expected) in &self.expected {
-            let returned = reader.and_then(|reader| reader.returned.get(key));
-            let last = expected
-                .iter()
-                .take_while(|offset| returned.is_some_and(|returned| returned.contains(offset)))
-                .last();
-            offsets.insert(key.clone(), last.map_or(0, |last| last.saturating_add(1)));
-        }
-        offsets
-    }
-
-    /// Replaces the keys of a client after a successful `assign`.
-    fn on_assigned(&mut self, assign: &Operation) {
-        let process = assign.process;
-
-        // The input has either explicit offsets, as in the final phase, or only a list of keys.
-        let next = match parse::<Offsets>(&assign.input) {
-            Some(explicit) => explicit,
-            None => self.keep_positions(process, parse(&assign.output).unwrap_or_default()),
-        };
-        self.clients.insert(process, next);
-
-        if assign.phase == Phase::Final {
-            let reader = self.final_readers.entry(assign.node).or_default();
-            reader.process = process;
-            reader.is_progressing = true;
-        }
-    }
-
-    /// Returns the `assigned` offsets, except that `process` keeps its position in the keys that it
-    /// already had.
-    fn keep_positions(&self, process: u64, mut assigned: Offsets) -> Offsets {
-        for (key, &position) in self.clients.get(&process).into_iter().flatten() {
-            if let Some(offset) = assigned.get_mut(key) {
-                *offset = position;
-            }
-        }
-        assigned
+        self.clients.insert(assign.process, offsets);
     }
 
     /// Adds the keys of a failed `assign` to its client, at offset 0.
@@ -264,13 +209,8 @@ impl Kafka {
 
     /// Moves a client past the messages of a successful `poll`, and records them as polled.
     fn on_polled(&mut self, poll: &Operation) {
-        let process = poll.process;
-        let polled = polled_offsets(&poll.output);
-
-        self.update_final_reader(poll, &polled);
-
-        for log in polled {
-            if let Some(client) = self.clients.get_mut(&process)
+        for log in polled_offsets(&poll.output) {
+            if let Some(client) = self.clients.get_mut(&poll.process)
                 && let Some(next) = client.get_mut(&log.key)
             {
                 *next = log.highest.saturating_add(1).max(*next);
@@ -279,27 +219,30 @@ impl Kafka {
         }
     }
 
-    /// Updates the final reader of the node that answered `poll` with `polled`. Does nothing if the
-    /// node has not started its final read.
-    fn update_final_reader(&mut self, poll: &Operation, polled: &[PolledLog]) {
-        let Some(reader) = self.final_readers.get_mut(&poll.node) else {
-            return;
-        };
-        reader.process = poll.process;
-        reader.is_progressing = !polled.is_empty();
-        reader.was_refused = false;
-        for log in polled {
-            if let Some(expected) = self.expected.get_mut(&log.key) {
+    /// Updates the final readers after an `assign` or a `poll` of the final phase.
+    fn on_final_read(&mut self, read: &Operation) {
+        let polled = polled_offsets(&read.output);
+        for log in &polled {
+            self.mark_polled(log);
+
+            // Once a node has returned a message that was never acknowledged, all should.
+            if let Some(expected) = self.expected.get_mut(&log.key)
+                && log.offsets.iter().any(|offset| !expected.contains(offset))
+            {
                 expected.extend(&log.offsets);
-                let returned = reader.returned.entry(log.key.clone()).or_default();
-                returned.extend(&log.offsets);
+                for reader in self.final_readers.values_mut() {
+                    reader.revisit(&log.key);
+                }
             }
         }
 
-        // After an indefinite error, a new process retries the final poll. That process has no
-        // offsets yet, so it starts from those of the poll.
-        if let Some(start) = parse_poll::<Offsets>(&poll.input) {
-            self.clients.entry(poll.process).or_insert(start);
+        let reader = self.final_readers.entry(read.node).or_default();
+        if read.outcome != Outcome::Ok {
+            reader.on_failed();
+        } else if let Some(requested) = parse_poll(&read.input) {
+            reader.on_polled(&requested, &polled, &self.expected);
+        } else if let Some(start) = parse(&read.input) {
+            reader.start_round(start, &self.unpolled);
         }
     }
 
@@ -314,14 +257,6 @@ impl Kafka {
             self.unpolled.remove(&log.key);
         }
     }
-}
-
-/// Returns `true` if a client at the offsets `next` has yet to reach one of `messages`.
-fn is_behind(next: &Offsets, messages: &Messages) -> bool {
-    messages.iter().any(|(key, offsets)| {
-        let position = next.get(key).copied().unwrap_or(0);
-        offsets.last().is_some_and(|&last| position <= last)
-    })
 }
 
 /// Parses a reply to `list_committed_offsets`. A null offset is the same as an omitted key.
@@ -453,28 +388,21 @@ impl Workload for Kafka {
     }
 
     fn final_invocation(&self, node: usize, step: usize) -> Option<Invocation> {
+        let new_reader = FinalReader::default();
+        let reader = self.final_readers.get(&node).unwrap_or(&new_reader);
+
         // The first step positions the client in every log. The other steps are polls.
         if step == 0 {
-            return Some(invocation(ASSIGN, &json!(self.final_offsets(node))));
+            let offsets = reader.start_offsets(&self.expected);
+            return Some(invocation(ASSIGN, &json!(offsets)));
         }
 
-        // Bound the number of polls, in case a node keeps returning messages that were never sent.
-        if step > self.sends + 1 {
+        // Bound the number of polls, in case nodes keep returning messages that were never sent.
+        // A correct node needs at most one for each message, and one for the end of each log.
+        if step > (self.sends + self.expected.len()) * liveness::MIN_UNANSWERED {
             return None;
         }
-
-        // Poll for as long as the reader makes progress, and has not yet seen every message. The
-        // first poll also shows that the node is alive.
-        let reader = self.final_readers.get(&node)?;
-        let next = self.clients.get(&reader.process)?;
-        let is_first_poll = step == 1 && !next.is_empty();
-        // A node may refuse polls. It is then asked again only for what no other node has returned.
-        let wanted = if reader.was_refused {
-            &self.unpolled
-        } else {
-            &self.expected
-        };
-        (is_first_poll || (reader.is_progressing && is_behind(next, wanted))).then(|| poll(next))
+        reader.next_poll(&self.expected).as_ref().map(poll)
     }
 
     fn probes(&self, history: &History) -> Vec<Probe> {
@@ -587,17 +515,7 @@ impl Workload for Kafka {
                 format!(r#"[["poll",{messages}]]"#)
             }
             // An `assign`, because a `crash` sends no request.
-            _ => {
-                let reported = reported_offsets(reply.body)?;
-                // Programs use 0 or -1 for a key without a commit.
-                let is_invented = reported
-                    .iter()
-                    .any(|(key, &offset)| offset > 0 && !self.is_committed(key, offset));
-                *self.invented_commits.get_or_insert(0) += usize::from(is_invented);
-
-                let keys = parse(input).expect("the input is a list of keys");
-                json!(self.resume_offsets(keys, &reported)).to_string()
-            }
+            _ => json!(reported_offsets(reply.body)?).to_string(),
         };
         Ok(ReplyValue::from_json(json))
     }
@@ -628,7 +546,9 @@ impl Workload for Kafka {
     }
 
     fn completed(&mut self, operation: &Operation) {
-        self.invented_commits.get_or_insert(0);
+        if operation.phase == Phase::Final {
+            return self.on_final_read(operation);
+        }
 
         match (operation.f, operation.outcome) {
             // The client continues as a new process, without keys.
@@ -639,11 +559,6 @@ impl Workload for Kafka {
             (ASSIGN, _) => self.on_assign_failed(operation),
             (SEND, Outcome::Ok) => self.on_sent(operation),
             (POLL, Outcome::Ok) => self.on_polled(operation),
-            (POLL, _) => {
-                if let Some(reader) = self.final_readers.get_mut(&operation.node) {
-                    reader.was_refused = true;
-                }
-            }
             _ => {}
         }
     }
@@ -705,27 +620,21 @@ impl Workload for Kafka {
         let mut verdict = logs::check(history);
 
         let lagging = logs::lagging_nodes(history);
-        let persistent = lagging.iter().filter(|node| node.is_persistent);
-        verdict.metrics.count(LAGGING_NODES, persistent.count());
+        let persistent: Vec<_> = lagging.iter().filter(|node| node.is_persistent).collect();
+        verdict.metrics.count(LAGGING_NODES, persistent.len());
+        if let Some(node) = persistent.first() {
+            verdict.examples.push(MetricExample {
+                metric: LAGGING_NODES,
+                text: node.text.clone(),
+                warning: Some(logs::STALE_POLLS),
+                violation: Some(ViolationKind::NotServing),
+            });
+        }
         for node in lagging {
             verdict.warn(logs::STALE_POLLS, node.text);
         }
 
-        let forgotten = commits::forgotten(history);
-        verdict.metrics.count(FORGOTTEN_COMMITS, forgotten.len());
-        if let Some(key) = forgotten.first() {
-            let text = format!(
-                "{} replies to list_committed_offsets lacked an offset whose commit had been \
-                 acknowledged, first for key {}",
-                forgotten.len(),
-                short(key)
-            );
-            verdict.warn("forgotten-commits", text);
-        }
-
-        if let Some(count) = self.invented_commits {
-            verdict.metrics.count(INVENTED_COMMITS, count);
-        }
+        commits::check(history, &mut verdict);
         verdict
     }
 

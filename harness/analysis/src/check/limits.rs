@@ -38,7 +38,13 @@ pub(super) fn check(
     let history = &run.history;
     let propagation = journal.propagation.as_ref();
     let mut sentences = Vec::new();
-    if let Some(stale) = found.stale_reads.get(assertion.name()) {
+    if let Some(example) = found
+        .examples
+        .iter()
+        .find(|each| each.metric == assertion.name())
+    {
+        sentences.push(format!("For example, {}", example.text));
+    } else if let Some(stale) = found.stale_reads.get(assertion.name()) {
         anomaly.value = Some(history.values.text(stale.value).to_owned());
         sentences.push(describe_stale_read(history, stale));
         sentences.extend(propagation.and_then(|paths| paths.describe_delay(history, stale)));

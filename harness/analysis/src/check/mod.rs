@@ -182,7 +182,7 @@ pub fn check_run(
         workload_verdict,
         headline: headline::of_causes(run.workload.name(), &verdict, &causes),
         exit_status: exit_status(run, own_checks, verdict.validity),
-        violations: violations::non_fatal(run, &observed.circumstances, &causes),
+        violations: violations::non_fatal(run, &observed, &causes),
         warnings,
         causes,
         propagation: propagation.map(Propagation::source),

@@ -4,7 +4,9 @@ use std::ops::Range;
 
 use swelkie_checkers::excuses::Circumstance;
 use swelkie_checkers::node_assertions::EVALUATED;
-use swelkie_checkers::{Anomaly, AnomalyKind, Class, Metrics, MissingValue, Verdict, Warning};
+use swelkie_checkers::{
+    Anomaly, AnomalyKind, Class, Metrics, MissingValue, Verdict, ViolationKind, Warning,
+};
 use swelkie_engine::{EndReason, FinishedRun};
 
 use super::ruling::Gaps;
@@ -23,6 +25,8 @@ pub(super) struct Observations {
     pub missing: Vec<MissingValue>,
     /// The warnings of the checkers.
     pub warnings: Vec<Warning>,
+    /// The protocol violations of which a failed assertion gives an example.
+    pub quoted_violations: Vec<ViolationKind>,
     /// The remark of the workload's checker, for the headline.
     pub remark: Option<String>,
     /// What the user's model has shown, if it accepted the history.
@@ -85,6 +89,18 @@ impl Observations {
             }
         }
 
+        // What has failed an assertion must not also be listed as if it were harmless.
+        let mut quoted_violations = Vec::new();
+        for example in &found.examples {
+            let mut failed_metrics = found.anomalies.iter().flat_map(|each| &each.metric);
+            if failed_metrics.any(|metric| metric == example.metric) {
+                found
+                    .warnings
+                    .retain(|each| Some(each.kind) != example.warning);
+                quoted_violations.extend(example.violation);
+            }
+        }
+
         if let Some(checker) = &own_checks.checker
             && let Some((validity, anomaly)) = external::finding(checker, &run.nodes)
         {
@@ -101,6 +117,7 @@ impl Observations {
             metrics: found.metrics,
             missing: found.missing,
             warnings: found.warnings,
+            quoted_violations,
             remark: found.remark,
             model_remark,
             of_workload,

@@ -7,6 +7,7 @@ use swelkie_checkers::{Anomaly, Validity, Verdict};
 use swelkie_engine::{FinishedRun, Violation, ViolationKind};
 use swelkie_store::report::{Cause, Reason, ViolationReport};
 
+use super::observations::Observations;
 use super::{Requirements, circumstances, sockets, stderr};
 
 /// The protocol violations that make a run invalid.
@@ -108,12 +109,12 @@ fn describe(violation: &Violation) -> String {
 /// Returns the violations that did not end their node.
 pub(super) fn non_fatal(
     run: &FinishedRun,
-    circumstances: &[Circumstance],
+    observed: &Observations,
     causes: &[Cause],
 ) -> Vec<ViolationReport> {
     let explains_run = |cause: &Cause| cause.reason == Some(Reason::MalformedReply);
     let quotes_reply = causes.iter().any(explains_run);
-    listed(run, circumstances)
+    listed(run, &observed.circumstances)
         .filter(|violation| !violation.kind.is_fatal())
         .map(|violation| ViolationReport {
             kind: violation.kind,
@@ -123,6 +124,7 @@ pub(super) fn non_fatal(
             description: violation.description.clone(),
             stderr_tail: violation.stderr_tail.clone(),
             quoted: violation.is_quoted
+                || observed.quoted_violations.contains(&violation.kind)
                 || (quotes_reply && violation.kind == ViolationKind::MalformedReply),
             fails_in_maelstrom: super::suits_maelstrom(run)
                 && ViolationKind::REJECTED_BY_MAELSTROM.contains(&violation.kind),

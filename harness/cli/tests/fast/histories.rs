@@ -440,13 +440,13 @@ fn warns_about_items_that_timeouts_excuse() {
 #[test]
 fn warns_if_commits_are_never_reported() {
     let kafka = registry::build("kafka", &Options::default()).unwrap();
-    for (resumed, expected) in [(0, true), (1, true), (6, false)] {
+    for (listed, expected) in [(0, true), (4, true), (5, false), (6, false)] {
         let operations = format!(
             "send [[:send 9 1]] -> ok [[:send 9 [5 1]]]; poll [[:poll]] -> ok [[:poll {{9 [[5 1]]}}]]; \
-             assign [\"9\"] -> ok {{9 0}}; assign [\"9\"] -> ok {{9 {resumed}}}"
+             assign [\"9\"] -> ok {{9 0}}; assign [\"9\"] -> ok {{9 {listed}}}"
         );
         let kinds = warning_kinds(&*kafka, &operations);
-        assert_eq!(kinds == ["forgotten-commits"], expected, "{resumed}");
+        assert_eq!(kinds == ["forgotten-commits"], expected, "{listed}");
     }
 }
 

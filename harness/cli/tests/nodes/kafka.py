@@ -5,6 +5,7 @@ import sys
 
 behavior = sys.argv[1] if len(sys.argv) > 1 else None
 logs, committed, node_id = {}, {}, None
+commits_by_client = {}
 listings = 0
 
 
@@ -15,6 +16,8 @@ def misread(entries, key, start):
             return entries[1:]
         case "omits-last":
             return entries[:-1]
+        case "hides-newest" if start > 0 and len(entries) == 1:
+            return []
         case "finds-nothing":
             return []
         case "renumbers":
@@ -28,8 +31,10 @@ def misread(entries, key, start):
     return entries
 
 
-def handle(body):
-    global listings
+def handle(body, client):
+    global listings, committed
+    if behavior == "commits-per-client":
+        committed = commits_by_client.setdefault(client, {})
     kind = body["type"]
     if kind == "init":
         return {"type": "init_ok"}
@@ -80,6 +85,6 @@ for line in sys.stdin:
     request = json.loads(line)
     if request["body"]["type"] == "init":
         node_id = request["body"]["node_id"]
-    body = handle(request["body"])
+    body = handle(request["body"], request["src"])
     body["in_reply_to"] = request["body"]["msg_id"]
     print(json.dumps({"src": node_id, "dest": request["src"], "body": body}), flush=True)

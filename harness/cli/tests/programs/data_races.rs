@@ -38,6 +38,53 @@ fn report_that_an_exit_cuts_short_is_an_anomaly() {
 }
 
 #[test]
+fn race_with_the_init_of_maelstroms_library_has_advice_and_comes_last() {
+    let library = "github.com/jepsen-io/maelstrom/demo/go.(*Node)";
+    let mut reports = String::new();
+    // The library's `handleInitMessage` calls its own `Init`, and then the user's handler.
+    for (function, location) in [
+        (format!("{library}.Init"), "node.go:49"),
+        (format!("{library}.Init"), "node.go:50"),
+        ("main.onInit".to_owned(), "main.go:7"),
+    ] {
+        reports += &format!(
+            "WARNING: DATA RACE\nWrite at 0x1 by goroutine 7:\n  {function}()\n      {location}\n  \
+             {library}.handleInitMessage()\n      node.go:160\n"
+        );
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let script = format!("printf '{reports}' >&2");
+    std::fs::write(directory.path().join("node.sh"), script).unwrap();
+
+    let output = stdout(
+        directory.path(),
+        "test -w echo --node-count 1 --no-store --bin sh node.sh",
+    );
+    let (own, with_init) = output.split_once("write at node.go:49").expect(&output);
+    assert!(own.contains("write at main.go:7"), "{output}");
+    assert!(!own.contains("likely cause"), "{output}");
+    assert_eq!(with_init.matches("likely cause").count(), 1, "{output}");
+}
+
+#[test]
+#[ignore = "needs ThreadSanitizer"]
+fn node_with_thread_sanitizer_runs_in_simulation() {
+    let directory = tempfile::tempdir().unwrap();
+    let status = Command::new("cc")
+        .args(["-w", "-pthread", "-fsanitize=thread", "-o", "node"])
+        .arg(nodes_directory().join("ticking/node.c"))
+        .current_dir(directory.path())
+        .status();
+    assert!(status.expect("needs a C compiler").success());
+
+    let output = stdout(
+        directory.path(),
+        "test -w echo --sim --node-count 2 --time-limit 2 --seed 1 --no-store --bin ./node",
+    );
+    assert!(output.starts_with("Valid"), "{output}");
+}
+
+#[test]
 #[ignore = "needs Go"]
 fn race_fails_tests_and_is_one_finding_of_a_hunt() {
     let directory = tempfile::tempdir().unwrap();

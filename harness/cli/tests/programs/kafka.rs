@@ -6,9 +6,10 @@ use swelkie::Concurrency;
 use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
-use swelkie_store::report::Cause;
+use swelkie_store::report::{Cause, Report};
 
-use crate::common::{Run, report_json};
+use crate::common::runtimes::prepare;
+use crate::common::{Run, nodes_directory, report_json, swelkie, text};
 
 #[test]
 #[ignore = "slow"]
@@ -191,4 +192,106 @@ fn malformed_commit_reply_fails_strict() {
     let report = run("misnames-commit", true).report();
     assert_eq!(report.validity, Validity::Invalid);
     assert_eq!(report.anomalies[0].kind, "malformed-reply");
+}
+
+/// Simulates `late_log.py` with about 50 logs, and a recovery that is shorter than reading them.
+fn read_late_log(behavior: &str) -> Report {
+    let run = Run::script("kafka", "late_log.py", &[behavior]).nodes(1);
+    let run = run.with(|options| {
+        options.sim = Some(true);
+        options.seed = Some(Seed(1));
+        options.rate = Some(Rate::PerSecond(200.0));
+        options.max_writes_per_key = Some(2);
+        options.rpc_timeout = Some(Duration::from_secs(1));
+        options.recovery = Some(Duration::from_secs(1));
+    });
+    run.report()
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn final_polls_are_small_and_continue_while_they_make_progress() {
+    for behavior in ["limits-lines", "returns-one", "drops-some", "lags"] {
+        let report = read_late_log(behavior);
+        assert_eq!(
+            report.validity,
+            Validity::Valid,
+            "{behavior}: {:?}",
+            report.anomalies
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn final_polls_tell_a_loss_from_a_hang_and_from_a_slow_node() {
+    // Key 9 is read last, after more empty logs than fit into a poll.
+    let loss = read_late_log("loses-most");
+    let unseen = loss.metrics.count_of("kafka.anomalies.unseen");
+    assert_eq!(unseen + 2, loss.metrics.count_of("kafka.sent"));
+    assert_eq!(unseen, loss.metrics.count_of("kafka.unseen"));
+
+    let hang = read_late_log("hangs-on-one-key");
+    assert_eq!(hang.validity, Validity::Invalid, "{:?}", hang.anomalies);
+    assert_eq!(hang.anomalies[0].kind, "unresponsive");
+
+    let slow = read_late_log("is-slow");
+    assert_eq!(slow.validity, Validity::Unknown, "{:?}", slow.anomalies);
+    let mut texts = slow.anomalies.iter().map(|anomaly| &anomaly.text);
+    assert!(texts.any(|text| text.contains("raise --rpc-timeout")));
+}
+
+#[test]
+#[ignore = "slow"]
+fn failed_assertions_show_an_example() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = nodes_directory().join("kafka.py");
+    let mut failures = String::new();
+    for behavior in [
+        "reports-next",
+        "reports-seven",
+        "commits-per-client",
+        "hides-newest",
+    ] {
+        let mut arguments = vec!["suite", "glomers/5a consumers", "--sim", "--seed", "1"];
+        arguments.extend([
+            "--no-store",
+            "--bin",
+            node.to_str().unwrap(),
+            "--",
+            behavior,
+        ]);
+        let stdout = text(&swelkie(directory.path(), &arguments).stdout);
+        assert!(
+            !stdout.contains("--strict") && !stdout.contains("warning"),
+            "{stdout}"
+        );
+
+        let (_, failure) = stdout.split_once("  assertion: ").expect(&stdout);
+        let (failure, _) = failure.split_once("\n\n").expect(&stdout);
+        let words: Vec<&str> = failure.split_whitespace().collect();
+        failures += &format!("{behavior}: {}\n", words.join(" "));
+    }
+
+    let time = regex_lite::Regex::new(r"\d+\.\d+ s\b").unwrap();
+    insta::assert_snapshot!(time.replace_all(&failures, "[time]"));
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn final_polls_suit_ordinary_designs() {
+    let directory = tempfile::tempdir().unwrap();
+    prepare("logs.go", directory.path());
+    // One poll of all logs would time out in the first run, and exceed 64 KiB in the second.
+    for flags in [
+        "--time-limit 5 --latency 5 --rpc-timeout 2 entries",
+        "--time-limit 10 --max-writes-per-key 1 leader",
+    ] {
+        let line = format!(
+            "test -w kafka --sim --node-count 2 --concurrency 4n --rate 1000 --seed 1 --strict \
+             --no-store --bin ./node {flags}"
+        );
+        let output = swelkie(directory.path(), &line.split(' ').collect::<Vec<_>>());
+        assert!(output.status.success(), "{}", text(&output.stdout));
+    }
 }

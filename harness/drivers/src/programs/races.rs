@@ -113,18 +113,31 @@ impl RaceFinder {
         Some(DataRace {
             identity: writes_first.min().map(|(_, identity)| identity),
             accesses: stacks.iter().map(Stack::access).collect(),
+            is_with_init: stacks.iter().any(Stack::stores_init),
         })
     }
 }
 
 impl Stack {
+    /// Returns the frames, innermost first.
+    fn frames(&self) -> impl Iterator<Item = Frame<'_>> {
+        let calls = self.lines.windows(2);
+        calls.filter_map(|call| traces::go_frame(&call[0], &call[1]))
+    }
+
+    /// Returns `true` if Maelstrom's library is decoding or storing the IDs of the nodes.
+    fn stores_init(&self) -> bool {
+        // The library also calls the user's `init` handler, whose frame then comes first.
+        let init = regex!(r"/maelstrom/demo/go\.\(\*Node\)\.(Init|handleInitMessage)$");
+        let innermost = self.frames().find(|frame| !frame.is_library);
+        self.is_write && innermost.is_some_and(|frame| init.is_match(frame.function))
+    }
+
     /// Returns the innermost frame that the user has written, or else the closest thing to one.
     fn own_frame(&self) -> Option<Frame<'_>> {
         // A reply is encoded by Maelstrom's module, or by the `runtime.go` of our template.
         let dependency = regex!(r"@v\d|/vendor/|/runtime\.go$");
-        let calls = self.lines.windows(2);
-        calls
-            .filter_map(|call| traces::go_frame(&call[0], &call[1]))
+        self.frames()
             .min_by_key(|frame| (frame.is_library, dependency.is_match(frame.path)))
     }
 

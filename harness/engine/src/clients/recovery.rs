@@ -92,6 +92,8 @@ struct Round {
     operations: Vec<usize>,
     /// The next step of the workload's final phase.
     step: usize,
+    /// The time at which the latest step began.
+    step_start: Time,
     /// The requests of the current step that wait for their turn, with their client slots.
     queued: VecDeque<(usize, Invocation)>,
     /// The time at which the first of `queued` stops waiting for the requests in flight.
@@ -263,6 +265,7 @@ impl RecoveryPhase {
                 continue;
             };
 
+            self.round.step_start = now;
             if self.silent.contains(&node) {
                 self.round.queued.push_back((slot, invocation));
             } else {
@@ -514,8 +517,11 @@ impl RecoveryPhase {
             return None;
         }
 
-        // Reads from before the retries are too old to show the state at the deadline.
-        let is_outdated = self.round.is_delayed && self.round.start < self.deadline;
+        // Reads from before the retries are too old to show the state at the deadline. So are the
+        // first steps of a long round: what they missed may have arrived during the later ones.
+        let round = &self.round;
+        let may_have_missed = self.recovered.is_none() && round.step_start > round.start;
+        let is_outdated = (round.is_delayed || may_have_missed) && round.start < self.deadline;
         if now >= self.deadline && !is_outdated {
             return None;
         }

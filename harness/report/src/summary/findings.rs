@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use swelkie_checkers::{Anomaly, AnomalyKind};
 use swelkie_engine::{FaultRecord, ViolationKind};
 use swelkie_protocol::Time;
-use swelkie_protocol::text::{counted, grouped, printable};
+use swelkie_protocol::text::{counted, grouped, list, printable};
 use swelkie_store::report::Cause;
 use swelkie_store::report::{Report, ViolationReport};
 
@@ -308,7 +308,7 @@ fn write_maelstrom_rejections(out: &mut SummaryWriter, violations: &[ViolationRe
 }
 
 /// Formats the count, first time and other nodes of one kind of violation, such as
-/// ` (36 times, first at 0.227 s; also n1 and n2)`.
+/// ` (36 times, first at 0.227 s; n1 and n2 did this too)`.
 ///
 /// `same_kind` has one report per node, and must not be empty. The count and the time are those of
 /// the first node, whose description the text follows. The other nodes are only named.
@@ -324,17 +324,8 @@ fn format_occurrences(same_kind: &[&ViolationReport]) -> String {
         .iter()
         .map(|other| safe(&other.node))
         .collect();
-    match others.as_slice() {
-        [] => {}
-        [only] => parts.push(format!("also {only}")),
-        // One node beyond the limit is named instead of being counted as "1 more".
-        [before @ .., last] if before.len() <= MAX_OTHER_NODES => {
-            parts.push(format!("also {} and {last}", before.join(", ")));
-        }
-        _ => {
-            let (named, rest) = others.split_at(MAX_OTHER_NODES);
-            parts.push(format!("also {} and {} more", named.join(", "), rest.len()));
-        }
+    if !others.is_empty() {
+        parts.push(format!("{} did this too", list(&others, MAX_OTHER_NODES)));
     }
 
     if parts.is_empty() {

@@ -359,7 +359,7 @@ fn violations_are_grouped_by_kind() {
     report.anomalies = vec![strict];
     report.causes = group_by_kind(&report.anomalies);
     let text = summary(&report, false);
-    let expected = "  not-json: n0 did not-json (36 times, first at 0.227 s; also n1 and n2)\n\n\
+    let expected = "  not-json: n0 did not-json (36 times, first at 0.227 s; n1 and n2 did this too)\n\n\
                 3 replies from 2 nodes arrived after the client's timeout or as duplicates\n";
     assert!(text.contains(expected), "{text}");
     assert_eq!(text.matches("n2 did forged-src").count(), 1, "{text}");

@@ -5,8 +5,9 @@ use std::arch::global_asm;
 use crate::system::time::vdso::Function;
 
 /// The address of the code page in every tracee. It fits into the smallest address space, of 39
-/// bits, and lies below Go's heap and AddressSanitizer's shadow memory.
-pub(crate) const CODE_ADDRESS: u64 = 0xf_0000_0000;
+/// bits, and lies below Go's heap and the shadow memory of AddressSanitizer and, with 48 bits, of
+/// ThreadSanitizer. [`jump_to`] needs a multiple of 2³².
+pub(crate) const CODE_ADDRESS: u64 = 0x1_0000_0000;
 /// The address of the clock page, which leaves room for a code page of the largest size.
 pub(crate) const DATA_ADDRESS: u64 = CODE_ADDRESS + (64 << 10);
 

@@ -4,8 +4,10 @@ use std::arch::global_asm;
 
 use crate::system::time::vdso::Function;
 
-/// The address of the clock page in every tracee.
-pub(crate) const DATA_ADDRESS: u64 = 0x6f00_0000_0000;
+/// The address of the clock page in every tracee. ThreadSanitizer aborts if anything is mapped
+/// outside the ranges that it leaves to the program. This is the start of the range in which Linux
+/// puts position-independent executables, which begin at `0x5555_5555_4000`.
+pub(crate) const DATA_ADDRESS: u64 = 0x5500_0000_0000;
 /// The address of the code page, which follows the clock page.
 pub(crate) const CODE_ADDRESS: u64 = DATA_ADDRESS + (4 << 10);
 

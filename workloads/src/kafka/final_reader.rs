@@ -1,0 +1,124 @@
+//! The client that reads all logs of one node in the final phase, a few at a time.
+//!
+//! One poll of all logs would be far larger than any other request. A node that reads each message
+//! from a service could not answer in time, and Maelstrom's Go library could not pass the reply on,
+//! because it rejects lines of over 64 KiB.
+
+use std::collections::VecDeque;
+
+use swelkie_checkers::liveness::MIN_UNANSWERED;
+
+use super::{Messages, Offsets, PolledLog};
+
+/// The size at which a poll gets no further log. Each log and each expected message counts as 1.
+const POLL_SIZE: usize = 32;
+
+/// The progress of the final polls of one node.
+#[derive(Default)]
+pub(super) struct FinalReader {
+    /// The next offset to read in each log.
+    positions: Offsets,
+    /// The keys that this round has yet to read. Each poll asks for a prefix.
+    queue: VecDeque<String>,
+    /// The number of consecutive failed polls after which the round ends.
+    attempts_left: usize,
+    /// The messages that the node has returned, in all rounds.
+    returned: Messages,
+}
+
+impl FinalReader {
+    /// Returns the offsets at which the next round starts: in each log, the last of the `expected`
+    /// messages that the node has returned without omitting an earlier one.
+    ///
+    /// Asking for that message again shows whether a poll can start at the newest message.
+    pub(super) fn start_offsets(&self, expected: &Messages) -> Offsets {
+        let mut offsets = Offsets::new();
+        for (key, expected) in expected {
+            let returned = self.returned.get(key);
+            let last = expected
+                .iter()
+                .take_while(|offset| returned.is_some_and(|returned| returned.contains(offset)))
+                .last();
+            offsets.insert(key.clone(), last.copied().unwrap_or(0));
+        }
+        offsets
+    }
+
+    /// Starts a round at `offsets`. The logs with `unpolled` messages come first, because they
+    /// decide the verdict, and a failing poll of another log can end the round.
+    pub(super) fn start_round(&mut self, offsets: Offsets, unpolled: &Messages) {
+        let mut keys: Vec<String> = offsets.keys().cloned().collect();
+        keys.sort_by_key(|key| !unpolled.contains_key(key));
+
+        self.queue = keys.into();
+        self.positions = offsets;
+        self.attempts_left = 1;
+    }
+
+    /// Returns the offsets of the next poll, or `None` if the round is over.
+    pub(super) fn next_poll(&self, expected: &Messages) -> Option<Offsets> {
+        if self.queue.is_empty() || self.attempts_left == 0 {
+            return None;
+        }
+
+        let mut offsets = Offsets::new();
+        let mut size = 0;
+        for key in &self.queue {
+            offsets.insert(key.clone(), self.positions[key]);
+            size += 1 + self.remaining(key, expected);
+            if size >= POLL_SIZE {
+                break;
+            }
+        }
+        Some(offsets)
+    }
+
+    /// Advances past the messages that a poll of the `requested` logs has returned.
+    pub(super) fn on_polled(
+        &mut self,
+        requested: &Offsets,
+        polled: &[PolledLog],
+        expected: &Messages,
+    ) {
+        // Once the node has answered, a lost request must not leave the other logs unread.
+        self.attempts_left = MIN_UNANSWERED;
+
+        for log in polled {
+            if let Some(next) = self.positions.get_mut(&log.key) {
+                *next = log.highest.saturating_add(1).max(*next);
+                let returned = self.returned.entry(log.key.clone()).or_default();
+                returned.extend(&log.offsets);
+            }
+        }
+
+        // A node may limit the size of its reply. A log that returned nothing is therefore left to
+        // the next round only if the others of the same poll did too.
+        let has_advanced = requested
+            .iter()
+            .any(|(key, &start)| self.positions[key] > start);
+        self.queue.drain(..requested.len());
+        for key in requested.keys() {
+            if has_advanced && self.remaining(key, expected) > 0 {
+                self.queue.push_front(key.clone());
+            }
+        }
+    }
+
+    /// Records that a poll has failed or timed out.
+    pub(super) fn on_failed(&mut self) {
+        self.attempts_left = self.attempts_left.saturating_sub(1);
+    }
+
+    /// Makes the round return to the log of `key`, in which another message has turned up.
+    pub(super) fn revisit(&mut self, key: &String) {
+        if self.positions.contains_key(key) && !self.queue.contains(key) {
+            self.queue.push_back(key.clone());
+        }
+    }
+
+    /// Returns the number of `expected` messages of `key` that lie ahead, up to [`POLL_SIZE`].
+    fn remaining(&self, key: &str, expected: &Messages) -> usize {
+        let ahead = expected[key].range(self.positions[key]..);
+        ahead.take(POLL_SIZE).count()
+    }
+}
