@@ -15,6 +15,8 @@ use crate::cell::Cell;
 use crate::experiment::Experiment;
 use crate::interval::Proportion;
 
+mod benchmark;
+
 const TARGET: f64 = 0.9;
 
 static NEVER_STOP: AtomicBool = AtomicBool::new(false);
@@ -129,8 +131,8 @@ fn has_wrong_verdict(curve: &Curve, shape: Shape) -> bool {
     curve.rows().iter().any(|row| {
         let truth = shape(curve.question.candidates.value(row.candidate));
         match row.verdict {
-            Some(Side::Enough) => truth < TARGET - 1e-9,
-            Some(Side::Short) => truth > TARGET + 1e-9,
+            Some(Side::Enough) => truth < curve.target() - 1e-9,
+            Some(Side::Short) => truth > curve.target() + 1e-9,
             None => false,
         }
     })
