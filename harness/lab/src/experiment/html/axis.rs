@@ -46,8 +46,7 @@ impl Axis {
         } else if min >= 0.0 && min < NEAR_ZERO * max {
             0.0..max * (1.0 + LINEAR_MARGIN)
         } else {
-            let margin = linear_margin(min, max);
-            min - margin..max + margin
+            padded(min, max, linear_margin(min, max))
         };
         Axis { range, logarithmic }
     }
@@ -62,7 +61,7 @@ impl Axis {
             linear_margin(min, max)
         };
         Axis {
-            range: min - margin..max + margin,
+            range: padded(min, max, margin),
             logarithmic: false,
         }
     }
@@ -71,6 +70,17 @@ impl Axis {
     pub(super) fn clamp(&self, value: f64) -> f64 {
         value.max(self.range.start).min(self.range.end)
     }
+}
+
+/// Returns the range from `min` to `max`, with a `margin` on both sides.
+fn padded(min: f64, max: f64, margin: f64) -> Range<f64> {
+    let start = min - margin;
+    let mut end = max + margin;
+    // The values may be percentages, so leave room above 100 for a marker, but not for a tick.
+    if max <= 100.0 {
+        end = end.min(100.0 + (100.0 - start) * LINEAR_MARGIN);
+    }
+    start..end
 }
 
 /// Returns the margin of a linear axis, which is positive even if all values are equal or zero.

@@ -177,3 +177,12 @@ fn tight_axis_spreads_out_high_percentages() {
     assert!((98.3..98.4).contains(&range.start) && (100.0..100.1).contains(&range.end));
     assert!(!axis::Axis::tight([0.0].into_iter()).range.is_empty());
 }
+
+#[test]
+fn axis_of_percentages_has_no_room_for_a_tick_above_100() {
+    for lowest in [90.0, 99.5, 100.0] {
+        let range = axis::Axis::fit([lowest, 100.0].into_iter()).range;
+        let room = (range.end - 100.0) / (range.end - range.start);
+        assert!(0.0 < room && room < 0.05, "{range:?}");
+    }
+}

@@ -152,10 +152,7 @@ impl Ranking<'_> {
     /// Returns the page of the ranking, which belongs in a directory of `store`.
     #[must_use]
     pub fn page(&self, store: &Path) -> Page {
-        let mut table = self.table(&Figure::ALL, Medium::Page);
-        table
-            .notes
-            .push("A figure is the median of a contender's runs, followed by their range.");
+        let table = self.table(&Figure::ALL, Medium::Page);
         let mut summary = page::summarize(&self.results, Some(table));
         let conclusion = self.conclusion().join(" ");
         summary.headline = if self.is_complete() {
@@ -315,6 +312,16 @@ impl Ranking<'_> {
         };
         let titles: Vec<&str> = figures.iter().map(|figure| figure.title()).collect();
         let mut table = Table::new(labels, &titles, &rows);
+        if nodes.iter().any(|node| node.counts().completed() > 1) {
+            table.notes.push(match medium {
+                Medium::Terminal => {
+                    "each cost and latency, even a maximum, is the median of a contender's runs"
+                }
+                Medium::Page => {
+                    "A figure is the median of a contender's runs, followed by their range."
+                }
+            });
+        }
         if figures.contains(&Figure::MessagesPerValue) {
             table.notes.push(
                 "messages per value: includes all that nodes send in the wait after the load",
