@@ -336,12 +336,29 @@ fn find_wrong_sums(
         };
 
         let is_checked = read.phase == Phase::Final && history.nodes[read.node].checked;
-        if is_checked && !sums.contains(value) {
+        if is_checked && !sums.contains(value) && !is_excused_by_tie(history, index, value) {
             wrong_sums.push((index, value));
             wrong_values.insert(value);
         }
     }
     (wrong_sums, wrong_values)
+}
+
+/// Returns `true` if `value` is a possible sum without some adds that tie with the final `read`.
+fn is_excused_by_tie(history: &History, read: usize, value: i64) -> bool {
+    let mut reversals = Vec::new();
+    for add in history.missable_by(read) {
+        if let Value::Int(delta) = add.input {
+            reversals.push(-i128::from(delta));
+        }
+    }
+    if reversals.is_empty() {
+        return false;
+    }
+
+    let mut adds = Adds::collect(history, &mut Findings::default());
+    adds.indeterminate_deltas.extend(reversals);
+    PossibleSums::from_adds(adds).contains(value)
 }
 
 fn wrong_sum(history: &History, sums: &PossibleSums, index: usize, value: i64) -> Anomaly {
@@ -559,7 +576,10 @@ impl PossibleSums {
     /// Computes the sums of the adds in `history`. An add whose delta is not an integer is left
     /// out, and its index is added to `unreadable`.
     fn new(history: &History, unreadable: &mut Findings<usize>) -> PossibleSums {
-        let mut adds = Adds::collect(history, unreadable);
+        PossibleSums::from_adds(Adds::collect(history, unreadable))
+    }
+
+    fn from_adds(mut adds: Adds) -> PossibleSums {
         let mut sums = PossibleSums {
             intervals: vec![Interval {
                 low: adds.acknowledged_sum,

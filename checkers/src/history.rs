@@ -156,6 +156,15 @@ impl Operation {
         self.completed.unwrap_or(self.invoked)
     }
 
+    /// Returns the time from which a final read can follow this write, unless the write failed.
+    fn settled(&self) -> Option<Nanos> {
+        match self.outcome {
+            Outcome::Ok => self.completed,
+            Outcome::Info | Outcome::Pending => Some(self.invoked),
+            Outcome::Fail => None,
+        }
+    }
+
     /// Returns the kind of the operation's error, if it has one.
     #[must_use]
     pub fn cause_kind(&self) -> Option<&CauseKind> {
@@ -197,6 +206,21 @@ pub struct NodeRecord {
     pub last_served: Nanos,
 }
 
+/// The meaning of a *tie*: events of different processes that have the same time.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TieRule {
+    /// The events are in their true order.
+    #[default]
+    Ordered,
+    /// The order is unknown. A read that ties with the last writes can be final, and must then
+    /// reflect them. This rule can show that a history is valid.
+    Strict,
+    /// Like `Strict`, but the read may miss those writes. This rule can show that a history is
+    /// invalid.
+    Lenient,
+}
+
 /// All client operations of a run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct History {
@@ -227,6 +251,9 @@ pub struct History {
     /// `true` if the times were made up to reflect the order of events, and must not be reported.
     #[doc(hidden)]
     pub untimed: bool,
+    /// The meaning of equal times.
+    #[doc(hidden)]
+    pub tie_rule: TieRule,
     /// `true` if checkers describe every anomaly, and not only [`MAX_EXAMPLES`] of each kind.
     #[doc(hidden)]
     pub lists_all_anomalies: bool,
@@ -304,9 +331,17 @@ impl History {
 
     /// Returns the index of the first operation invoked after every write that may have taken
     /// effect was invoked, and after every `ok` write completed.
+    ///
+    /// If ties have no order, all operations that are invoked in the last write's tie count as
+    /// later, even writes. Otherwise, an arbitrary order would decide which reads are checked.
     #[must_use]
     pub fn first_after(&self, is_write: impl Fn(&Operation) -> bool) -> usize {
         let operations = &self.operations;
+        if self.tie_rule != TieRule::Ordered {
+            let writes = operations.iter().filter(|write| is_write(write));
+            let end = writes.filter_map(Operation::settled).max();
+            return operations.partition_point(|operation| Some(operation.invoked) < end);
+        }
 
         let after_invocations = operations
             .iter()
@@ -322,6 +357,27 @@ impl History {
         let after_completions = operations
             .partition_point(|operation| operation.prior_completions < required_completions);
         after_invocations.max(after_completions)
+    }
+
+    /// Returns `true` if a tie excuses the final `read` from reflecting `write`.
+    pub(crate) fn may_miss(&self, read: usize, write: usize) -> bool {
+        self.tie_rule == TieRule::Lenient
+            && self.operations[write].settled() == Some(self.operations[read].invoked)
+            && !self.precedes_in_process(write, read)
+    }
+
+    /// Returns the `ok` operations that the final `read` [may miss](History::may_miss).
+    pub(crate) fn missable_by(&self, read: usize) -> impl Iterator<Item = &Operation> {
+        self.completed()
+            .filter(move |&(index, write)| {
+                write.outcome == Outcome::Ok && self.may_miss(read, index)
+            })
+            .map(|(_, write)| write)
+    }
+
+    /// Returns `true` if one process invoked `first` and later `second`. No tie hides that order.
+    pub(crate) fn precedes_in_process(&self, first: usize, second: usize) -> bool {
+        first < second && self.operations[first].process == self.operations[second].process
     }
 
     /// Returns the indices of the nodes whose final state is [checked](NodeRecord::checked).

@@ -100,7 +100,7 @@ mod violation_kind;
 pub mod visibility;
 
 pub use builder::HistoryBuilder;
-pub use history::{History, Nanos};
+pub use history::{History, Nanos, TieRule};
 pub use kinds::{AnomalyKind, CauseKind};
 pub use metrics::{Metric, Metrics};
 pub use verdict::{Anomaly, Validity, Verdict, Warning};

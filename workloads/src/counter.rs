@@ -11,7 +11,8 @@ use rand::RngExt;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{
-    AnomalyKind, History, Operation, Outcome, Phase, Value, ValueTable, Verdict, counter, stats,
+    AnomalyKind, History, Operation, Outcome, Phase, TieRule, Value, ValueTable, Verdict, counter,
+    stats,
 };
 use swelkie_protocol::Body;
 
@@ -205,11 +206,15 @@ impl Workload for Counter {
             return verdict.merge(self.check(imported.history));
         }
 
+        if self.fresh_reads {
+            // Every read is checked anyway, so one that ties with an add need not count as final.
+            imported.history.tie_rule = TieRule::Ordered;
+        }
         let after_writes = imported.first_after_writes();
         let history = &mut *imported.history;
         imported.is_pooled = true;
         let mut reads = history.operations[after_writes..].iter_mut();
-        let Some(last) = reads.rfind(|read| read.outcome == Outcome::Ok) else {
+        let Some(last) = reads.rfind(|read| read.f == "read" && read.outcome == Outcome::Ok) else {
             let verdict = verdict.merge(counter::check_unfinished(history, self.name));
             if self.fresh_reads {
                 return verdict.merge(counter::check_fresh(history, self.name));

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, excerpt, list};
 
 use super::{BALANCES_CHARS, Balances, FinalReads, Read, Rules, TRANSFER, Transfer};
-use crate::history::{History, Outcome, Phase};
+use crate::history::{History, Operation, Outcome, Phase, TieRule};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
 use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
@@ -36,8 +36,10 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
     // A wrong total is reported already, and proves more.
     final_reads.retain(|read| read.balances.total() == rules.initial.total());
 
-    let initial = rules.initial.balances();
-    let initial = initial.or_else(|| read_before_transfers(history, rules, reads));
+    let ledger = match rules.initial.balances() {
+        Some(initial) => Some(Ledger::new(history, initial)),
+        None => ledger_from_first_read(history, rules, reads),
+    };
     let indeterminate = history
         .operations
         .iter()
@@ -46,16 +48,19 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
         .count();
 
     let mut wrong = Findings::default();
-    if let Some(initial) = initial {
+    if let Some(ledger) = ledger {
         verdict
             .metrics
             .count("bank.reconciled-count", final_reads.len());
-        let ledger = Ledger::new(history, initial);
         for (_, equal_reads) in &final_reads.iter().chunk_by(|read| &read.balances) {
             let equal_reads: Vec<_> = equal_reads.collect();
             if !ledger.may_lead_to(&equal_reads[0].balances) {
                 for read in equal_reads {
-                    wrong.push(anomaly(history, read, &ledger.describe()));
+                    let mut lenient = ledger.clone();
+                    lenient.allow_missing(history.missable_by(read.index));
+                    if !lenient.may_lead_to(&read.balances) {
+                        wrong.push(anomaly(history, read, &ledger.describe()));
+                    }
                 }
             }
         }
@@ -73,7 +78,9 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
         && let Some((first, others)) = final_reads.split_first()
     {
         for read in others {
-            if read.balances.amounts() != first.balances.amounts() {
+            if read.balances.amounts() != first.balances.amounts()
+                && !differ_by_tie(history, first, read)
+            {
                 let problem = format!(
                     "but that of {} returned {}",
                     history.describe_origin(first.index),
@@ -96,6 +103,21 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
     verdict.add_violations(history, AnomalyKind::WrongBalances, wrong, metric, |each| {
         each
     });
+}
+
+/// Returns `true` if the transfers that tie with two final reads can explain their difference.
+fn differ_by_tie(history: &History, first: &Read, second: &Read) -> bool {
+    let mut ledger = Ledger {
+        expected: first.balances.amounts(),
+        acknowledged: 0,
+        indeterminate: history
+            .missable_by(first.index)
+            .filter_map(Transfer::of)
+            .map(|Transfer { from, to, amount }| Flow::new(from, to, amount))
+            .collect(),
+    };
+    ledger.allow_missing(history.missable_by(second.index));
+    !ledger.indeterminate.is_empty() && ledger.may_lead_to(&second.balances)
 }
 
 fn anomaly(history: &History, read: &Read, problem: &str) -> Anomaly {
@@ -136,25 +158,40 @@ fn report_unread_nodes(history: &History, final_reads: &[&Read], verdict: &mut V
     }
 }
 
-/// Returns the result of a read that completed before any transfer can have taken effect.
-fn read_before_transfers<'a>(
-    history: &History,
-    rules: &Rules,
-    reads: &'a [Read],
-) -> Option<&'a Balances> {
+/// Starts a ledger from a read that completed before the first transfer began, or in a tie with that.
+fn ledger_from_first_read(history: &History, rules: &Rules, reads: &[Read]) -> Option<Ledger> {
+    let read = reads
+        .iter()
+        .find(|read| read.balances.total() == rules.initial.total())?;
+    let ties_with_read = |transfer: &Operation| {
+        history.tie_rule != TieRule::Ordered && transfer.invoked == read.operation.end_time()
+    };
+
     let first_transfer = history
         .operations
         .iter()
         .find(|operation| operation.f == TRANSFER && operation.outcome != Outcome::Fail);
-    let completions = first_transfer.map_or(usize::MAX, |transfer| transfer.prior_completions);
-    reads
-        .iter()
-        .take_while(|read| read.rank < completions)
-        .map(|read| &read.balances)
-        .find(|balances| balances.total() == rules.initial.total())
+    if first_transfer
+        .is_some_and(|first| first.prior_completions <= read.rank && !ties_with_read(first))
+    {
+        return None;
+    }
+
+    // The read may already reflect the transfers in its tie, which must not count twice.
+    let mut ledger = Ledger::new(history, &read.balances);
+    for (index, transfer) in history.completed() {
+        if transfer.outcome == Outcome::Ok
+            && ties_with_read(transfer)
+            && !history.precedes_in_process(read.index, index)
+        {
+            ledger.allow_missing([transfer]);
+        }
+    }
+    Some(ledger)
 }
 
 /// The effects of the transfers of a history.
+#[derive(Clone)]
 struct Ledger {
     /// The balances after exactly the acknowledged transfers.
     expected: Amounts,
@@ -163,6 +200,7 @@ struct Ledger {
 }
 
 /// A transfer of a non-negative amount.
+#[derive(Clone)]
 struct Flow<Account> {
     from: Account,
     to: Account,
@@ -203,6 +241,13 @@ impl Ledger {
             }
         }
         ledger
+    }
+
+    /// Makes the acknowledged transfers among `operations` optional, by allowing their reversal.
+    fn allow_missing<'a>(&mut self, operations: impl IntoIterator<Item = &'a Operation>) {
+        for Transfer { from, to, amount } in operations.into_iter().filter_map(Transfer::of) {
+            self.indeterminate.push(Flow::new(to, from, amount));
+        }
     }
 
     /// Returns `false` only if no subset of the indeterminate transfers leads to `balances`.

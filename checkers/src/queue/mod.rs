@@ -25,7 +25,7 @@ use serde_json::value::RawValue;
 use swelkie_protocol::text::{counted, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Operation, Outcome, Phase, Value};
+use crate::history::{History, Operation, Outcome, Phase, TieRule, Value};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
 use crate::set::Duplicates;
@@ -108,9 +108,18 @@ pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
         .count("queue.acknowledged-count", acknowledged_count);
     verdict.metrics.count("queue.missing-count", missing.len());
 
-    let incomplete = incomplete_drain(history);
+    let last_requests = last_requests(history);
+    let incomplete = incomplete_drain(history, &last_requests);
     if incomplete.is_none() {
-        check_missing(history, &missing, &mut verdict);
+        // An item may still be in the queue if its enqueue ties with the end of every drain.
+        let mut overdue = missing.clone();
+        overdue.retain(|item| {
+            history
+                .checked_nodes()
+                .filter_map(|node| last_requests[node].zip(item.enqueue))
+                .any(|(drain, enqueue)| !history.may_miss(drain, enqueue))
+        });
+        check_missing(history, &overdue, &mut verdict);
     }
     liveness::check(history, &mut verdict);
     if let Some(anomaly) = incomplete {
@@ -333,12 +342,31 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
     });
 }
 
-/// Returns the reason why the history may not show every item that the queue held, if there is one.
-fn incomplete_drain(history: &History) -> Option<Anomaly> {
-    let operations = &history.operations;
+/// Returns the index of each node's last dequeue or drain, if that followed all enqueues.
+fn last_requests(history: &History) -> Vec<Option<usize>> {
     let after_enqueues = history.first_after(|operation| operation.f == ENQUEUE);
 
     let mut last_requests = vec![None; history.nodes.len()];
+    for (index, request) in history.operations.iter().enumerate().skip(after_enqueues) {
+        // Any request in a tie may be the last, so none displaces one that left the queue empty.
+        let ties_with_drain = last_requests[request.node].is_some_and(|last: usize| {
+            let last = &history.operations[last];
+            history.tie_rule != TieRule::Ordered
+                && last.invoked == request.invoked
+                && last.process != request.process
+                && last.outcome == Outcome::Ok
+                && (last.f == DRAIN || last.output == Value::Nothing)
+        });
+        if request.f != ENQUEUE && !ties_with_drain {
+            last_requests[request.node] = Some(index);
+        }
+    }
+    last_requests
+}
+
+/// Returns the reason why the history may not show every item that the queue held, if there is one.
+fn incomplete_drain(history: &History, last_requests: &[Option<usize>]) -> Option<Anomaly> {
+    let operations = &history.operations;
     for (index, operation) in operations.iter().enumerate() {
         if operation.f == DRAIN && is_indeterminate(operation) {
             let text = format!(
@@ -346,9 +374,6 @@ fn incomplete_drain(history: &History) -> Option<Anomaly> {
                 history.describe_origin(index)
             );
             return Some(Anomaly::new(AnomalyKind::IncompleteDrain, text).with_operations([index]));
-        }
-        if operation.f != ENQUEUE && index >= after_enqueues {
-            last_requests[operation.node] = Some(index);
         }
     }
 

@@ -83,14 +83,18 @@ impl FinalReadTally {
         }
     }
 
-    /// Counts the final read of `node` that `scan` has just applied.
-    fn add(&mut self, node: usize, scan: &ReadScan) {
-        self.counts.add(node);
+    /// Counts the final `read` that `scan` has just applied.
+    fn add(&mut self, history: &History, ledger: &Ledger, read: &Read, scan: &ReadScan) {
+        self.counts.add(read.operation.node);
 
         // Listing the missing values scans all values, so skip it if there are none.
         if !scan.is_complete() {
             for value in scan.missing() {
-                self.omissions[value as usize] += 1;
+                let entry = ledger.entry(value);
+                let add = entry.acked.or(entry.sent);
+                if !add.is_some_and(|add| history.may_miss(read.index.get(), add.get())) {
+                    self.omissions[value as usize] += 1;
+                }
             }
         }
     }
@@ -116,7 +120,7 @@ impl SetFindings {
                     found.add_duplicates(&read);
                 }
                 if read.is_final() && history.nodes[node].checked {
-                    finals.add(node, &scan);
+                    finals.add(history, ledger, &read, &scan);
                 }
             }
         }

@@ -31,12 +31,12 @@ pub fn check_with_model(
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;
 
-    ties::check(&bytes, |mut bytes, ties| {
+    ties::check(&bytes, false, |mut bytes, order| {
         let mut recording = match read(&mut bytes, &[]) {
             Ok(recording) => recording,
             Err(error) => return error.into_verdict(),
         };
-        ties.overlap(&mut recording.history);
+        order.apply(&mut recording.history);
 
         let mut verdict = model_verdict(&run_model(&recording.history));
         add_facts(&recording, &mut verdict);

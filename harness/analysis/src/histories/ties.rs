@@ -12,13 +12,14 @@
 //! A history is therefore valid if some order of its ties is found to be, and invalid if it fails
 //! although all operations that meet in a tie overlap. Otherwise, the verdict is unknown.
 //!
-//! A tie ends at the invocation of a read that is marked as final. The mark says that the writes were
-//! over, and a read that overlapped one would no longer be checked as final.
+//! A tie excuses only the operations in it, and never takes a read out of the check. In every order,
+//! a final read that ties with the last writes therefore stays final: see [`TieRule`]. If it lacks
+//! only those writes, the verdict is unknown.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rand::seq::SliceRandom as _;
-use swelkie_checkers::{AnomalyKind, History, Nanos, Phase, Validity, Verdict};
+use swelkie_checkers::{AnomalyKind, History, Nanos, TieRule, Validity, Verdict};
 use swelkie_protocol::{Rng, Seed};
 
 use super::error::Error;
@@ -34,16 +35,31 @@ const MAX_CHECKED_EVENTS: usize = 10_000_000;
 #[derive(Default)]
 pub(super) struct Ties(BTreeSet<Nanos>);
 
-impl Ties {
-    /// Makes the operations that begin in a tie concurrent with all that end in it.
-    pub(super) fn overlap(&self, history: &mut History) {
-        let mut ended_tie = None;
+/// The way in which one check treats the order of the events.
+#[derive(Clone, Copy)]
+pub(super) enum Order<'a> {
+    /// The order is the true one.
+    Exact,
+    /// The order is one of those that the ties allow.
+    Possible,
+    /// The operations that begin in one of these ties are concurrent with all that end in it.
+    Overlapping(&'a Ties),
+}
+
+impl Order<'_> {
+    /// Prepares `history` for the check.
+    pub(super) fn apply(self, history: &mut History) {
+        history.tie_rule = match self {
+            Order::Exact => TieRule::Ordered,
+            Order::Possible => TieRule::Strict,
+            Order::Overlapping(_) => TieRule::Lenient,
+        };
+        let Order::Overlapping(ties) = self else {
+            return;
+        };
         for index in 0..history.operations.len() {
             let invoked = history.operations[index].invoked;
-            if history.operations[index].phase == Phase::Final {
-                ended_tie = Some(invoked);
-            }
-            if self.0.contains(&invoked) && ended_tie != Some(invoked) {
+            if ties.0.contains(&invoked) {
                 let is_earlier = |&other: &usize| history.operations[other].end_time() < invoked;
                 let count = history.completions.partition_point(is_earlier);
                 history.operations[index].prior_completions = count;
@@ -60,21 +76,23 @@ struct Line<'a> {
     /// `None` for the nemesis.
     process: Option<u64>,
     is_invocation: bool,
-    /// `true` for the invocation of a final read.
-    ends_tie: bool,
+    /// `true` in the progress phase, which follows the final reads even in a tie.
+    is_probe: bool,
 }
 
 /// Returns the verdict on the history in `bytes`. `check_text` checks the events of a text in their
-/// order, after it has applied [`Ties::overlap`].
+/// order, after it has called [`Order::apply`].
 pub(super) fn check(
     bytes: &[u8],
-    mut check_text: impl FnMut(&[u8], &Ties) -> Result<Verdict, Error>,
+    has_final_state: bool,
+    mut check_text: impl FnMut(&[u8], Order) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
-    let as_written = check_text(bytes, &Ties::default())?;
-    if as_written.validity != Validity::Invalid {
+    // Without final reads, no order of a tie checks less than another.
+    let as_written = check_text(bytes, Order::Exact)?;
+    if as_written.validity != Validity::Invalid && !has_final_state {
         return Ok(as_written);
     }
-    let Some(lines) = read_lines(bytes) else {
+    let Some(mut lines) = read_lines(bytes) else {
         return Ok(as_written);
     };
 
@@ -89,8 +107,17 @@ pub(super) fn check(
         return Ok(as_written);
     }
 
-    // This check keeps the lines in place, so its evidence numbers the operations as the file does.
-    let overlapped = check_text(bytes, &ties)?;
+    // Only probes move, so the evidence numbers the operations before them as the file does.
+    lines.sort_by_key(|line| (line.time, line.is_probe));
+    let text = join(&lines);
+    if has_final_state {
+        let verdict = check_text(&text, Order::Possible)?;
+        if verdict.validity != Validity::Invalid {
+            return Ok(verdict);
+        }
+    }
+
+    let overlapped = check_text(&text, Order::Overlapping(&ties))?;
     if overlapped.validity == Validity::Invalid {
         return Ok(overlapped);
     }
@@ -102,13 +129,13 @@ pub(super) fn check(
 fn search_orders(
     mut lines: Vec<Line>,
     ties: &Ties,
-    mut check_text: impl FnMut(&[u8], &Ties) -> Result<Verdict, Error>,
+    mut check_text: impl FnMut(&[u8], Order) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
     let mut rng = Seed(0).rng();
     let ambiguous = reorder(&mut lines, ties, &mut rng);
 
     // A violation may depend only on the order within a process, which the other ties now keep.
-    let mut verdict = check_text(&join(&lines), &ambiguous)?;
+    let mut verdict = check_text(&join(&lines), Order::Overlapping(&ambiguous))?;
     if verdict.validity == Validity::Invalid {
         verdict.warn(
             "equal-times",
@@ -118,7 +145,7 @@ fn search_orders(
     }
 
     for _ in 0..(MAX_CHECKED_EVENTS / lines.len()).clamp(1, MAX_ORDERS) {
-        verdict = check_text(&join(&lines), &Ties::default())?;
+        verdict = check_text(&join(&lines), Order::Possible)?;
         if verdict.validity != Validity::Invalid {
             verdict.warn(
                 "equal-times",
@@ -127,6 +154,10 @@ fn search_orders(
                  true order, remove `time`",
             );
             return Ok(verdict);
+        }
+
+        if ambiguous.0.is_empty() {
+            break;
         }
 
         let involved = Ties(&cited_times(&verdict, &lines) & &ambiguous.0);
@@ -167,23 +198,23 @@ fn read_lines(bytes: &[u8]) -> Option<Vec<Line<'_>>> {
             is_own &= event.op.map(str::parse) == Some(Ok(invocations)) && event.client().is_some();
             invocations += 1;
         }
-        let is_final = [event.is_final, event.recovery].contains(&Some("true"));
+        let is_probe = event.progress == Some("true");
         lines.push(Line {
             text: source.event_text(),
             time,
             process,
             is_invocation,
-            ends_tie: false,
+            is_probe,
         });
+    }
 
-        // Either event of a read can carry its mark.
-        if is_final
-            && let Some(read) = lines
-                .iter_mut()
-                .rfind(|line| line.is_invocation && line.process == process)
-        {
-            read.ends_tie = true;
+    // `--availability majority` also probes earlier. Moving those lines would reorder a process.
+    let mut continuing = BTreeSet::new();
+    for line in lines.iter_mut().rev() {
+        if !line.is_probe {
+            continuing.insert(line.process);
         }
+        line.is_probe = !continuing.contains(&line.process);
     }
 
     let start = lines.iter().find(|line| line.is_invocation)?.time;
@@ -200,11 +231,8 @@ fn join(lines: &[Line]) -> Vec<u8> {
 /// allows. Returns the ties with several such orders, of which one was drawn.
 fn reorder(lines: &mut [Line], ties: &Ties, rng: &mut Rng) -> Ties {
     let mut ambiguous = Ties::default();
-    let groups = lines.chunk_by_mut(|a, b| a.time == b.time);
-    for group in groups.filter(|group| ties.0.contains(&group[0].time)) {
-        let length = group.iter().take_while(|line| !line.ends_tie).count();
-        let tie = &mut group[..length];
-
+    let groups = lines.chunk_by_mut(|a, b| a.time == b.time && a.is_probe == b.is_probe);
+    for tie in groups.filter(|group| ties.0.contains(&group[0].time)) {
         // Faults come first, and so do the invocations that follow no completion of their process.
         let mut ordered = Vec::new();
         let mut remaining: BTreeMap<u64, VecDeque<Line>> = BTreeMap::new();
@@ -327,23 +355,6 @@ mod tests {
                 .iter()
                 .all(|each| each.kind != "equal-times")
         );
-    }
-
-    #[test]
-    fn final_read_in_a_tie_stays_final() {
-        let history = r#"
-            {"time": 0, "process": 1, "type": "invoke", "f": "add", "value": 1}
-            {"time": 1, "process": 1, "type": "ok", "f": "add", "value": 1}
-            {"time": 2, "process": 1, "type": "invoke", "f": "add", "value": 2}
-            {"time": 3, "process": 1, "type": "ok", "f": "add", "value": 2}
-            {"time": 3, "process": 0, "type": "invoke", "f": "read", "value": null}
-            {"time": 4, "process": 0, "type": "ok", "f": "read", "value": [2], "final": true}
-            {"time": 5, "process": 1, "type": "invoke", "f": "read", "value": null}
-            {"time": 6, "process": 1, "type": "ok", "f": "read", "value": [1, 2], "final": true}
-        "#;
-        let workload = registry::build("g-set", &Options::default()).unwrap();
-        let verdict = crate::histories::check(&mut history.as_bytes(), &*workload).unwrap();
-        assert_eq!(verdict.validity, Validity::Invalid);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use super::error::Error;
 use super::independent;
 use super::initial::InitialValue;
 use super::reader::Recording;
-use super::ties::{self, Ties};
+use super::ties::{self, Order};
 use crate::check::headline;
 
 /// Reads and checks a history of `workload`.
@@ -38,22 +38,23 @@ pub fn check_from(
     let initial = initial.filter(|value| value.json() != "null");
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;
-    ties::check(&bytes, |bytes, ties| {
-        check_text(bytes, ties, workload, initial)
+    let has_final_state = workload.properties().final_state.is_some();
+    ties::check(&bytes, has_final_state, |bytes, order| {
+        check_text(bytes, order, workload, initial)
     })
 }
 
-/// Checks the history in `bytes`, in which the operations that meet at one of the `ties` overlap.
+/// Checks the history in `bytes` under one assumption about its `order`.
 fn check_text(
     bytes: &[u8],
-    ties: &Ties,
+    order: Order,
     workload: &dyn Workload,
     initial: Option<&InitialValue>,
 ) -> Result<Verdict, Error> {
     // A value such as `[1, 2]` has a key only if the history makes no sense otherwise.
     let error = match Recording::parse(bytes, workload, initial, &[]) {
         Ok(mut recording) => {
-            ties.overlap(&mut recording.history);
+            order.apply(&mut recording.history);
             return Ok(check_recording(recording, workload, initial));
         }
         // Registers have keys of their own.
@@ -61,7 +62,7 @@ fn check_text(
         Err(error) => match independent::read(bytes, workload, initial) {
             Ok(mut recordings) => {
                 for (_, recording) in &mut recordings {
-                    ties.overlap(&mut recording.history);
+                    order.apply(&mut recording.history);
                 }
                 return Ok(independent::check(recordings, workload, initial));
             }
