@@ -131,6 +131,13 @@ pub struct Milestones {
     /// The time after which no more operations are generated.
     #[serde(skip)]
     pub limit: Time,
+    /// The earlier time at which the schedule ends the generated operations, if it does.
+    #[serde(
+        rename = "operations_until_ns",
+        default,
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub operations_until: Option<Time>,
     /// The time of the final heal.
     #[serde(rename = "healed_ns")]
     pub healed: Option<Time>,

@@ -621,6 +621,11 @@ impl Engine {
                 .unwrap_or(EndReason::Interrupted { signal: 0 }),
             was_shortened: cx.was_shortened,
             milestones: Milestones {
+                operations_until: stages
+                    .milestones
+                    .zero
+                    .zip(stages.operations_until)
+                    .map(|(zero, until)| zero + until),
                 recovered: recovery.recovered,
                 ..stages.milestones
             },

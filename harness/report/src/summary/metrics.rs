@@ -137,7 +137,11 @@ fn add_outcomes(facts: &mut Vec<Fact>, report: &Report) {
     }
 
     // Without a fixed rate, the throughput is the result that the user asked for.
-    let seconds = report.spec.time_limit().as_secs_f64();
+    let period = match (report.milestones.zero, report.milestones.operations_until) {
+        (Some(zero), Some(until)) => until - zero,
+        _ => report.spec.time_limit(),
+    };
+    let seconds = period.as_secs_f64();
     if report.spec.rate() == Rate::Max && report.validity == Validity::Valid && seconds > 0.0 {
         let throughput = metrics.count_of("ops.ok") as f64 / seconds;
         parts.push(format!("about {} per second", grouped(throughput as u64)));

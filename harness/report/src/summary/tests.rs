@@ -389,3 +389,13 @@ fn valid_run_is_not_said_to_lack_convergence() {
         assert_eq!(text.contains("no convergence"), expected, "{text}");
     }
 }
+
+#[test]
+fn throughput_covers_only_the_time_with_operations() {
+    let mut report = valid();
+    report.spec.rate = Some(swelkie_engine::Rate::Max);
+    report.milestones.zero = Some(Time(500 * MS));
+    report.milestones.operations_until = Some(Time(2500 * MS));
+    let text = wrapped_summary(&report, false, usize::MAX, Detail::Brief);
+    assert!(text.contains("104 ok, about 52 per second"), "{text}");
+}
