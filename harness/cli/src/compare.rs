@@ -18,6 +18,7 @@ use crate::error::{bail_usage, usage_error};
 use crate::flags::{OUTPUT, TARGET, hide_defaults, list_only};
 use crate::lists;
 use crate::progress::SuiteProgress;
+use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite, plan_test};
 
 /// The built-in suite whose defaults define the workload.
@@ -145,6 +146,7 @@ struct Contender {
 /// Runs every node and prints the ranking. Returns the exit status.
 pub(crate) fn run(arguments: &CompareArguments, harness: &Harness) -> Result<ExitStatus> {
     let flags = &arguments.test.runner;
+    let reporter = Reporter::new(flags, "compare")?;
     let suite = arguments.suite(harness)?;
     if flags.dry_run {
         return suite.dry_run();
@@ -152,7 +154,7 @@ pub(crate) fn run(arguments: &CompareArguments, harness: &Harness) -> Result<Exi
     // Create the file first, so that a mistyped path does not waste the runs.
     let csv = arguments.csv.as_deref().map(create_csv).transpose()?;
 
-    let mut runner = Runner::new(&suite, flags, harness)?;
+    let mut runner = Runner::new(&suite, flags, harness, reporter)?;
     runner.keep_reports = true;
     let kind = if arguments.all {
         RankingKind::Survey

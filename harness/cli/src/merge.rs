@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::Args;
-use swelkie::shards::{self, HuntShard, Merge, MergeError, Merged, SuiteShard};
+use swelkie::shards::{self, HuntShard, Merge, Merged, SuiteShard};
 use swelkie::suite::{self, Ranking, Results, SuiteKind};
 use swelkie::{ExitStatus, Harness};
 
@@ -68,23 +68,20 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
         ..RunnerArguments::default()
     };
 
+    let mut reporter = Reporter::new(&output, "merge")?;
     let merged = match shards::merge(paths, harness) {
         Ok(merged) => merged,
-        Err(error) => return Err(report_error(error, &output)),
+        Err(error) => {
+            reporter.add([shards::ci_error("merge", error.to_string())]);
+            reporter.finish(ExitStatus::Usage);
+            return Err(usage_error(error));
+        }
     };
     match merged {
-        Merged::Suite(merge) => report_suite(&merge, store, &output, harness),
-        Merged::Hunt(merge) => report_hunt(*merge, store, &output, harness),
-        Merged::Experiments(merges) => lab::report_merges(merges, store, &output),
+        Merged::Suite(merge) => report_suite(&merge, store, &output, harness, reporter),
+        Merged::Hunt(merge) => report_hunt(*merge, store, &output, harness, reporter),
+        Merged::Experiments(merges) => lab::report_merges(merges, store, &output, reporter),
     }
-}
-
-/// Replaces the CI reports by one with `error`, so that those of an earlier merge do not remain.
-fn report_error(error: MergeError, output: &RunnerArguments) -> anyhow::Error {
-    if let Ok(reporter) = Reporter::new(output, "merge") {
-        reporter.finish_with(vec![shards::ci_error("merge", error.to_string())]);
-    }
-    usage_error(error)
 }
 
 fn report_suite(
@@ -92,10 +89,11 @@ fn report_suite(
     store: &Path,
     output: &RunnerArguments,
     harness: &Harness,
+    reporter: Reporter,
 ) -> Result<ExitStatus> {
     let SuiteShard { kind, tests, runs } = &merge.results;
     let suite = Suite::new(&merge.title(), tests.clone(), output);
-    let mut runner = Runner::new(&suite, output, harness)?;
+    let mut runner = Runner::new(&suite, output, harness, reporter)?;
     let mut results = Results::new(&suite.title, tests, runs, None, merge.wall);
 
     let write = match *kind {
@@ -120,6 +118,7 @@ fn report_hunt(
     store: &Path,
     output: &RunnerArguments,
     harness: &Harness,
+    reporter: Reporter,
 ) -> Result<ExitStatus> {
     merge.results.spec.store = Some(store.to_owned());
     let HuntShard {
@@ -128,7 +127,7 @@ fn report_hunt(
         report,
     } = &merge.results;
     let suite = Suite::new(&merge.title(), tests.clone(), output);
-    let runner = Runner::new(&suite, output, harness)?;
+    let runner = Runner::new(&suite, output, harness, reporter)?;
 
     let mut results = Results::new(&suite.title, tests, &report.runs, None, merge.wall);
     results.exit_status = report.exit_status();

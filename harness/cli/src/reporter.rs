@@ -1,15 +1,21 @@
 //! Reports results to CI systems: JUnit XML, annotations and the job summary.
 //!
 //! Reporting never changes a verdict or an exit status. Write errors become warnings.
+//!
+//! A process can be killed at any time. The JUnit file and the job summary therefore say from the
+//! start that the command did not finish, and only [`Reporter::finish`] takes that back.
 
 use std::env;
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io::{self, Seek as _, Write as _};
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result};
+use swelkie::ExitStatus;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{
     self, Attachments, Case, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
@@ -23,6 +29,11 @@ use super::{print, terminal};
 pub(crate) struct Reporter {
     provider: Provider,
     junit: Option<PathBuf>,
+    /// GitHub's step summary, if the job has one.
+    summary: Option<PathBuf>,
+    /// The bytes of the summary that say that this command did not finish.
+    notice: Option<Range<u64>>,
+    /// The first case is [`Case::unfinished`].
     results: Results,
     /// `true` to write CI commands to stderr, because stdout is reserved for JSON.
     to_stderr: bool,
@@ -31,27 +42,47 @@ pub(crate) struct Reporter {
 impl Reporter {
     /// Creates a reporter for the results called `name`.
     ///
-    /// An empty JUnit file is written immediately, so that a stale file is not mistaken for the
-    /// result if this process is killed.
+    /// Call this before anything that can fail or take long, so that the JUnit file of an earlier
+    /// command is not mistaken for the result.
     ///
     /// # Errors
     /// Returns an error if the JUnit file cannot be written.
     pub(crate) fn new(arguments: &RunnerArguments, name: &str) -> Result<Reporter> {
-        let reporter = Reporter {
-            provider: provider(arguments.ci),
+        let provider = provider(arguments.ci);
+        let summary = match env::var_os("GITHUB_STEP_SUMMARY") {
+            Some(path) if provider == Provider::GitHub && !path.is_empty() => Some(path.into()),
+            _ => None,
+        };
+        let mut reporter = Reporter {
+            provider,
             junit: arguments.junit.clone(),
+            summary,
+            notice: None,
             results: Results {
                 name: name.to_owned(),
-                cases: Vec::new(),
+                cases: vec![Case::unfinished()],
             },
             to_stderr: arguments.json,
         };
-        match reporter.write_junit() {
-            Ok(()) => Ok(reporter),
-            Err(error) => bail_usage!(
-                "--junit: {error:#}\nhelp: pass the path of a writable file, such as junit.xml"
-            ),
+        if arguments.dry_run {
+            return Ok(reporter);
         }
+
+        if let Some(path) = &reporter.summary {
+            // `finish` warns if the summary cannot be written.
+            reporter.notice = append_notice(path).unwrap_or_default();
+        }
+        if let Err(error) = reporter.write_junit() {
+            bail_usage!(
+                "--junit: {error:#}\nhelp: pass the path of a writable file, such as junit.xml"
+            );
+        }
+        Ok(reporter)
+    }
+
+    /// Sets the name of the results.
+    pub(crate) fn rename(&mut self, name: &str) {
+        name.clone_into(&mut self.results.name);
     }
 
     /// Returns `true` if a CI report includes every case, even those that passed.
@@ -61,7 +92,7 @@ impl Reporter {
 
     /// Wraps the output of a run in a collapsible section, if the CI system supports them.
     pub(crate) fn fold_output(&self, case: &Case, text: &str) -> String {
-        let id = format!("{}.{}", case.class, self.results.cases.len() + 1);
+        let id = format!("{}.{}", case.class, self.results.cases.len());
         let title = format!("{} · {}: {}", case.class, case.name, case.headline());
         let has_warnings = case
             .report()
@@ -75,37 +106,30 @@ impl Reporter {
         self.provider.section(&section, text)
     }
 
-    /// Adds a finished case.
-    ///
-    /// The JUnit file is rewritten whenever the number of cases doubles, so it holds at least half
-    /// of the cases if this process is killed.
-    pub(crate) fn add(&mut self, mut case: Case) {
-        if self.junit.is_none() && self.provider == Provider::Other {
+    /// Adds finished `cases`, and writes the JUnit file. Call this before printing them.
+    pub(crate) fn add(&mut self, cases: impl IntoIterator<Item = Case>) {
+        if !self.needs_all_cases() {
             return;
         }
-        case.compact();
-        self.results.cases.push(case);
-        if self.results.cases.len().is_power_of_two() {
-            warn_on_error(self.write_junit());
+        for mut case in cases {
+            case.compact();
+            self.results.cases.push(case);
         }
-    }
-
-    /// Replaces the collected cases with `cases`, and writes the JUnit file.
-    pub(crate) fn replace(&mut self, mut cases: Vec<Case>) {
-        cases.iter_mut().for_each(Case::compact);
-        self.results.cases = cases;
         // `finish` writes the file again, with links to postponed reports, and warns if it cannot.
         let _ = self.write_junit();
     }
 
-    /// Replaces the collected cases with `cases`, and writes the final reports.
-    pub(crate) fn finish_with(mut self, cases: Vec<Case>) {
-        self.replace(cases);
-        self.finish();
+    /// Replaces the added cases with `cases`, and writes the JUnit file.
+    pub(crate) fn replace(&mut self, cases: Vec<Case>) {
+        self.results.cases.truncate(1);
+        self.add(cases);
     }
 
-    /// Writes the final reports.
-    pub(crate) fn finish(self) {
+    /// Writes the final reports of a command that ends with `status`.
+    pub(crate) fn finish(mut self, status: ExitStatus) {
+        if !status.is_interrupted() {
+            self.results.cases.remove(0);
+        }
         warn_on_error(self.write_junit());
 
         let annotations = ci::annotations(self.provider, &self.results);
@@ -116,8 +140,9 @@ impl Reporter {
         };
         warn_on_error(written.context("cannot write annotations"));
 
-        if self.provider == Provider::GitHub {
-            warn_on_error(self.write_summary());
+        if let Some(path) = &self.summary {
+            let written = self.append_summary(path);
+            warn_on_error(written.with_context(|| format!("cannot write {}", path.display())));
         }
     }
 
@@ -129,23 +154,42 @@ impl Reporter {
         write_atomically(path, &xml).with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// Writes GitHub's step summary, if the job has one.
-    fn write_summary(&self) -> Result<()> {
-        let path = match env::var_os("GITHUB_STEP_SUMMARY") {
-            Some(path) if !path.is_empty() => PathBuf::from(path),
-            _ => return Ok(()),
-        };
-        self.append_summary(&path)
-            .with_context(|| format!("cannot write {}", path.display()))
-    }
-
     /// Appends to the step summary. Other commands may already have used part of its size limit.
     fn append_summary(&self, path: &Path) -> io::Result<()> {
         let mut file = File::options().append(true).create(true).open(path)?;
         let used = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
         let text = ci::job_summary(&self.results, SUMMARY_LIMIT.saturating_sub(used));
-        file.write_all(text.as_bytes())
+        file.write_all(text.as_bytes())?;
+
+        // The notice becomes a blank line. Cutting it out would move what other commands have
+        // appended since, including their own notices.
+        if let Some(notice) = &self.notice {
+            let blank = vec![b' '; (notice.end - notice.start) as usize];
+            File::options()
+                .write(true)
+                .open(path)?
+                .write_all_at(&blank, notice.start)?;
+        }
+        Ok(())
     }
+}
+
+/// Appends a paragraph to the step summary that says that the command did not finish. Returns the
+/// position of its text, or `None` if it does not fit or could not be taken back.
+fn append_notice(path: &Path) -> io::Result<Option<Range<u64>>> {
+    let text = format!("⚠️ **Swelkie:** {}", ci::UNFINISHED);
+    let paragraph = format!("{text}\n\n");
+    let length = paragraph.len() as u64;
+    if fs::metadata(path)
+        .is_ok_and(|file| !file.is_file() || file.len() + length > SUMMARY_LIMIT as u64)
+    {
+        return Ok(None);
+    }
+
+    let mut file = File::options().append(true).create(true).open(path)?;
+    file.write_all(paragraph.as_bytes())?;
+    let start = file.stream_position()? - length;
+    Ok(Some(start..start + text.len() as u64))
 }
 
 fn provider(rule: CiRule) -> Provider {

@@ -168,8 +168,8 @@ pub(crate) struct Runner<'a> {
     suite: &'a Suite,
     arguments: &'a RunnerArguments,
     harness: &'a Harness,
-    reporter: Reporter,
-    signals: Signals,
+    pub reporter: Reporter,
+    pub signals: Signals,
     start: Instant,
     /// `true` to start no further runs after the first failure.
     pub fail_fast: bool,
@@ -180,18 +180,20 @@ pub(crate) struct Runner<'a> {
 }
 
 impl<'a> Runner<'a> {
-    /// Creates the JUnit file, if requested, and installs the signal handlers.
+    /// Names the CI reports after the suite, and installs the signal handlers.
     #[expect(clippy::disallowed_methods, reason = "reports the wall time")]
     pub(crate) fn new(
         suite: &'a Suite,
         arguments: &'a RunnerArguments,
         harness: &'a Harness,
+        mut reporter: Reporter,
     ) -> Result<Runner<'a>> {
+        reporter.rename(&suite.title);
         Ok(Runner {
             suite,
             arguments,
             harness,
-            reporter: Reporter::new(arguments, &suite.title)?,
+            reporter,
             signals: Signals::install()?,
             start: Instant::now(),
             fail_fast: false,
@@ -260,14 +262,15 @@ impl<'a> Runner<'a> {
             progress: &mut progress,
             reporter: &mut self.reporter,
             report_skipped: self.report_skipped,
+            tests: &self.suite.tests,
+            pending: Vec::new(),
+            start: self.start,
+            next_flush: Duration::ZERO,
         };
         let runs = suite::run_suite(&self.suite.tests, &limits, &mut watcher);
+        watcher.flush();
         progress.clear();
         runs
-    }
-
-    pub(crate) fn signals(&self) -> &Signals {
-        &self.signals
     }
 
     /// Groups the completed `runs` by test and computes the exit status.
@@ -309,7 +312,7 @@ impl<'a> Runner<'a> {
         page_store: Option<&Path>,
         write: impl Fn(&mut SummaryWriter, &Results),
     ) -> Result<()> {
-        self.write_junit(self.cases(results));
+        self.reporter.replace(self.cases(results));
         let slot = page_store.and_then(|store| PageSlot::create(results, store));
         let page = slot.as_ref().map(PageSlot::path);
 
@@ -343,7 +346,7 @@ impl<'a> Runner<'a> {
         ranking: &Ranking,
         page_store: Option<&Path>,
     ) -> Result<()> {
-        self.write_junit(self.cases(&ranking.results));
+        self.reporter.replace(self.cases(&ranking.results));
         let slot = page_store.and_then(|store| PageSlot::create(&ranking.results, store));
         let page = slot.as_ref().map(PageSlot::path);
         self.print(
@@ -374,18 +377,13 @@ impl<'a> Runner<'a> {
             .collect()
     }
 
-    /// Sets the final `cases` of the CI reports, and writes the JUnit file.
-    pub(crate) fn write_junit(&mut self, cases: Vec<ci::Case>) {
-        self.reporter.replace(cases);
-    }
-
     /// Completes the CI reports of the published `results`, then shrinks the first invalid run if
     /// requested. Returns the exit status.
     pub(crate) fn finish(self, results: &Results) -> Result<ExitStatus> {
         let should_shrink = self.arguments.shrink && self.signals.received().is_none();
         let harness = self.harness;
         let jobs = self.arguments.jobs;
-        self.finish_reports();
+        self.reporter.finish(results.exit_status);
 
         // A run that is invalid in the expected way has no mismatch, and is not shrunk.
         let mut runs = results.runs().filter_map(RunResult::summary);
@@ -397,11 +395,6 @@ impl<'a> Runner<'a> {
             }
             _ => Ok(results.exit_status),
         }
-    }
-
-    /// Completes the CI reports.
-    pub(crate) fn finish_reports(self) {
-        self.reporter.finish();
     }
 }
 
@@ -448,23 +441,48 @@ fn write_page_path(out: &mut SummaryWriter, label: &str, page: Option<&Path>) {
     }
 }
 
-/// Reports each run as it ends, so that a partial JUnit file exists if the process is killed.
+/// Writes runs to the JUnit file and then prints them, so that not even SIGKILL loses a printed failure.
 struct LiveReport<'a> {
     progress: &'a mut SuiteProgress,
     reporter: &'a mut Reporter,
     /// See [`Runner::report_skipped`].
     report_skipped: bool,
+    tests: &'a [TestCase],
+    /// The finished runs that are neither written nor printed yet.
+    pending: Vec<RunResult>,
+    start: Instant,
+    /// The time since `start` until which runs stay pending.
+    next_flush: Duration,
+}
+
+impl LiveReport<'_> {
+    fn flush(&mut self) {
+        /// The pause after a write, as a multiple of its duration. Each write replaces the whole file,
+        /// so one for every run would take quadratic time.
+        const PAUSE_FACTOR: u32 = 20;
+
+        if self.pending.is_empty() {
+            return;
+        }
+        let before = self.start.elapsed();
+        let cases = self
+            .pending
+            .iter()
+            .filter_map(|run| suite::ci_case(&self.tests[run.test], run))
+            .filter(|case| self.report_skipped || case.status() != ci::Status::Skipped);
+        self.reporter.add(cases);
+        let after = self.start.elapsed();
+        self.next_flush = after + (after - before) * PAUSE_FACTOR;
+
+        for run in self.pending.drain(..) {
+            self.progress.on_run_finished(&self.tests[run.test], &run);
+        }
+    }
 }
 
 impl Watcher for LiveReport<'_> {
-    fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
-        self.progress.on_run_finished(test, run);
-        if self.reporter.needs_all_cases()
-            && let Some(case) = suite::ci_case(test, run)
-            && (self.report_skipped || case.status() != ci::Status::Skipped)
-        {
-            self.reporter.add(case);
-        }
+    fn on_run_finished(&mut self, _: &TestCase, run: &RunResult) {
+        self.pending.push(run.clone());
     }
 
     fn on_line(&mut self, line: &str) {
@@ -472,6 +490,9 @@ impl Watcher for LiveReport<'_> {
     }
 
     fn on_progress(&mut self, state: &SuiteState) {
+        if self.start.elapsed() >= self.next_flush {
+            self.flush();
+        }
         self.progress.on_progress(state);
     }
 }

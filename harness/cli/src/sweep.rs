@@ -9,6 +9,7 @@ use swelkie_store::store;
 
 use crate::arguments::TestArguments;
 use crate::progress::SuiteProgress;
+use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite, plan_test};
 use crate::{terminal, test};
 
@@ -18,6 +19,7 @@ pub(crate) fn run(
     spec: &RunSpec,
     seeds: Seeds,
     harness: &Harness,
+    reporter: Reporter,
 ) -> Result<ExitStatus> {
     let name = test::name(spec);
     let mut spec = spec.clone();
@@ -44,7 +46,7 @@ pub(crate) fn run(
 
     // `--test-count` stops at the first failure. The stress options conflict with it, and run every
     // seed.
-    let mut runner = Runner::new(&suite, &arguments.runner, harness)?;
+    let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     runner.fail_fast = arguments.test_count.is_some_and(|count| count > 1);
     runner.report_skipped = false;
     let runs = runner.run(SuiteKind::Sweep, progress)?;

@@ -10,7 +10,7 @@ use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_store::store;
 
 use crate::arguments::TestArguments;
-use crate::error::error_message;
+use crate::error::{error_message, exit_status};
 use crate::plan::format_plan;
 use crate::progress::RunProgress;
 use crate::reporter::Reporter;
@@ -28,6 +28,7 @@ Exit status: 0 valid, 1 invalid, 2 unknown, 254 usage error, 255 internal error,
 
 /// Executes a single run or a sweep. Returns the exit status.
 pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitStatus> {
+    let reporter = Reporter::new(&arguments.runner, name(&arguments.flags.spec))?;
     let spec = arguments.runner.with_seed(&arguments.flags.spec)?;
     for warning in &arguments.maelstrom.warnings {
         terminal::warn(warning);
@@ -38,9 +39,9 @@ pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitSt
     };
 
     let result = match arguments.sweep_seeds(spec.seed().0, 1) {
-        Some(seeds) => sweep::run(arguments, &spec, seeds, &harness),
+        Some(seeds) => sweep::run(arguments, &spec, seeds, &harness, reporter),
         None if arguments.runner.dry_run => dry_run(&spec, &harness),
-        None => run_once(arguments, &spec, &harness),
+        None => run_once(arguments, &spec, &harness, reporter),
     };
     if let Ok(status) = result {
         crate::stale::warn_after_failure(status, [&spec]);
@@ -88,21 +89,25 @@ fn dry_run(spec: &RunSpec, harness: &Harness) -> Result<ExitStatus> {
 }
 
 /// Executes a single run, reports its result, and shrinks it if requested. Returns the exit status.
-fn run_once(arguments: &TestArguments, spec: &RunSpec, harness: &Harness) -> Result<ExitStatus> {
+fn run_once(
+    arguments: &TestArguments,
+    spec: &RunSpec,
+    harness: &Harness,
+    mut reporter: Reporter,
+) -> Result<ExitStatus> {
     let name = name(spec);
-    let mut reporter = Reporter::new(&arguments.runner, name)?;
     let report = match execute(spec, harness, arguments.runner.quiet) {
         Ok(report) => report,
         Err(error) => {
             // A run that could not be executed still appears in the CI reports.
             let class = ci::class_name(name, &spec.target());
-            reporter.add(Case::not_run(
+            reporter.add([Case::not_run(
                 name,
                 class,
                 spec.seed().0,
                 error_message(&error),
-            ));
-            reporter.finish();
+            )]);
+            reporter.finish(exit_status(&error));
             return Err(error);
         }
     };
@@ -110,10 +115,10 @@ fn run_once(arguments: &TestArguments, spec: &RunSpec, harness: &Harness) -> Res
     let status = report.exit_status;
     let directory = report.run.directory.clone();
     let case = Case::from_report(name, report);
+    reporter.add([case.clone()]);
     let printed = print_report(&case, arguments, &reporter);
     // The CI reports are written even if printing failed.
-    reporter.add(case);
-    reporter.finish();
+    reporter.finish(status);
     printed?;
 
     match directory {

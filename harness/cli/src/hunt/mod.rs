@@ -3,18 +3,21 @@
 mod output;
 mod suite;
 
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use clap::Args;
 use swelkie::search::{
-    DRAWN_OPTIONS, Hunt, HuntError, HuntOptions, HuntReport, SearchOptions, create_hunt_directory,
+    DRAWN_OPTIONS, Event, Hunt, HuntError, HuntOptions, HuntReport, Observer, SearchOptions,
+    create_hunt_directory,
 };
 use swelkie::shards::{HuntShard, ShardResults};
 use swelkie::suite::Results;
 use swelkie::{ExitStatus, Harness, RunSpec};
 use swelkie_drivers::programs::find_shim;
 use swelkie_drivers::traced;
+use swelkie_report::ci;
 use swelkie_report::page::PageKind;
 use swelkie_report::summary::safe;
 use swelkie_spec::{Key, parse};
@@ -23,6 +26,7 @@ use swelkie_store::store::ensure_writable;
 use crate::arguments::RunnerArguments;
 use crate::error::usage_error;
 use crate::flags::{TestFlags, hide_defaults, list_only};
+use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite};
 use crate::search::SearchProgress;
 use crate::{environment, print, signals, terminal};
@@ -114,6 +118,7 @@ impl HuntArguments {
 
 /// Runs a hunt. Returns the exit status.
 pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitStatus> {
+    let reporter = Reporter::new(&arguments.runner, "hunt")?;
     let given = suite::resolve(&arguments.flags.spec)?;
     let spec = RunSpec {
         sim: Some(arguments.should_simulate(&given)),
@@ -132,13 +137,13 @@ pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitSt
     // A bad store would otherwise show only at the first finding.
     ensure_writable(spec.store())?;
 
-    let runner = Runner::new(&suite, &arguments.runner, harness)?;
+    let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     environment::warn_about_dropped([&spec], harness);
     if cfg!(unoptimized) && !arguments.runner.quiet {
         terminal::note_unoptimized();
         note_shim(&spec);
     }
-    let report = search(&hunt, &spec, &runner, arguments.runner.quiet)?;
+    let report = search(&hunt, &spec, &mut runner, arguments.runner.quiet)?;
 
     let mut results = runner.results(&report.runs);
     // Unlike a suite, a hunt tolerates some undecided runs.
@@ -173,7 +178,7 @@ fn note_shim(spec: &RunSpec) {
 }
 
 /// Executes the hunt of `spec`. A shard also records its results.
-fn search(hunt: &Hunt, spec: &RunSpec, runner: &Runner, quiet: bool) -> Result<HuntReport> {
+fn search(hunt: &Hunt, spec: &RunSpec, runner: &mut Runner, quiet: bool) -> Result<HuntReport> {
     let work = ShardResults::Hunt(Box::new(HuntShard {
         spec: spec.clone(),
         tests: hunt.tests().to_vec(),
@@ -181,9 +186,13 @@ fn search(hunt: &Hunt, spec: &RunSpec, runner: &Runner, quiet: bool) -> Result<H
     }));
     let record = runner.start_shard(work)?;
 
-    let progress = SearchProgress::new(quiet, runner.signals());
-    let result = hunt.run(&progress);
-    progress.clear();
+    let observer = LiveFindings {
+        progress: SearchProgress::new(quiet, &runner.signals),
+        reporter: Mutex::new(&mut runner.reporter),
+        spec,
+    };
+    let result = hunt.run(&observer);
+    observer.progress.clear();
     let report = result?;
 
     if let Some(mut record) = record {
@@ -195,6 +204,47 @@ fn search(hunt: &Hunt, spec: &RunSpec, runner: &Runner, quiet: bool) -> Result<H
     Ok(report)
 }
 
+/// Writes each finding to the JUnit file before it is printed.
+struct LiveFindings<'a> {
+    progress: SearchProgress<'a>,
+    reporter: Mutex<&'a mut Reporter>,
+    spec: &'a RunSpec,
+}
+
+impl Observer for LiveFindings<'_> {
+    fn on_event(&self, event: Event) {
+        if let Event::Found {
+            cause,
+            after,
+            directory,
+        } = event
+        {
+            let headline = match directory {
+                Some(directory) => format!("{cause}, stored in {}", directory.display()),
+                None => cause.to_owned(),
+            };
+            let mut reporter = self.reporter.lock().unwrap_or_else(PoisonError::into_inner);
+            reporter.add([ci::Case {
+                suite: "hunt".to_owned(),
+                class: ci::class_name(self.spec.workload(), &self.spec.target()),
+                name: cause.to_owned(),
+                outcome: ci::CaseOutcome::Aggregate {
+                    status: ci::Status::Failed,
+                    headline,
+                    warnings: Vec::new(),
+                },
+                duration: after,
+                expected: ci::Expected::Valid,
+            }]);
+        }
+        self.progress.on_event(event);
+    }
+
+    fn stop(&self) -> Option<i32> {
+        self.progress.stop()
+    }
+}
+
 /// Writes the CI reports, prints the results, and then renders the HTML. Returns the exit status.
 pub(crate) fn publish(
     report: &HuntReport,
@@ -204,7 +254,9 @@ pub(crate) fn publish(
     mut runner: Runner,
 ) -> Result<ExitStatus> {
     let summary = output::summary(report, results.shard_problems, spec, harness);
-    runner.write_junit(output::ci_cases(results, spec, &summary));
+    runner
+        .reporter
+        .replace(output::ci_cases(results, spec, &summary));
 
     // The findings are printed even if the disk is full.
     let directory = match &report.directory {
@@ -230,7 +282,7 @@ pub(crate) fn publish(
     signals::render_postponed();
     let page = summary.page(spec.store(), results.exit_status, results.wall);
     let saved = directory.and_then(|directory| page.save(&directory));
-    runner.finish_reports();
+    runner.reporter.finish(results.exit_status);
 
     if let Some(error) = error_of(report) {
         return Err(error);

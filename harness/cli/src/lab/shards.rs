@@ -115,14 +115,15 @@ pub(crate) fn report_merges(
     merges: Vec<Merge<ExperimentShard>>,
     store: &Path,
     output: &RunnerArguments,
+    mut reporter: Reporter,
 ) -> Result<ExitStatus> {
-    let reporter = Reporter::new(output, "lab")?;
+    reporter.rename("lab");
     let mut worst = ExitStatus::Success;
-    let mut cases = Vec::new();
     let mut entries = Vec::new();
 
     for merge in merges {
         let merged = MergedExperiment::new(merge, store);
+        reporter.add(merged.ci_cases());
         merged.store_cells()?;
         if output.json {
             results::write_files(&merged.experiment, &merged.results, &merged.directory)?;
@@ -132,7 +133,6 @@ pub(crate) fn report_merges(
 
         let (status, _headline) = merged.results.verdict();
         worst = worst.max(status);
-        cases.extend(merged.ci_cases());
         entries.push(merged.json());
     }
 
@@ -140,7 +140,7 @@ pub(crate) fn report_merges(
         let json = json!({ "exit_status": worst, "experiments": entries });
         print(&ci::escape_json_for_log(&format!("{json:#}\n")))?;
     }
-    reporter.finish_with(cases);
+    reporter.finish(worst);
     Ok(worst)
 }
 

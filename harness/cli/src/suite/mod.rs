@@ -16,6 +16,7 @@ use self::assemble::LoadedSuite;
 use super::arguments::RunnerArguments;
 use super::flags::{TestFlags, list_only};
 use super::progress::SuiteProgress;
+use super::reporter::Reporter;
 use super::runner::Runner;
 use super::stale;
 use swelkie::suite::{self, SuiteKind};
@@ -87,6 +88,7 @@ pub(crate) struct SuiteArguments {
 
 /// Runs a suite. Returns the exit status.
 pub(crate) fn run(arguments: &SuiteArguments, harness: &Harness) -> Result<ExitStatus> {
+    let reporter = Reporter::new(&arguments.runner, "suite")?;
     let loaded = LoadedSuite::load(&arguments.file)?;
     let suite = loaded.assemble(
         &arguments.only,
@@ -98,7 +100,7 @@ pub(crate) fn run(arguments: &SuiteArguments, harness: &Harness) -> Result<ExitS
         return suite.dry_run();
     }
 
-    let mut runner = Runner::new(&suite, &arguments.runner, harness)?;
+    let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     runner.fail_fast = arguments.fail_fast;
     let progress = SuiteProgress::suite(&suite.title, &suite.tests, arguments.runner.quiet);
     let runs = runner.run(SuiteKind::Suite, progress)?;

@@ -3,12 +3,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
 use roxmltree::Document;
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::common::project::Project;
 use crate::common::{eventually, nodes_directory, program, text};
 
 const SIMULATED: [&str; 7] = [
@@ -254,7 +255,7 @@ fn interrupted_series_keeps_completed_cases() {
         let mut command = test(directory.path(), &[kind, &series].concat(), &[]);
         let mut child = command.stdout(Stdio::null()).spawn().unwrap();
         let file = directory.path().join("all.xml");
-        let has_case = || fs::read_to_string(&file).is_ok_and(|xml| xml.contains("<testcase"));
+        let has_case = || fs::read_to_string(&file).is_ok_and(|xml| xml.contains("· seed"));
         while !has_case() {
             assert!(child.try_wait().unwrap().is_none(), "swelkie exited early");
             std::thread::sleep(Duration::from_millis(20));
@@ -268,8 +269,83 @@ fn interrupted_series_keeps_completed_cases() {
             describe(&output)
         );
         let all = cases(&file);
-        let passed = all.iter().all(|case| case.1.is_none());
-        assert!(passed && !all.is_empty(), "{all:?}");
+        assert_eq!(all[0], unfinished());
+        let passed = all[1..].iter().all(|case| case.1.is_none());
+        assert!(passed && all.len() > 1, "{all:?}");
+    }
+}
+
+fn unfinished() -> (String, Option<String>) {
+    ("unfinished".to_owned(), Some("error".to_owned()))
+}
+
+/// Starts a command that writes `all.xml` and `summary.md`, with its stderr in `log`.
+fn start_in_ci(project: &Project, line: &str) -> Child {
+    let mut command = program();
+    command
+        .args(line.split(' '))
+        .args(["--junit", "all.xml", "--ci", "github"]);
+    command
+        .current_dir(project.root())
+        .env("GITHUB_STEP_SUMMARY", "summary.md");
+    let log = fs::File::create(project.path("log")).unwrap();
+    command.stdout(Stdio::null()).stderr(log).spawn().unwrap()
+}
+
+#[test]
+fn stopped_sweep_is_unfinished_and_has_every_printed_failure() {
+    for signal in [Signal::KILL, Signal::TERM] {
+        let project = Project::new();
+        let mut child = start_in_ci(
+            &project,
+            "test -w echo --builtin broken-echo-garbles --sim --stress-count 5000 --seed 1 --jobs 1",
+        );
+        let printed = || project.read("log").matches("mismatch").count();
+        eventually("five failures", || printed() >= 5);
+        kill_process(Pid::from_child(&child), signal).unwrap();
+        child.wait().unwrap();
+
+        let all = cases(&project.path("all.xml"));
+        assert_eq!(all[0], unfinished());
+        let failures = all
+            .iter()
+            .filter(|case| case.1.as_deref() == Some("failure"));
+        assert!(failures.count() >= printed(), "{all:?}");
+        assert!(project.read("summary.md").contains("did not finish"));
+    }
+}
+
+#[test]
+fn command_that_cannot_start_replaces_an_earlier_result() {
+    for line in [
+        "suite missing.toml",
+        "test -w echo --bin ./missing --test-count 2",
+        "hunt -w echo --bin ./missing",
+        "compare -w echo --bin ./missing",
+    ] {
+        let project = Project::new();
+        project.write("all.xml", "stale");
+        assert!(!start_in_ci(&project, line).wait().unwrap().success());
+        assert_eq!(cases(&project.path("all.xml")), [unfinished()], "{line}");
+        assert!(project.read("summary.md").contains("did not finish"));
+    }
+}
+
+#[test]
+fn suite_that_uses_up_its_time_has_finished_and_names_its_tests() {
+    let project = Project::new();
+    project.write("ci.toml", "[[test]]\nname = 'my test'\nworkload = 'echo'\n");
+    let line = "suite ci.toml --builtin echo --sim --seed 1 --stress-duration 10ms";
+    assert!(
+        start_in_ci(&project, line).wait().unwrap().success(),
+        "{}",
+        project.read("log")
+    );
+
+    for file in ["all.xml", "summary.md"] {
+        let text = project.read(file);
+        assert!(text.contains("my test · no faults · seed 1"), "{text}");
+        assert!(!text.contains("finish"), "{text}");
     }
 }
 

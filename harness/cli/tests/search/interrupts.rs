@@ -69,6 +69,11 @@ fn killed_hunt_keeps_its_finding() {
     assert!(fs::read_dir(project.path("tmp")).unwrap().count() > 0);
     send(&child, Signal::KILL);
     child.wait().unwrap();
+    let junit = project.read("all.xml");
+    assert!(
+        junit.contains("<failure") && junit.contains("did not finish"),
+        "{junit}"
+    );
     assert_only_the_finding_remains(&project);
 }
 

@@ -324,7 +324,9 @@ fn system_out(case: &Case, shared: &Properties, attachments: &Attachments) -> St
     let report = match &case.outcome {
         CaseOutcome::Checked(report) => report,
         CaseOutcome::Aggregate { warnings, .. } => return headline_and_warnings(case, warnings),
-        CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) => return String::new(),
+        CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) | CaseOutcome::Unfinished => {
+            return String::new();
+        }
     };
 
     let mut text = match case.status() {

@@ -11,7 +11,7 @@ use swelkie_protocol::text::printable;
 use swelkie_protocol::units::short_duration;
 use swelkie_store::MESSAGES_PER_OPERATION;
 
-use super::{Case, Results, Status, truncate_bytes, truncate_chars};
+use super::{Case, CaseOutcome, Results, Status, truncate_bytes, truncate_chars};
 use crate::summary::{safe, summary};
 
 /// Maximum size of a step summary in bytes. GitHub discards a larger summary entirely.
@@ -39,10 +39,15 @@ pub fn job_summary(results: &Results, limit: usize) -> String {
         return String::new();
     }
 
-    // If rows must be omitted, move the passing runs to the end so that they are omitted first.
+    // If rows must be omitted, the passing runs are omitted first, and then the skipped ones.
     let mut cases: Vec<&Case> = results.cases.iter().collect();
     if cases.len() > MAX_ROWS {
-        cases.sort_by_key(|case| case.status() == Status::Passed);
+        cases.sort_by_key(|case| {
+            (
+                case.status() == Status::Passed,
+                case.status() == Status::Skipped,
+            )
+        });
     }
 
     write_rows(&mut out, &cases);
@@ -123,6 +128,16 @@ impl BoundedText {
 
 /// Returns the title, the number of runs with each status, and the header of the table.
 fn heading(results: &Results) -> String {
+    let (unfinished, runs): (Vec<&Case>, Vec<&Case>) = results
+        .cases
+        .iter()
+        .partition(|case| matches!(case.outcome, CaseOutcome::Unfinished));
+    let caveat = if unfinished.is_empty() {
+        ""
+    } else {
+        "⚠️ **Did not finish:** "
+    };
+
     let kinds = [
         (Status::Passed, "valid"),
         (Status::Failed, "invalid"),
@@ -131,7 +146,12 @@ fn heading(results: &Results) -> String {
     ];
     let counts: Vec<String> = kinds
         .into_iter()
-        .map(|(status, label)| (results.count(status), label))
+        .map(|(status, label)| {
+            (
+                runs.iter().filter(|run| run.status() == status).count(),
+                label,
+            )
+        })
         .filter(|(count, _)| *count > 0)
         .map(|(count, label)| format!("{count} {label}"))
         .collect();
@@ -142,8 +162,8 @@ fn heading(results: &Results) -> String {
     };
 
     format!(
-        "### Swelkie: {}\n\n{tally}\n\n\
-         | | test | faults and seed | verdict | operations | messages per operation | time |\n\
+        "### Swelkie: {}\n\n{caveat}{tally}\n\n\
+         | | test | run | verdict | operations | messages per operation | time |\n\
          |---|---|---|---|--:|--:|--:|\n",
         escape_inline(&results.name)
     )

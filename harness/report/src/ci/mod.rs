@@ -39,6 +39,9 @@ pub use attachments::{Attachments, StderrTail};
 pub use junit::junit;
 pub use markdown::{SUMMARY_LIMIT, job_summary};
 
+/// The message for a command that is still running, or that ended early.
+pub const UNFINISHED: &str = "the command did not finish, so its results are incomplete";
+
 /// The results of a group of runs.
 #[derive(Clone, Debug, Default)]
 pub struct Results {
@@ -56,7 +59,7 @@ pub struct Case {
     /// The workload and target, such as `broadcast.my_node_py`. See [`class_name`].
     pub class: String,
     /// The faults and seed, such as `kill, partition · seed 7`. The same seed gives the same name,
-    /// so results can be compared between branches.
+    /// so results can be compared between branches. In a suite, the name of the test comes first.
     pub name: String,
     /// The outcome of the run.
     pub outcome: CaseOutcome,
@@ -87,6 +90,8 @@ pub enum CaseOutcome {
     NotRun(String),
     /// The run was skipped, for example because the time budget ran out. Contains the reason.
     Skipped(String),
+    /// The command has not finished, so the other cases are incomplete.
+    Unfinished,
     /// Many runs that are reported as one case, such as the search of a hunt.
     Aggregate {
         /// The overall result.
@@ -155,6 +160,19 @@ impl Case {
         }
     }
 
+    /// Creates the error that stands for the missing results of an unfinished command.
+    #[must_use]
+    pub fn unfinished() -> Case {
+        Case {
+            suite: "swelkie".to_owned(),
+            class: "swelkie.command".to_owned(),
+            name: "unfinished".to_owned(),
+            outcome: CaseOutcome::Unfinished,
+            duration: Duration::ZERO,
+            expected: Expected::Valid,
+        }
+    }
+
     /// Drops the parts of a passing run's report that no CI output uses. This bounds memory use in
     /// a series, which may have 100,000 runs.
     pub fn compact(&mut self) {
@@ -186,7 +204,7 @@ impl Case {
                 }
                 _ => Status::Error,
             },
-            CaseOutcome::NotRun(_) => Status::Error,
+            CaseOutcome::NotRun(_) | CaseOutcome::Unfinished => Status::Error,
             CaseOutcome::Skipped(_) => Status::Skipped,
             CaseOutcome::Aggregate { status, .. } => *status,
         }
@@ -207,6 +225,7 @@ impl Case {
                 _ => "unknown",
             },
             (CaseOutcome::Aggregate { .. }, _) => "unknown",
+            (CaseOutcome::Unfinished, _) => "unfinished",
             (_, Status::Error) => "not run",
         }
     }
@@ -266,6 +285,7 @@ impl CaseOutcome {
     fn headline(&self) -> &str {
         match self {
             CaseOutcome::Checked(report) => &report.headline,
+            CaseOutcome::Unfinished => UNFINISHED,
             CaseOutcome::NotRun(reason) | CaseOutcome::Skipped(reason) => reason,
             CaseOutcome::Aggregate { headline, .. } => headline,
         }
@@ -273,15 +293,6 @@ impl CaseOutcome {
 }
 
 impl Results {
-    /// Returns the number of cases with the given status.
-    #[must_use]
-    pub fn count(&self, status: Status) -> usize {
-        self.cases
-            .iter()
-            .filter(|case| case.status() == status)
-            .count()
-    }
-
     /// Aggregates the warnings of each test. Returns pairs of test name and warning.
     fn warnings(&self) -> Vec<(&str, String)> {
         let mut tests: BTreeMap<&str, Warnings> = BTreeMap::new();
@@ -298,7 +309,7 @@ impl Results {
                 CaseOutcome::Aggregate { warnings, .. } => {
                     lines.extend(warnings.iter().map(|line| (test, line.clone())));
                 }
-                CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) => {}
+                CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) | CaseOutcome::Unfinished => {}
             }
         }
 

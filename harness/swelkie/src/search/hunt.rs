@@ -111,6 +111,7 @@ impl Hunt {
                 summary.report = None;
             }
             runs.push(RunResult {
+                unlisted: 0,
                 test: stage,
                 seed,
                 repetition: 1,

@@ -20,7 +20,7 @@ pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
     Some(ci::Case {
         suite: test.name.clone(),
         class: ci::class_name(test.spec.workload(), &test.spec.target()),
-        name: run.name(),
+        name: case_name(test, &run.name()),
         outcome,
         duration: Duration::ZERO,
         expected: ci::Expected::Valid,
@@ -49,7 +49,7 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
         cases.push(ci::Case {
             suite: test.test.name.clone(),
             class: ci::class_name(spec.workload(), &spec.target()),
-            name: "all runs".to_owned(),
+            name: case_name(test.test, "all runs"),
             outcome: ci::CaseOutcome::Aggregate {
                 status,
                 headline: headline.to_owned(),
@@ -62,8 +62,18 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
     cases
 }
 
+/// Prefixes `run` with the name of its test, unless that is the workload, which the class names.
+fn case_name(test: &TestCase, run: &str) -> String {
+    if test.name == test.spec.workload() {
+        run.to_owned()
+    } else {
+        format!("{} · {run}", test.name)
+    }
+}
+
 fn completed_case(test: &TestCase, run: &RunResult, summary: &RunSummary) -> Option<ci::Case> {
     let mut case = ci::Case::from_report(&test.name, summary.report.clone()?);
+    case.name = case_name(test, &case.name);
     case.expected = match (test.expect.validity, &summary.mismatch) {
         _ if summary.is_vacuous => ci::Expected::Met,
         (Validity::Valid, _) => ci::Expected::Valid,

@@ -27,6 +27,8 @@ pub struct RunResult {
     pub command: String,
     /// The outcome of the run.
     pub outcome: RunOutcome,
+    /// The number of further skipped runs for which this one stands, because they are too many to list.
+    pub unlisted: u64,
 }
 
 /// The outcome of a run in a suite.

@@ -333,6 +333,7 @@ fn skipped_runs(index: usize, test: &TestCase, done: u64, reason: &str) -> Vec<R
             repetition,
             command: test.command(seed),
             outcome: RunOutcome::Skipped(reason.to_owned()),
+            unlisted: 0,
         })
         .collect();
 
@@ -341,6 +342,7 @@ fn skipped_runs(index: usize, test: &TestCase, done: u64, reason: &str) -> Vec<R
         && let Some(last) = runs.last_mut()
     {
         let rest = total - listed;
+        last.unlisted = rest;
         last.outcome = RunOutcome::Skipped(format!("{reason} (and {rest} more runs, not listed)"));
     }
     runs

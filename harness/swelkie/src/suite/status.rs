@@ -24,7 +24,9 @@ impl Counts {
             match run.status() {
                 RunStatus::Passed => counts.passed += 1,
                 RunStatus::Failed => counts.failed += 1,
-                RunStatus::Skipped => counts.skipped += 1,
+                RunStatus::Skipped => {
+                    counts.skipped = counts.skipped.saturating_add(1 + run.unlisted)
+                }
             }
         }
         counts
@@ -39,7 +41,7 @@ impl Counts {
     /// Returns the number of runs, including skipped runs.
     #[must_use]
     pub fn total(self) -> u64 {
-        self.completed() + self.skipped
+        self.completed().saturating_add(self.skipped)
     }
 }
 

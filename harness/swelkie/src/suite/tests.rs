@@ -308,6 +308,7 @@ fn list_of_skipped_runs_is_capped() {
     };
     let runs = run_suite(&[test], &limits, &mut ());
     assert_eq!(runs.len(), 10_000);
+    assert_eq!(Counts::from_runs(&runs).total(), 1_000_000_000);
     let last = skip_reason(&runs[9_999]);
     assert!(
         last.ends_with("(and 999990000 more runs, not listed)"),

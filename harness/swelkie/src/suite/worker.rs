@@ -69,6 +69,7 @@ impl Worker<'_, '_> {
                 repetition: job.repetition,
                 command: self.tests[job.test].command(job.seed),
                 outcome: self.execute(&job, sender),
+                unlisted: 0,
             };
 
             // Closing the queue stops new runs. The runs in progress on other workers complete.
