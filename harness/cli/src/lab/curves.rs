@@ -85,6 +85,9 @@ fn measure(
             progress.print(&curves[index].heading());
         }
         while !curves[index].is_finished() && !control.stop.load(Ordering::Relaxed) {
+            if let Some(runs) = curves[index].next_runs() {
+                progress.show_status(index, &safe(&runs));
+            }
             let step = curves[index].advance(program, seed, control);
             // A row is stored before it is announced, so that not even SIGKILL loses it.
             if !curves[index].is_empty() {

@@ -207,7 +207,9 @@ fn run_tasks(
         |index, search| {
             let task = experiment.cells.len() + index;
             progress.start_task(task);
-            let on_step = |so_far: &Threshold| progress.show_range(task, so_far);
+            let on_step = |so_far: &Threshold| {
+                progress.show_status(task, &format!("{} so far: {so_far}", so_far.parameter));
+            };
             match search.run(experiment.seed, control, &on_step)? {
                 Outcome::Finished(threshold) => Ok(Some(threshold)),
                 Outcome::Canceled(so_far) => {

@@ -1,21 +1,23 @@
-//! The progress of an experiment: a status line on a terminal, or one line per minute in a log.
+//! The progress of an experiment: a status line on a terminal, or occasional lines in a log.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use swelkie_lab::threshold::Threshold;
 
 use crate::terminal;
+
+/// The seconds without output after which a log gets the status.
+const LOG_INTERVAL: u64 = 20;
 
 /// The progress display of an experiment.
 pub(crate) struct ExperimentProgress {
     bar: ProgressBar,
-    /// `true` to print a line per minute, because stderr is not a terminal.
+    /// `true` to print the status as lines, because stderr is not a terminal.
     is_logged: bool,
     quiet: bool,
     tasks: usize,
-    /// The elapsed minutes at the last update in a log.
-    minutes: AtomicU64,
+    /// The elapsed seconds at the last line of output.
+    last_line: AtomicU64,
 }
 
 impl ExperimentProgress {
@@ -35,7 +37,7 @@ impl ExperimentProgress {
             is_logged: !is_interactive && !quiet,
             quiet,
             tasks,
-            minutes: AtomicU64::new(0),
+            last_line: AtomicU64::new(0),
         }
     }
 
@@ -45,16 +47,16 @@ impl ExperimentProgress {
         self.bar.set_message(self.describe_task(index));
     }
 
-    /// Shows the range so far of the search that is the task at `index`.
-    pub(crate) fn show_range(&self, index: usize, so_far: &Threshold) {
+    /// Shows how far the task at `index` has come.
+    pub(crate) fn show_status(&self, index: usize, status: &str) {
         let task = self.describe_task(index);
-        let parameter = &so_far.parameter;
-        self.bar
-            .set_message(format!("{task}, smallest {parameter} so far: {so_far}"));
+        self.bar.set_message(format!("{task}, {status}"));
     }
 
     /// Prints a line that stays above the status line.
     pub(crate) fn print(&self, line: &str) {
+        self.last_line
+            .store(self.bar.elapsed().as_secs(), Ordering::Relaxed);
         if !self.quiet {
             self.bar.suspend(|| eprintln!("{line}"));
         }
@@ -67,9 +69,12 @@ impl ExperimentProgress {
     /// Adds completed trials to the current task.
     pub(crate) fn add_trials(&self, trials: u64) {
         self.bar.inc(trials);
-        let minutes = self.bar.elapsed().as_secs() / 60;
-        if self.is_logged && self.minutes.swap(minutes, Ordering::Relaxed) < minutes {
-            eprintln!("{}, {minutes} min elapsed", self.bar.message());
+        let seconds = self.bar.elapsed().as_secs();
+        let due = self.last_line.load(Ordering::Relaxed) + LOG_INTERVAL;
+        // Of the threads that find a line due, only the first prints it.
+        if self.is_logged && seconds >= due && self.last_line.swap(seconds, Ordering::Relaxed) < due
+        {
+            eprintln!("{}, {seconds} s elapsed", self.bar.message());
         }
     }
 }

@@ -250,7 +250,7 @@ impl ThresholdArguments {
         // The search replaces the placeholder in braces with each candidate value.
         let strategy = with_parameter(spec, vary, &placeholder(vary));
 
-        let title = format!("The smallest {vary} of {spec} that reaches all nodes");
+        let title = format!("The {vary} with which {spec} reaches all nodes");
         self.experiment(name, title, self.search_block(strategy), registry)
     }
 

@@ -150,14 +150,17 @@ fn program_has_a_threshold() {
 
     // Both links must be used, and 0.5² < 0.4 < 0.75².
     let expected =
-        "On a line of 3 nodes, the 2 settings tested in p=0.75 to 1.00 were enough for 40%";
+        "On a line of 3 nodes, the settings tested in p=0.75 to 1.00 were enough for 40%";
     assert!(search.stdout.starts_with(expected), "{search}");
     for setting in ["p=1.00", "flood"] {
         let cells = row(&search.stdout, setting);
         assert_eq!(cells[1..3], ["100%", "2"], "{search}");
         assert!(cells[3].starts_with("2.") && cells[4] == "ms", "{search}");
     }
-    assert!(search.stdout.contains("sample:probability=0.6"), "{search}");
+    assert!(
+        search.stdout.contains("sample:back=no,probability=0.6"),
+        "{search}"
+    );
 }
 
 #[test]
@@ -259,4 +262,21 @@ fn program_that_crashes_ends_the_search() {
     assert_ne!(search.status, 0, "{search}");
     assert!(search.stderr.contains("ended at k=4"), "{search}");
     assert!(search.stdout.contains("fanout 4"), "{search}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn strategy_for_which_more_is_worse_gets_an_upper_limit() {
+    let search =
+        Project::new().run("lab threshold --builtin rumor --vary limit=1..6 --n 25 --target 96%");
+
+    let out = search.stdout.replace('\n', " ");
+    assert!(
+        out.contains("limit=1 is enough") && out.contains("limit=2 falls short"),
+        "{search}"
+    );
+    assert!(
+        out.contains("up to 1") && !out.contains("smallest"),
+        "{search}"
+    );
 }

@@ -1,38 +1,26 @@
 //! Chooses the runs that a curve needs next. The choice depends only on the runs so far.
 //!
-//! 1. Sweep the whole range coarsely.
-//! 2. Bisect wherever two neighbors lean to different sides of the target. If all fall short, look
-//!    around the best.
-//! 3. Give more runs to the undecided setting that settles the most for the least work, until each
-//!    crossing lies between two confirmed settings that are close. Unlike bisection, this spends
-//!    little on a setting that happens to lie on the target.
-
-use std::mem;
+//! 1. Sweep the range, and halve each wide gap in which the curve may cross the target.
+//! 2. If there is no such gap, give more runs to the undecided setting whose verdict is expected to
+//!    settle the most candidates for the least work.
+//! 3. Stop when each crossing is narrow, or when no further verdict is expected within the budget.
+//!
+//! Judge any change by `tests/benchmark.rs`.
 
 use itertools::Itertools as _;
 
 use super::rows::{Row, Side, around, best, cheapest, confirmed_neighbors, tail};
 use super::{Curve, ProgramRun, VALUES_PER_RUN};
 use crate::interval::divergence;
-use crate::threshold::Candidates;
 
 /// The number of parts into which the sweep divides the range.
 const SWEEP_PARTS: usize = 4;
 
-/// The same for a flat curve below the target, which gives no hint where a hump could be.
-const FLAT_PARTS: usize = 16;
-
-/// The least number of parts into which the settings within a crossing divide it.
-const CROSSING_PARTS: usize = 3;
+/// The number of parts into which new settings divide an undecided range, at most.
+const UNDECIDED_PARTS: usize = 8;
 
 /// The runs of a new setting. It takes two to see how much they differ.
 const INITIAL_RUNS: u64 = 2;
-
-/// The runs after which a setting that loses values is left undecided.
-const MAX_RUNS: u64 = 200;
-
-/// If even a flawless setting needs more runs than this, a search can afford few attempts.
-const MANY_RUNS: f64 = 100.0;
 
 /// A setting is assumed to need at most this many times the runs that it has. A few runs that happen
 /// to be close to the target would otherwise postpone it forever.
@@ -40,17 +28,18 @@ const MAX_FORESEEN_GROWTH: f64 = 8.0;
 
 /// The default limit on work, in events and system calls: a few CPU minutes. Unlike a time limit, it
 /// keeps the result reproducible.
-pub(super) const BUDGET: u64 = 6_000_000;
+pub(super) const BUDGET: u64 = 5_000_000;
 
-/// The least work that a run is charged, for starting its nodes. Few events do not make a run free.
-const MIN_WORK_PER_RUN: u64 = BUDGET / 400;
+/// The least work that a run is charged, which limits the number of runs of a cheap program.
+const MIN_WORK_PER_RUN: u64 = BUDGET / 100;
 
-/// The factor by which a search may exceed its budget to find any sufficient setting at all.
-const BUDGET_WITHOUT_ANSWER: u64 = 4;
+/// The factor by which a search may exceed its budget to find any sufficient setting at all. If
+/// whole runs fail, a target of 99% takes 300 flawless runs of one setting.
+const BUDGET_WITHOUT_ANSWER: u64 = 5;
 
 /// The width of a crossing, relative to its upper bound, that is narrow enough. Halving the width
 /// takes four times the runs.
-const TOLERANCE: f64 = 0.045;
+const TOLERANCE: f64 = 0.06;
 
 /// A request for more runs of one setting.
 #[derive(Clone, Copy, Debug)]
@@ -80,19 +69,12 @@ pub(super) fn next(curve: &Curve) -> Option<Step> {
     if let Some(candidate) = sweep.find(|candidate| !curve.runs.contains_key(candidate)) {
         return Some(planner.first_runs(candidate));
     }
-    if planner.remaining_work(Side::Enough) <= 0.0 {
+    if planner.work + INITIAL_RUNS * MIN_WORK_PER_RUN > planner.budget() {
         return None;
     }
-
-    if planner.rows.iter().all(|row| row.leaning == Side::Short) {
-        return planner.look_around_best().or_else(|| planner.decide());
-    }
     planner
-        .bisect()
-        .or_else(|| planner.subdivide_crossing())
-        .or_else(|| planner.confirm_with_margin())
+        .split()
         .or_else(|| planner.decide())
-        .or_else(|| planner.look_around_best())
         .or_else(|| planner.complete_answer())
 }
 
@@ -109,90 +91,56 @@ impl Planner<'_> {
         Step { candidate, runs }
     }
 
-    /// Tries the middle of the widest gap between two neighbors that `is_wanted` selects.
-    fn split(&self, is_wanted: impl Fn(&Row, &Row) -> bool) -> Option<Step> {
+    /// Tries the middle of the widest gap in which the curve may cross the target.
+    fn split(&self) -> Option<Step> {
+        let best = best(&self.rows)?;
         let (low, high) = self
             .rows
             .iter()
             .tuple_windows()
-            .filter(|(low, high)| distance(low, high) > 1 && is_wanted(low, high))
+            .filter(|(low, high)| {
+                !self.are_close(low, high) && self.is_worth_splitting(low, high, best)
+            })
             .max_by_key(|(low, high)| distance(low, high))?;
         Some(self.first_runs(low.candidate.midpoint(high.candidate)))
     }
 
-    fn bisect(&self) -> Option<Step> {
-        self.split(|low, high| low.leaning != high.leaning && !self.are_close(low, high))
-    }
-
-    /// Extends the middle of the widest flawless stretch, if a first answer takes many runs. A setting
-    /// next to the losses would likely fail halfway, and one at the far end would say little.
-    fn confirm_with_margin(&self) -> Option<Step> {
-        // A setting that falls short comes first: it takes few runs, and shows how much they differ.
-        if self.has_answer() || !self.rows.iter().any(|row| row.is_confirmed) {
-            return None;
+    fn is_worth_splitting(&self, low: &Row, high: &Row, best: &Row) -> bool {
+        let candidates = self.curve.question.candidates.len();
+        if best.leaning == Side::Short {
+            // A hump is most likely next to the best setting. On a flat curve, it could be anywhere.
+            let is_flat = low.share() == high.share();
+            let is_wide = distance(low, high) as f64 > (TOLERANCE * candidates as f64).ceil();
+            return low.share().max(high.share()) == best.share() && (is_wide || !is_flat);
         }
-        let lossy = self.rows.iter().filter(|row| !row.is_flawless());
-        let ends = lossy
-            .map(|row| row.candidate)
-            .chain([self.curve.question.candidates.len()]);
-        let mut start = 0;
-        let stretch = ends
-            .map(|end| mem::replace(&mut start, end + 1)..end)
-            .filter(|stretch| self.rows.iter().any(|row| stretch.contains(&row.candidate)))
-            .max_by_key(ExactSizeIterator::len)?;
 
-        let middle = stretch.start.midpoint(stretch.end - 1);
-        let offset = |row: &&Row| row.candidate.abs_diff(middle);
-        let row = self
+        // A setting that stays undecided may lie on the target, and then only others can narrow the range.
+        let is_stuck = |row: &Row| row.figures.runs > INITIAL_RUNS && !row.is_flawless();
+        let may_cross = match (low.verdict, high.verdict) {
+            _ if low.leaning != high.leaning => true,
+            (None, None) => low.is_flawless() != high.is_flawless(),
+            (None, Some(_)) => is_stuck(low),
+            (Some(_), None) => is_stuck(high),
+            (Some(_), Some(_)) => false,
+        };
+
+        // A leaning may be chance, so bisection must not get far ahead of the verdicts. If whole runs
+        // fail, the first runs of a setting say almost nothing, and the budget affords few verdicts.
+        let do_whole_runs_fail = best.design_effect > VALUES_PER_RUN as f64 / 2.0;
+        let parts = if do_whole_runs_fail && self.curve.question.trials.is_none() {
+            2
+        } else {
+            UNDECIDED_PARTS
+        };
+        let mut decided = self
             .rows
             .iter()
-            .min_by_key(offset)
-            .filter(|row| self.needs_many_runs(row))?;
-        if offset(&row) > stretch.len() / 4 {
-            return Some(self.first_runs(middle));
-        }
-        self.extension(row).map(|(step, _)| step)
-    }
-
-    /// Returns the runs that confirm `row` if it ends up with `share`, by the Chernoff bound, which is
-    /// exact for a setting that has lost no value.
-    fn runs_to_confirm(&self, row: &Row, share: f64) -> f64 {
-        let trials = -libm::log(tail(share)) / divergence(share, self.curve.target());
-        trials * row.design_effect / VALUES_PER_RUN as f64
-    }
-
-    fn needs_many_runs(&self, row: &Row) -> bool {
-        self.runs_to_confirm(row, 1.0) > MANY_RUNS
-    }
-
-    fn look_around_best(&self) -> Option<Step> {
-        if self.has_answer() {
-            return None;
-        }
-        // Nothing can do better than a setting that has lost no value.
-        let highest = best(&self.rows).filter(|row| !row.is_flawless())?.share();
-        let flat_gap = self.curve.question.candidates.len().div_ceil(FLAT_PARTS);
-        self.split(
-            |low, high| match (low.share() == highest, high.share() == highest) {
-                (true, true) => distance(low, high) > flat_gap,
-                (false, false) => false,
-                _ => !self.are_close(low, high),
-            },
-        )
-    }
-
-    /// Adds a setting to a crossing that has too few to be narrowed from both sides.
-    fn subdivide_crossing(&self) -> Option<Step> {
-        let confirmed = self.rows.iter().filter(|row| row.is_confirmed);
-        confirmed
-            .tuple_windows()
-            .filter(|(from, to)| from.leaning != to.leaning && !self.are_close(from, to))
-            .find_map(|(from, to)| {
-                self.split(|low, high| {
-                    (from.candidate..to.candidate).contains(&low.candidate)
-                        && distance(low, high) * CROSSING_PARTS > distance(from, to)
-                })
-            })
+            .filter(|row| row.verdict.is_some())
+            .map(|row| row.candidate);
+        let from = decided.clone().rfind(|&other| other <= low.candidate);
+        let to = decided.find(|&other| other >= high.candidate);
+        let undecided = to.unwrap_or(candidates - 1) - from.unwrap_or(0);
+        may_cross && distance(low, high) * parts > undecided
     }
 
     /// Extends the undecided setting that is expected to settle the most candidates per work.
@@ -234,8 +182,9 @@ impl Planner<'_> {
         let runs = &self.curve.runs[&row.candidate];
         let work_per_run = work_of(runs) as f64 / so_far;
 
-        let needed = self
-            .runs_to_confirm(row, row.share())
+        // By the Chernoff bound, which is exact for a setting that has lost no value.
+        let trials = -libm::log(tail(row.share())) / divergence(row.share(), self.curve.target());
+        let needed = (trials * row.design_effect / VALUES_PER_RUN as f64)
             .max(self.curve.min_runs(row.leaning) as f64)
             .max(so_far + 1.0);
         let foreseen = if row.is_flawless() {
@@ -244,13 +193,7 @@ impl Planner<'_> {
             needed.min(MAX_FORESEEN_GROWTH * so_far)
         };
 
-        let limit = match self.curve.requested_runs() {
-            Some(runs) => runs,
-            None if row.is_flawless() => u64::MAX,
-            // The forecast is rough, so only one far beyond the limit ends the attempt.
-            None if foreseen > 2.0 * MAX_RUNS as f64 => return None,
-            None => MAX_RUNS,
-        };
+        let limit = self.curve.requested_runs().unwrap_or(u64::MAX);
         // Growing by at least a quarter limits the number of tests, and by at most double the waste.
         let total = (needed.clamp(1.25 * so_far, 2.0 * so_far).ceil() as u64).min(limit);
         let step = Step {
@@ -263,7 +206,7 @@ impl Planner<'_> {
         let is_best_effort = row.is_flawless()
             && !self.has_answer()
             && self.work as f64 + step.runs as f64 * work_per_run <= BUDGET as f64;
-        let is_affordable = work <= self.remaining_work(row.leaning);
+        let is_affordable = self.work as f64 + work <= self.budget() as f64;
         (step.runs > 0 && (is_affordable || is_best_effort)).then_some((step, work))
     }
 
@@ -281,43 +224,30 @@ impl Planner<'_> {
     /// Returns `true` if the settings between two rows are not worth telling apart.
     fn are_close(&self, low: &Row, high: &Row) -> bool {
         let candidates = &self.curve.question.candidates;
-        if self.curve.question.trials.is_some() {
+        // That the upper bound is enough, such as a probability of 1, is rarely news.
+        if self.curve.question.trials.is_some() || high.candidate == candidates.len() - 1 {
             return distance(low, high) <= 1;
         }
 
         // Narrow bounds ask for a precise answer, however large their values are.
         let span = candidates.value(candidates.len() - 1) - candidates.value(0);
         let [from, to] = [low, high].map(|row| candidates.value(row.candidate));
-        let is_within_tolerance = to - from <= TOLERANCE * to.min(span);
-        // One of many fractions almost always lies on the target, and could never be decided.
-        let is_fine = match *candidates {
-            Candidates::Fractions { step, .. } => 2.0 * step <= TOLERANCE * span,
-            Candidates::Counts { .. } => false,
-        };
-        is_within_tolerance || distance(low, high) <= 1 + usize::from(is_fine)
+        distance(low, high) <= 1 || to - from <= TOLERANCE * to.min(span)
     }
 
     fn has_answer(&self) -> bool {
         cheapest(&self.rows).is_some()
     }
 
-    /// Returns the work that is left for a setting with this `leaning`.
-    fn remaining_work(&self, leaning: Side) -> f64 {
+    /// Returns the limit on the work of all runs.
+    fn budget(&self) -> u64 {
         if self.curve.question.trials.is_some() {
-            return f64::INFINITY;
-        }
-        // An answer needs a confirmed setting on each side of the target.
-        let mut confirmed = self.rows.iter().filter(|row| row.is_confirmed);
-        // Where that takes hundreds of runs, it is enough to report how many lost no value.
-        let is_too_dear = leaning == Side::Enough
-            && self.rows.iter().all(|row| self.needs_many_runs(row))
-            && self.rows.iter().any(|row| row.is_confirmed);
-        let budget = if is_too_dear || confirmed.any(|row| row.leaning == leaning) {
+            u64::MAX
+        } else if self.has_answer() {
             BUDGET
         } else {
             BUDGET * BUDGET_WITHOUT_ANSWER
-        };
-        budget as f64 - self.work as f64
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use swelkie_protocol::units::{exact_fraction, percent, short_duration};
 
 use super::baselines::Sampling;
 use super::rows::{Figures, Row, Side, best, borders, cheapest, tail};
+use super::steps::Step;
 use super::{Curve, SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC, VALUES_PER_RUN, steps};
 use crate::experiment::conclusion::describe_setting;
 use crate::experiment::table::{NO_DATA, Table, format_optional};
@@ -91,10 +92,9 @@ impl Curve {
             .filter(|stretch| is_enough(&stretch[0]))
             .map(|stretch| self.range(stretch[0].candidate, stretch[stretch.len() - 1].candidate))
             .collect();
-        let count = rows.iter().filter(|row| is_enough(row)).count();
-        let subject = if count > 1 {
+        let subject = if rows.iter().filter(|row| is_enough(row)).count() > 1 {
             format!(
-                "the {count} settings tested in {} were",
+                "the settings tested in {} were",
                 list(&enough, enough.len())
             )
         } else if let [only] = enough.as_slice() {
@@ -185,6 +185,18 @@ impl Curve {
         ))
     }
 
+    /// Describes the runs that come next, as in `k=7, runs 9 to 16`.
+    #[must_use]
+    pub fn next_runs(&self) -> Option<String> {
+        let Step { candidate, runs } = steps::next(self)?;
+        let so_far = self.runs.get(&candidate).map_or(0, Vec::len) as u64;
+        let setting = self.range(candidate, candidate);
+        Some(match runs {
+            1 => format!("{setting}, run {}", so_far + 1),
+            _ => format!("{setting}, runs {} to {}", so_far + 1, so_far + runs),
+        })
+    }
+
     /// Returns the line with which a row is reported while the search runs.
     pub(super) fn progress_line(&self, row: &Row) -> String {
         let candidates = &self.question.candidates;
@@ -226,7 +238,10 @@ impl Curve {
         let mut rows = Vec::new();
         if let Some(baselines) = &self.baselines {
             if let Some(sampling) = &baselines.sampling {
-                let name = format!("{SAMPLING}:{SAMPLING_PARAMETER}={}", sampling.probability);
+                let name = format!(
+                    "{SAMPLING_SPEC},{SAMPLING_PARAMETER}={}",
+                    sampling.probability
+                );
                 rows.push((name, sampling.figures));
             }
             rows.push((FLOODING.to_owned(), baselines.flooding));
@@ -258,7 +273,7 @@ impl Curve {
             "setting",
             "reached all",
             "messages per value",
-            "median time to all",
+            "median time",
             "values",
             "runs",
         ];

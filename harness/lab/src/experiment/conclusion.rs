@@ -239,6 +239,17 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
         exact_fraction(search.target)
     );
 
+    if threshold.is_falling {
+        let candidates = &search.candidates;
+        let display = |index: usize| candidates.display(candidates.value(index));
+        let [low, high] = threshold.range;
+        let enough = [0, low].into_iter().dedup().map(display).join(" to ");
+        let short = display(high + 1);
+        return format!(
+            "{setting}, {parameter}={enough} is enough {goal}, but {parameter}={short} falls short."
+        );
+    }
+
     let [low, high] = match threshold.values() {
         [Some(low), Some(high)] => [low, high],
         [None, _] => {
@@ -329,8 +340,7 @@ fn describe_tried(threshold: &Threshold) -> String {
 
 /// States the cost of a threshold, as in `At 95.7%, a value costs 53.6 messages, and with flooding 56.`
 fn cost(threshold: &Threshold) -> Option<String> {
-    let [_, value] = threshold.values();
-    let value = threshold.candidates.display(value?);
+    let value = threshold.candidates.display(threshold.sufficient_value()?);
     let messages = three_digits(threshold.messages_per_value()?);
 
     let mut text = format!("At {value}, a value costs {messages} messages");

@@ -300,6 +300,7 @@ fn offending_key(error: &CandidatesError) -> &'static str {
     match error {
         CandidatesError::TooFewNodes => "nodes",
         CandidatesError::NoNumericParameters(_)
+        | CandidatesError::NotNumeric(_)
         | CandidatesError::UnknownParameter { .. }
         | CandidatesError::OutOfLimits { .. }
         | CandidatesError::Bounds => "strategy",

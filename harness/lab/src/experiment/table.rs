@@ -15,7 +15,7 @@ use crate::estimate::{Agreement, Estimate, format_significant};
 use crate::interval::Confidence;
 use crate::measure::{CutOff, Metric};
 use crate::result::CellResult;
-use crate::threshold::{Candidates, Threshold};
+use crate::threshold::{Candidates, Threshold, adjective};
 
 /// Returns the metrics to show: those that were `chosen`, or else reliability, latency and cost.
 /// Trials that timed out are always shown.
@@ -388,9 +388,11 @@ pub fn thresholds(thresholds: &[Threshold]) -> Table {
         .map(|threshold| &threshold.parameter)
         .unique();
     table.headers.extend(owned(["nodes", "target"]));
-    table
-        .headers
-        .push(format!("smallest {}", parameters.join(" or ")));
+    table.headers.push(format!(
+        "{} {}",
+        adjective(thresholds),
+        parameters.join(" or ")
+    ));
     let has_theory = thresholds
         .iter()
         .any(|threshold| threshold.theory.is_some());
@@ -498,6 +500,7 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
         "target",
         "low",
         "high",
+        "falling",
         "reached-all",
         "messages-per-value",
         "flooding",
@@ -519,6 +522,7 @@ pub fn thresholds_csv(thresholds: &[Threshold], out: impl Write) -> io::Result<(
             threshold.target.to_string(),
             format_optional(low),
             format_optional(high),
+            threshold.is_falling.to_string(),
             format_optional(reached_all),
             format_optional(threshold.messages_per_value()),
             format_optional(threshold.observed.flooding),

@@ -48,6 +48,9 @@ pub enum CandidatesError {
         /// The numeric parameters of the strategy.
         known: Vec<&'static str>,
     },
+    /// The parameter exists, but has no candidates.
+    #[error("`{0}` is not a count or a fraction; durations and choices cannot be varied")]
+    NotNumeric(String),
     /// The strategy has no parameter that is a count or a fraction.
     #[error("`{0}` has no count or fraction parameter to vary")]
     NoNumericParameters(String),
@@ -273,12 +276,15 @@ fn numeric_parameter_kind(strategy: &NodeEntry, parameter: &str) -> Result<Kind,
             )
         })
         .collect();
-    if numeric.is_empty() {
-        return Err(CandidatesError::NoNumericParameters(name.to_owned()));
-    }
+    let is_listed = strategy
+        .parameters
+        .iter()
+        .any(|spec| spec.name == parameter);
 
     match numeric.iter().find(|spec| spec.name == parameter) {
         Some(spec) => Ok(spec.kind),
+        None if is_listed => Err(CandidatesError::NotNumeric(parameter.to_owned())),
+        None if numeric.is_empty() => Err(CandidatesError::NoNumericParameters(name.to_owned())),
         None => Err(CandidatesError::UnknownParameter {
             strategy: name.to_owned(),
             parameter: parameter.to_owned(),

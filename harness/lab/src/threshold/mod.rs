@@ -1,7 +1,6 @@
 //! Searches for the smallest parameter value that reaches all nodes with a target probability.
 //!
-//! The probability is assumed to rise with the parameter, unless the trials show that it falls. A
-//! candidate gets more trials until it is known to be below the target or above it. Those that are
+//! A candidate gets more trials until it is known to be below the target or above it. Those that are
 //! too close to decide within [`Search::trials`] and [`Search::budget`] remain in the result:
 //!
 //! ```text
@@ -10,6 +9,10 @@
 //!         │           ·                        not below the target to the first one above it
 //!       0 ┤ ·  ·  ·
 //! ```
+//!
+//! If the first candidate is already sufficient, more may be worse. The search then continues toward
+//! the other end, for the first candidate that falls short. It never starts at that end, where a
+//! single trial of a large cluster can cost the whole budget.
 //!
 //! A search tests a candidate after each step, and almost never takes more than 400 steps. With a
 //! Bonferroni correction for 400 tests, they hold simultaneously with 99.9% confidence.
@@ -35,13 +38,14 @@ pub use candidates::{Candidates, CandidatesError};
 pub(crate) use observations::peak;
 pub use observations::{Observations, Tally};
 pub use result::Threshold;
+pub(crate) use result::adjective;
 
 /// A search for one threshold.
 #[derive(Clone, Debug)]
 pub struct Search {
     /// The conditions. The strategy contains a placeholder for the parameter, such as `{fanout}`.
     pub cell: Cell,
-    /// The name of the parameter to minimize.
+    /// The name of the parameter to vary.
     pub parameter: String,
     /// The candidate values of the parameter.
     pub candidates: Candidates,

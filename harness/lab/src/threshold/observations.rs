@@ -91,30 +91,59 @@ impl Observations {
         }
         all
     }
+}
 
-    /// Returns the cost of all trials in simulated events.
-    pub(super) fn work(&self) -> u64 {
-        self.candidates.values().map(|tally| tally.work).sum()
+/// The trials of a search, seen as a curve that rises through a target.
+pub(super) struct Crossing {
+    /// `true` if the first candidate is sufficient, so that reliability can only fall through the
+    /// target. The other fields then count a failed trial as a success.
+    pub is_inverted: bool,
+    pub target: f64,
+    pub evidence: BTreeMap<usize, Evidence>,
+    pub bounds: Bounds,
+}
+
+impl Crossing {
+    pub(super) fn new(search: &Search, observed: &Observations) -> Crossing {
+        let mut target = search.target;
+        let mut evidence = observed.evidence();
+        let is_inverted = bounds(search, target, &evidence).high == 0;
+        if is_inverted {
+            target = 1.0 - target;
+            for own in evidence.values_mut() {
+                own.estimate = 1.0 - own.estimate;
+                own.reached_all.successes = own.reached_all.trials - own.reached_all.successes;
+            }
+        }
+        Crossing {
+            is_inverted,
+            target,
+            bounds: bounds(search, target, &evidence),
+            evidence,
+        }
     }
 }
 
-/// Returns the bounds of the threshold of `search`.
-pub(super) fn bounds(search: &Search, evidence: &BTreeMap<usize, Evidence>) -> Bounds {
+/// Returns the bounds of the first candidate of `search` that is above `target`.
+fn bounds(search: &Search, target: f64, evidence: &BTreeMap<usize, Evidence>) -> Bounds {
     let mut bounds = Bounds {
         low: 0,
         high: search.candidates.len(),
         fall: None,
     };
     for (&candidate, own) in evidence {
-        match own.reached_all.compare(search.target, TEST_CONFIDENCE) {
+        match own.reached_all.compare(target, TEST_CONFIDENCE) {
             Some(Ordering::Greater) => {
                 bounds.high = candidate;
                 break;
             }
             Some(Ordering::Less) if bounds.fall.is_none() => {
-                // An insufficient candidate rules out the smaller ones, unless one did better.
+                // An insufficient candidate rules out the smaller ones, unless one did better. While
+                // the first looks sufficient, the curve may be falling, however slightly.
                 let mut smaller = evidence.range(bounds.low..candidate);
-                if smaller.any(|(_, other)| other.is_better_than(own)) {
+                if smaller.any(|(&index, other)| {
+                    other.is_better_than(own) || (index == 0 && other.estimate > target)
+                }) {
                     bounds.fall = Some(candidate);
                 } else {
                     bounds.low = candidate + 1;

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
 
-use super::observations::bounds;
+use super::observations::Crossing;
 use super::{Candidates, Observations, Search, Tally};
 use crate::effect::Ineffective;
 use crate::estimate::{Agreement, ExpectedValue, FLOAT_TOLERANCE};
@@ -49,16 +49,22 @@ pub struct Threshold {
     /// The indices of the smallest and largest candidates that could be the threshold. An index
     /// equal to the number of candidates means that no candidate is known to reach the target.
     pub range: [usize; 2],
+    /// `true` if the first candidate is sufficient and a larger one is not. The threshold is then the
+    /// last sufficient candidate before that fall.
+    pub is_falling: bool,
     /// The trials of the candidates.
     pub observed: Observations,
 }
 
-/// Formats as `7`, `95.2%–95.8%`, `23 or more, or none`, `at most 5` or `none found`.
+/// Formats as `7`, `95.2%–95.8%`, `23 or more, or none`, `at most 5`, `up to 3` or `none found`.
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let [low, high] = self
             .values()
             .map(|bound| bound.map(|value| self.candidates.display(value)));
+        if self.is_falling {
+            f.write_str("up to ")?;
+        }
         match (low, high) {
             (None, _) => f.write_str("none found"),
             (_, Some(high)) if self.may_be_below_bounds() => write!(f, "at most {high}"),
@@ -70,11 +76,30 @@ impl fmt::Display for Threshold {
     }
 }
 
+/// Returns the adjective for the parameter in a heading above `thresholds`.
+pub(crate) fn adjective<'a>(thresholds: impl IntoIterator<Item = &'a Threshold>) -> &'static str {
+    // Not "largest", because the curve may rise again beyond its first fall.
+    if thresholds.into_iter().any(|found| found.is_falling) {
+        "sufficient"
+    } else {
+        "smallest"
+    }
+}
+
 impl Threshold {
     /// Creates the result of `search`.
     #[must_use]
     pub fn new(search: &Search, seed: Seed, observed: Observations) -> Threshold {
-        let bounds = bounds(search, &observed.evidence());
+        let crossing = Crossing::new(search, &observed);
+        let bounds = crossing.bounds;
+        let is_falling = crossing.is_inverted && bounds.high < search.candidates.len();
+        let range = if is_falling {
+            [bounds.low - 1, bounds.high - 1]
+        } else if crossing.is_inverted {
+            [0, 0]
+        } else {
+            [bounds.low, bounds.high]
+        };
 
         // The number of nodes has its own column.
         let mut labels = search.cell.labels.clone();
@@ -99,7 +124,8 @@ impl Threshold {
             target: search.target,
             expect: search.expect.clone(),
             theory: search.theory(),
-            range: [bounds.low, bounds.high],
+            range,
+            is_falling,
             observed,
         }
     }
@@ -115,12 +141,20 @@ impl Threshold {
 
     /// Returns `true` if the threshold may be a value below the first candidate.
     pub(crate) fn may_be_below_bounds(&self) -> bool {
-        self.range[0] == 0 && self.candidates.omits_smaller_values()
+        !self.is_falling && self.range[0] == 0 && self.candidates.omits_smaller_values()
     }
 
-    /// Returns the trials of the smallest candidate that is known to be sufficient, if there is one.
+    /// Returns the bound of the threshold that is known to be sufficient, if there is one.
+    pub(crate) fn sufficient_value(&self) -> Option<f64> {
+        let [low, high] = self.values();
+        if self.is_falling { low } else { high }
+    }
+
+    /// Returns the trials of the candidate with that value.
     pub(crate) fn sufficient(&self) -> Option<&Tally> {
-        self.observed.candidates.get(&self.range[1])
+        let [low, high] = self.range;
+        let candidate = if self.is_falling { low } else { high };
+        self.observed.candidates.get(&candidate)
     }
 
     /// Returns the messages per value of that candidate, unless its trials ended before the nodes
@@ -152,9 +186,13 @@ impl Threshold {
         let plausible = match self.candidates {
             Candidates::Counts { .. } => low..=high,
             Candidates::Fractions { step, .. } => {
-                // The smallest sufficient candidate is up to one step above the true threshold.
+                // The true threshold is up to one step beyond the sufficient candidates.
                 let rounding = expected.unit() / 2.0 * (1.0 + FLOAT_TOLERANCE);
-                low - step - rounding..=high + rounding
+                if self.is_falling {
+                    low - rounding..=high + step + rounding
+                } else {
+                    low - step - rounding..=high + rounding
+                }
             }
         };
 

@@ -7,9 +7,8 @@
 //! it has a valid range after every step.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
-use super::observations::{Bounds, Evidence, Observations, bounds, peak};
+use super::observations::{Bounds, Crossing, Observations, peak};
 use super::{INITIAL_TRIALS, Search, TEST_CONFIDENCE};
 use crate::interval::divergence;
 
@@ -36,12 +35,10 @@ pub(super) struct Step {
 
 /// Returns the next step of `search`, or `None` if the search is over.
 pub(super) fn next(search: &Search, observed: &Observations) -> Option<Step> {
-    let evidence = observed.evidence();
     let planner = Planner {
         search,
         observed,
-        bounds: bounds(search, &evidence),
-        evidence,
+        crossing: Crossing::new(search, observed),
     };
     planner.next()
 }
@@ -49,22 +46,26 @@ pub(super) fn next(search: &Search, observed: &Observations) -> Option<Step> {
 struct Planner<'a> {
     search: &'a Search,
     observed: &'a Observations,
-    evidence: BTreeMap<usize, Evidence>,
-    bounds: Bounds,
+    crossing: Crossing,
 }
 
 impl Planner<'_> {
     fn next(&self) -> Option<Step> {
-        let mut open = self.evidence.range(self.bounds.low..);
-        let is_promising = open.any(|(_, evidence)| evidence.estimate >= self.search.target);
-        let probes = self.probes();
+        let mut open = self.crossing.evidence.range(self.crossing.bounds.low..);
+        let is_promising = open.any(|(_, evidence)| evidence.estimate >= self.crossing.target);
+        // If all candidates look as good as a sufficient first one, there is no range to narrow.
+        let probes = if self.crossing.is_inverted && !is_promising {
+            Vec::new()
+        } else {
+            self.probes()
+        };
 
         let mut untried = Vec::new();
         if is_promising {
             // Trying the coarsest grid first amounts to bisection.
             untried.extend(&probes);
             untried.sort_by_key(|candidate: &usize| Reverse(candidate.trailing_zeros()));
-            untried.extend(grid(0, self.bounds.low, CURVE_PARTS));
+            untried.extend(grid(0, self.crossing.bounds.low, CURVE_PARTS));
         } else {
             untried.extend(self.explore());
             untried.extend(&probes);
@@ -96,9 +97,9 @@ impl Planner<'_> {
         };
 
         let mut candidates = vec![last.min(doubled(largest))];
-        if let Some(peak) = peak(&self.evidence) {
-            let below = self.evidence.range(..peak).next_back();
-            let above = self.evidence.range(peak + 1..).next();
+        if let Some(peak) = peak(&self.crossing.evidence) {
+            let below = self.crossing.evidence.range(..peak).next_back();
+            let above = self.crossing.evidence.range(peak + 1..).next();
             for (&neighbor, _) in above.into_iter().chain(below) {
                 candidates.push(peak.midpoint(neighbor));
             }
@@ -108,7 +109,7 @@ impl Planner<'_> {
 
     /// Returns the candidates in the range that are worth more trials.
     fn probes(&self) -> Vec<usize> {
-        let Bounds { low, high, fall } = self.bounds;
+        let Bounds { low, high, fall } = self.crossing.bounds;
         let largest = self.observed.candidates.keys().next_back();
         let explored = largest.map_or(0, |&largest| doubled(largest));
         let mut end = high.min(fall.unwrap_or(high)).min(explored).max(low);
@@ -116,6 +117,7 @@ impl Planner<'_> {
         // No candidate can be confirmed sooner than a smaller one that has never failed.
         let mut probes = Vec::new();
         let flawless = self
+            .crossing
             .evidence
             .range(low..end)
             .find(|&(&candidate, evidence)| {
@@ -129,6 +131,7 @@ impl Planner<'_> {
         // Candidates that have used up their trials are too close to the target, as are those between
         // them. Only the parts of the range on either side can still shrink.
         let exhausted: Vec<usize> = self
+            .crossing
             .evidence
             .range(low..end)
             .map(|(&candidate, _)| candidate)
@@ -147,12 +150,12 @@ impl Planner<'_> {
     /// Returns the next step for an undecided candidate, and the expected number of trials until it
     /// is decided. Returns `None` if the budget does not allow for the step.
     fn extension(&self, candidate: usize) -> Option<(Step, f64)> {
-        let evidence = self.evidence.get(&candidate)?;
+        let evidence = self.crossing.evidence.get(&candidate)?;
         let tally = &self.observed.candidates[&candidate];
         let so_far = tally.reached_all.trials as f64;
 
         // By the Chernoff bound, which is exact for a candidate that has never failed.
-        let divergence = divergence(evidence.estimate, self.search.target);
+        let divergence = divergence(evidence.estimate, self.crossing.target);
         let tail = TEST_CONFIDENCE.0 / 2.0;
         let needed = -libm::log(tail) / divergence;
 
@@ -166,7 +169,7 @@ impl Planner<'_> {
             _ => trials as f64,
         };
         let work = least * tally.work as f64 / so_far;
-        if work > self.remaining_work(evidence.estimate > self.search.target) {
+        if work > self.remaining_work(evidence.estimate > self.crossing.target) {
             return None;
         }
 
@@ -179,13 +182,18 @@ impl Planner<'_> {
         let Some(budget) = self.search.budget else {
             return f64::INFINITY;
         };
-        let has_answer = self.bounds.high < self.search.candidates.len();
+        let is_inverted = self.crossing.is_inverted;
+        let has_answer = is_inverted || self.crossing.bounds.high < self.search.candidates.len();
         let factor = if may_suffice && !has_answer {
             BUDGET_WITHOUT_ANSWER
         } else {
             1.0
         };
-        factor * budget as f64 - self.observed.work() as f64
+
+        // Confirming the first candidate must not use up the budget for finding a fall.
+        let charged = self.observed.candidates.range(usize::from(is_inverted)..);
+        let work: u64 = charged.map(|(_, tally)| tally.work).sum();
+        factor * budget as f64 - work as f64
     }
 }
 

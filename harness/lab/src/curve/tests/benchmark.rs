@@ -95,5 +95,13 @@ fn wrong_verdicts_are_rare_on_all_curves() {
         wrong += score.wrong;
         searches += seeds;
     }
-    assert!(wrong * 25 <= searches, "{wrong} of {searches}");
+    assert!(wrong * 100 <= searches, "{wrong} of {searches}");
+}
+
+#[test]
+fn values_that_are_lost_in_batches_take_few_runs() {
+    let score = score("1..24", fanout, 0.99, 5, 20);
+    assert!(score.wrong <= 1 && score.unanswered == 0, "{score:?}");
+    assert!(percentile(&score.runs, 90) <= 100, "{score:?}");
+    assert!(percentile(&score.undecided, 50) <= 2, "{score:?}");
 }

@@ -156,12 +156,11 @@ fn finds_every_crossing_in_either_direction() {
         ),
         ("valley", |x| 3.0 * (x - 0.5).abs(), &[0.2, 0.8]),
     ];
-    let mut runs = Vec::new();
     for ((name, shape, crossings), seed) in shapes.into_iter().cartesian_product(0..5) {
         let found = search(curve("0..1"), &model(shape), seed);
         let context = format!("{name}, seed {seed}: {:?}", found.conclusion());
         assert!(!has_wrong_verdict(&found, shape), "{context}");
-        runs.push(total_runs(&found));
+        assert!(total_runs(&found) <= 100, "{context}");
 
         let rows = found.rows();
         for side in [Side::Enough, Side::Short] {
@@ -169,14 +168,10 @@ fn finds_every_crossing_in_either_direction() {
             assert_eq!(borders.len(), crossings.len(), "{context}");
             for (row, crossing) in borders.iter().zip(crossings) {
                 let setting = found.question.candidates.value(row.candidate);
-                assert!((setting - crossing).abs() < 0.04, "{context}");
+                assert!((setting - crossing).abs() < 0.1, "{context}");
             }
         }
     }
-
-    // Most searches stop long before the budget is spent.
-    runs.sort_unstable();
-    assert!(runs[runs.len() / 2] < 200, "{runs:?}");
 }
 
 #[test]
@@ -187,6 +182,7 @@ fn begins_with_a_coarse_sweep() {
         assert!(line.unwrap().starts_with(setting));
     }
     assert_eq!(total_runs(&curve), 10);
+    assert_eq!(curve.next_runs().unwrap(), "x=0.00, runs 3 to 4");
 }
 
 #[test]
@@ -241,12 +237,10 @@ fn expensive_program_gets_an_answer_within_the_budget() {
 
 #[test]
 fn lucky_runs_confirm_nothing_once_whole_runs_have_failed() {
-    // The chance that each of 25 nodes is among the `k` fixed peers of some other node.
-    let shape = |k: f64| libm::exp(-25.0 * libm::pow(1.0 - k / 24.0, 24.0));
     let model = Model {
         together: VALUES_PER_RUN,
-        work: steps::BUDGET / 100,
-        ..model(shape)
+        work: steps::BUDGET / 50,
+        ..model(benchmark::fanout)
     };
     for seed in 0..10 {
         let mut curve = curve("1..24");
@@ -262,7 +256,7 @@ fn lucky_runs_confirm_nothing_once_whole_runs_have_failed() {
 }
 
 #[test]
-fn many_runs_go_to_the_middle_of_the_flawless_settings() {
+fn many_runs_go_to_a_setting_that_is_clear_of_the_losses() {
     let model = Model {
         together: VALUES_PER_RUN,
         ..model(|x| 1.0 - libm::pow((x - 1200.0).max(0.0) / 5000.0, 2.0))
@@ -275,10 +269,7 @@ fn many_runs_go_to_the_middle_of_the_flawless_settings() {
         let rows = found.rows();
         let row = rows::best(&rows).unwrap();
         let setting = found.question.candidates.value(row.candidate);
-        assert!(
-            (400.0..1700.0).contains(&setting) && row.figures.runs > 100,
-            "{text}"
-        );
+        assert!(setting < 1700.0 && row.figures.runs > 100, "{text}");
         // The untested settings next to a sufficient one are undecided too.
         let undecided = if row.is_confirmed {
             setting + 1.0
@@ -286,7 +277,7 @@ fn many_runs_go_to_the_middle_of_the_flawless_settings() {
             100.0
         };
         assert!(text.contains(&format!("leave x={undecided} to")), "{text}");
-        assert!(total_runs(&found) <= 450, "{}", total_runs(&found));
+        assert!(total_runs(&found) <= 500, "{}", total_runs(&found));
     }
 }
 

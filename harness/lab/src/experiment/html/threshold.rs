@@ -11,7 +11,7 @@ use crate::curve::Curve;
 use crate::estimate::Estimate;
 use crate::experiment::conclusion::describe_setting;
 use crate::interval::{Confidence, Proportion};
-use crate::threshold::{Search, Threshold};
+use crate::threshold::{Search, Threshold, adjective};
 
 /// A close-up shows the settings that lose up to this many times the values that the target allows.
 const CLOSE_UP_FACTOR: f64 = 3.0;
@@ -80,18 +80,19 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     for threshold in targets {
         let target = threshold.target * 100.0;
         let name = format!(
-            "target {}: smallest {} {threshold}",
+            "target {}: {} {} {threshold}",
             exact_fraction(threshold.target),
+            adjective([*threshold]),
             threshold.parameter
         );
-        series.push(match threshold.values() {
+        series.push(match threshold.sufficient_value() {
             // The mark leads from the target across to the curve, and down to the threshold.
-            [_, Some(value)] => {
+            Some(value) => {
                 let x = value * scale;
                 let corners = [(x_min, target), (x, target), (x, y_min.min(target))];
                 Series::reference(&name, corners.map(|(x, y)| Point::new(x, y)).to_vec())
             }
-            [_, None] => Series::baseline(&name, target),
+            None => Series::baseline(&name, target),
         });
     }
 
@@ -178,6 +179,7 @@ fn size_chart(thresholds: &[&Threshold]) -> Chart {
                 .map(|points| Series::reference("theory", points)),
         )
         .collect();
-    let title = format!("Smallest {}", thresholds[0].parameter);
+    let adjective = adjective(thresholds.iter().copied());
+    let title = format!("The {adjective} {}", thresholds[0].parameter);
     Chart::new(title, "nodes", &y_label, series)
 }

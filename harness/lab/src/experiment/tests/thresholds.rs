@@ -230,6 +230,9 @@ fn sentences_claim_only_what_was_tried() {
         sentences([100, 700, 100], false),
         sentences([100, 900, 900], false),
         sentences([100, 1000, 1000], true),
+        sentences([1000, 1000, 100], false),
+        sentences([1000, 900, 100], false),
+        sentences([1000, 1000, 1000], false),
     ];
     assert_snapshot!(texts.join("\n"));
 }
