@@ -135,6 +135,7 @@ fn tests_that_challenges_share_run_once() {
             "5b+5c log on two nodes",
             "5b+5c consumers",
             "5b+5c uneven latency",
+            "5b+5c contention",
             "5b+5c burst"
         ]
     );
@@ -239,11 +240,16 @@ fn passing_runs_report_maelstrom_incompatibilities() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn simulation_explores_thread_races() {
+fn only_an_added_test_explores_thread_races() {
     let directory = tempfile::tempdir().unwrap();
     // The node fails immediately, and its reproduce command shows the flags that were used.
-    for (mode, explored) in [("--sim", true), ("--quiet", false)] {
-        let arguments = ["suite", "glomers/6c", "--no-store", mode, "--bin", "false"];
+    for (test, mode, explored) in [
+        ("glomers/6c contention", "--sim", true),
+        ("glomers/6c contention", "--quiet", false),
+        ("glomers/6c read", "--sim", false),
+        ("glomers/5b log", "--sim", false),
+    ] {
+        let arguments = ["suite", test, "--no-store", mode, "--bin", "false"];
         let stdout = text(&swelkie(directory.path(), &arguments).stdout);
         assert!(stdout.contains("crashed"), "{stdout}");
         assert_eq!(stdout.contains(" --explore "), explored, "{stdout}");
