@@ -460,12 +460,12 @@ fn long_read_with_an_unexpected_value_is_abridged() {
     let mut builder = base_history(1);
     builder.add(0, 1, ok(20, 21));
     builder.read(0, Main, ok(22, 23), &[0, 1]);
-    add_final_reads(&mut builder, &[&[0, 1, 2, 3, 4, 5, 99]]);
+    add_final_reads(&mut builder, &[&[0, 1, 2, 3, 4, 5, 9]]);
     for value in 2..=5 {
         builder.add(0, value, ok(30, 31));
     }
 
     let text = only_anomaly(&builder, "unexpected").text;
-    let expected = "7 values (0, 1, 2, …, 4, 5, 99), when clients had sent 0, 1, 2, 3, 4 and 5";
+    let expected = "7 values (0, 1, 2, …, 4, 5, 9), when clients had sent 0, 1, 2, 3, 4 and 5";
     assert!(text.ends_with(expected), "{text}");
 }

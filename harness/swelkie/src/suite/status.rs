@@ -25,7 +25,7 @@ impl Counts {
                 RunStatus::Passed => counts.passed += 1,
                 RunStatus::Failed => counts.failed += 1,
                 RunStatus::Skipped => {
-                    counts.skipped = counts.skipped.saturating_add(1 + run.unlisted)
+                    counts.skipped = counts.skipped.saturating_add(1 + run.unlisted);
                 }
             }
         }
