@@ -344,6 +344,16 @@ fn find_wrong_sums(
     (wrong_sums, wrong_values)
 }
 
+/// Returns `true` if the operation at index `read` would be correct as a final read.
+#[doc(hidden)]
+#[must_use]
+pub fn returns_final_sum(history: &History, read: usize) -> bool {
+    let Value::Int(value) = history.operations[read].output else {
+        return false;
+    };
+    is_possible_sum(history, value) || is_excused_by_tie(history, read, value)
+}
+
 /// Returns `true` if `value` is a possible sum without some adds that tie with the final `read`.
 fn is_excused_by_tie(history: &History, read: usize, value: i64) -> bool {
     let mut reversals = Vec::new();

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use compact_str::CompactString;
+use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::units::timestamp;
 
@@ -357,6 +358,25 @@ impl History {
         let after_completions = operations
             .partition_point(|operation| operation.prior_completions < required_completions);
         after_invocations.max(after_completions)
+    }
+
+    /// Returns the last of the `reads`, which are indices of operations. If the reads of several
+    /// processes tie for last, a strict check gets an incorrect one, and a lenient check a correct one.
+    pub fn last_read(
+        &self,
+        reads: impl Iterator<Item = usize>,
+        is_correct: impl Fn(usize) -> bool,
+    ) -> Option<usize> {
+        let mut latest_first = reads.sorted_unstable().rev().peekable();
+        let last = *latest_first.peek()?;
+        if self.tie_rule == TieRule::Ordered {
+            return Some(last);
+        }
+        latest_first
+            .take_while(|&read| self.operations[read].invoked == self.operations[last].invoked)
+            .unique_by(|&read| self.operations[read].process)
+            .find(|&read| is_correct(read) == (self.tie_rule == TieRule::Lenient))
+            .or(Some(last))
     }
 
     /// Returns `true` if a tie excuses the final `read` from reflecting `write`.

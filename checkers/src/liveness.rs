@@ -273,6 +273,15 @@ fn describe_silence(history: &History, node: usize) -> String {
 
 fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly {
     let first = last.first_unanswered.unwrap_or(last.unanswered[0]);
+    // The silence may have begun with a request at the same instant as the last answered one.
+    let simultaneous = history.operations.iter().position(|request| {
+        request.node == node
+            && request.invoked == history.nodes[node].last_served
+            && timed_out(request)
+            && request.outcome != Outcome::Ok
+            && duration(request) >= duration(&history.operations[first])
+    });
+    let first = simultaneous.unwrap_or(first);
     let request = &history.operations[first];
     let mut text = format!(
         "{} {}; the first request that it left unanswered was `{}`{}",

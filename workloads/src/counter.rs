@@ -213,8 +213,12 @@ impl Workload for Counter {
         let after_writes = imported.first_after_writes();
         let history = &mut *imported.history;
         imported.is_pooled = true;
-        let mut reads = history.operations[after_writes..].iter_mut();
-        let Some(last) = reads.rfind(|read| read.f == "read" && read.outcome == Outcome::Ok) else {
+        let reads = (after_writes..history.operations.len()).filter(|&index| {
+            let read = &history.operations[index];
+            read.f == "read" && read.outcome == Outcome::Ok
+        });
+        let Some(last) = history.last_read(reads, |read| counter::returns_final_sum(history, read))
+        else {
             let verdict = verdict.merge(counter::check_unfinished(history, self.name));
             if self.fresh_reads {
                 return verdict.merge(counter::check_fresh(history, self.name));
@@ -225,6 +229,7 @@ impl Workload for Counter {
                  Jepsen's counter, pass --consistency-models linearizable",
             ));
         };
+        let last = &mut history.operations[last];
         last.phase = Phase::Final;
         history.nodes[last.node].checked = true;
 

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
-use swelkie_checkers::{History, Phase, Verdict};
+use swelkie_checkers::{History, Outcome, Phase, Verdict};
 use swelkie_protocol::text::list;
 
 use crate::recorded::Schema;
@@ -73,8 +73,14 @@ impl ImportedHistory<'_> {
     fn demote_early_reads(&mut self, verdict: &mut Verdict) {
         let after_writes = self.first_after_writes();
         let mut any_demoted = false;
-        for operation in &mut self.history.operations[..after_writes] {
-            if operation.phase == Phase::Final {
+        // No tie hides that a process wrote after its own read.
+        let mut later_writers = FxHashSet::default();
+        for (index, operation) in self.history.operations.iter_mut().enumerate().rev() {
+            if self.schema.is_write(operation) && operation.outcome != Outcome::Fail {
+                later_writers.insert(operation.process);
+            }
+            let is_early = index < after_writes || later_writers.contains(&operation.process);
+            if is_early && operation.phase == Phase::Final {
                 operation.phase = Phase::Main;
                 any_demoted = true;
             }

@@ -42,6 +42,15 @@ struct NodePolls {
 }
 
 impl NodePolls {
+    /// Returns `true` if a poll that started at the newest message of some log returned anything.
+    /// Offset 0 does not count, because programs often treat it specially.
+    fn has_served_newest(&self) -> bool {
+        self.served_starts.iter().any(|&(key, offset)| {
+            let mut from_here = self.returned.range((key, offset)..=(key, i64::MAX));
+            offset > 0 && from_here.next_back() == Some(&(key, offset))
+        })
+    }
+
     /// Records that the poll at `index`, from the offsets `start`, returned `entries`.
     fn record(&mut self, index: usize, start: BTreeMap<Key, i64>, entries: &[LogEntry]) {
         for entry in entries {
@@ -65,8 +74,8 @@ impl NodePolls {
 
 /// Returns the checked nodes that lag behind the others at the end of the recovery phase.
 ///
-/// The final polls of each node must cover the same keys, from the start of each log. A node whose
-/// last poll failed does not count.
+/// The final polls of each node must cover the same keys, from the start of each log. A node that
+/// answered no poll of the last round does not count.
 #[must_use]
 pub fn lagging_nodes(history: &History) -> Vec<LaggingNode> {
     let mut parser = LogParser::default();
@@ -78,7 +87,9 @@ pub fn lagging_nodes(history: &History) -> Vec<LaggingNode> {
         }
         let polls = nodes.entry(poll.node).or_default();
         polls.operations.push(index);
+        let start = parser.parse_poll_start(&poll.input).unwrap_or_default();
         if poll.outcome != Outcome::Ok {
+            polls.dead_ends.retain(|key, _| !start.contains_key(key));
             continue;
         }
 
@@ -86,7 +97,6 @@ pub fn lagging_nodes(history: &History) -> Vec<LaggingNode> {
         if parser.parse_poll(index, &poll.output).is_err() {
             return Vec::new();
         }
-        let start = parser.parse_poll_start(&poll.input).unwrap_or_default();
         polls.record(index, start, parser.entries_of(index));
     }
 
@@ -110,10 +120,11 @@ fn find_lag(
     node: usize,
     polls: &NodePolls,
 ) -> Option<LaggingNode> {
-    let last = *polls.operations.last()?;
-    if history.operations[last].outcome != Outcome::Ok {
-        return None;
-    }
+    let last = polls
+        .operations
+        .iter()
+        .map(|&index| &history.operations[index])
+        .rfind(|poll| poll.phase == Phase::Final && poll.outcome == Outcome::Ok)?;
 
     // A reader that was still receiving messages has missed only those that it has passed.
     let mut omitted = Vec::new();
@@ -140,6 +151,9 @@ fn find_lag(
             parser.key_name(example.key),
         );
         (example.operation(), problem)
+    } else if polls.has_served_newest() {
+        // Its empty replies were only stale.
+        return None;
     } else {
         // The node has every message, but a consumer that starts at one may still never get it.
         let (key, offset) = polls
@@ -161,9 +175,9 @@ fn find_lag(
         since: history.operations[polls.operations[0]].invoked,
         is_persistent: history.operations[witness].phase == Phase::Recovery,
         text: format!(
-            "the final polls of {}{} succeeded, but {problem}",
+            "{} answered final polls{}, but {problem}",
             history.nodes[node].name,
-            history.when("until", history.operations[last].end_time()),
+            history.when("until", last.end_time()),
         ),
     })
 }

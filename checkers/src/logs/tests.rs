@@ -119,6 +119,49 @@ fn node_lags_if_its_successful_final_polls_omit_what_others_return() {
 }
 
 #[test]
+fn polls_of_each_key_are_judged_separately() {
+    // n0 has offset 1 of keys 8 and 9. A poll of n1 has a key, a start, and whether it returned that
+    // message, unless it failed.
+    let complete = [("8", 0, Some(true)), ("9", 0, Some(true))];
+    for (earlier, later, is_lagging) in [
+        (&[][..], [("8", 0, Some(false)), ("9", 0, None)], true),
+        (&[], [("8", 0, Some(true)), ("9", 0, None)], false),
+        (
+            &complete,
+            [("8", 1, Some(false)), ("9", 1, Some(false))],
+            true,
+        ),
+        (
+            &complete,
+            [("8", 1, Some(false)), ("9", 1, Some(true))],
+            false,
+        ),
+    ] {
+        let mut builder = HistoryBuilder::new(2);
+        let polls = [&complete, earlier, &later].concat();
+        for (time, (key, start, has_message)) in (0..).zip(polls) {
+            let span = if has_message.is_some() { ok } else { fail };
+            let messages = (has_message == Some(true)).then_some([[1, 1]]);
+            let [input, output] = [json!({key: start}), json!({key: messages})]
+                .map(|logs| Value::Json(json!([["poll", logs]]).to_string().into()));
+            builder.operation(
+                usize::from(time >= 2),
+                "poll",
+                input,
+                span(time, time),
+                output,
+            );
+            builder.operations.last_mut().unwrap().0.phase = Phase::Final;
+        }
+        assert_eq!(
+            lagging_nodes(&builder.build()).len(),
+            usize::from(is_lagging),
+            "{later:?}"
+        );
+    }
+}
+
+#[test]
 fn ordered_log_with_gaps_is_valid() {
     let mut log = Log::default();
     log.assign(1, &["9"]);

@@ -24,10 +24,16 @@ pub fn check_pooled(history: &History, rules: &Rules, audiences: &Audiences) -> 
     let ledger = Ledger::new(history, rules, audiences);
     let mut verdict = evidence::find_anomalies(history, rules, &ledger, &reads);
 
-    let comparison = match LastRead::find(history, &reads) {
-        Some(last_read) => last_read.compare(&ledger),
-        None => Comparison::default(),
-    };
+    let compare = |index| Some(LastRead::find(history, &reads, index)?.compare(&ledger));
+    let indices = (0..history.nodes.len())
+        .flat_map(|node| reads.for_node(history, node))
+        .map(|read| read.index.get());
+    let comparison = history
+        .last_read(indices, |index| {
+            compare(index).is_some_and(|it| it.lost.count == 0)
+        })
+        .and_then(compare)
+        .unwrap_or_default();
     let compared = comparison.present + comparison.lost.count;
     let metric = rules.anomaly_metric(&AnomalyKind::Lost);
     verdict.add_violations(
@@ -69,11 +75,11 @@ struct LastRead<'a> {
 }
 
 impl<'a> LastRead<'a> {
-    /// Reconstructs the successful read that was invoked last, if there is one.
-    fn find(history: &'a History, reads: &'a Reads) -> Option<LastRead<'a>> {
-        let last = (0..history.nodes.len())
-            .flat_map(|node| reads.for_node(history, node))
-            .max_by_key(|read| read.index)?;
+    /// Reconstructs the operation at `index`, if it is a successful read.
+    fn find(history: &'a History, reads: &'a Reads, index: usize) -> Option<LastRead<'a>> {
+        let last = reads
+            .for_node(history, history.operations[index].node)
+            .find(|read| read.index.get() == index)?;
 
         // Rebuild the result from the diffs of the read's node.
         let mut contents = vec![false; history.values.len()];

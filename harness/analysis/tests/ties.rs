@@ -198,7 +198,7 @@ fn generate(workload: &'static str, scenario: Scenario, rng: &mut Rng) -> Store 
             "queue" | "kafka" => store.write(),
             _ => store.read(),
         };
-        // Without marks, an intact read in the last tie could be the only one that counts.
+        // Without marks, an intact read in the last tie could be the last: see the test below.
         if mark.is_some() || scenario != Scenario::Loss || call.0 != "read" {
             store.record(process, next_span(process, false, rng), call, None);
         }
@@ -301,5 +301,42 @@ fn last_write_is_excused_only_for_another_process_in_its_tie() {
                 assert_eq!(verdict.validity, expected, "{workload}\n{text}");
             }
         }
+    }
+}
+
+#[test]
+fn unmarked_reads_that_tie_for_last_and_disagree_are_undecided() {
+    for workload in ["g-set", "g-counter"] {
+        for seed in 0..6 {
+            let mut store = Store::new(workload);
+            let stale = store.read();
+            let write = store.write();
+            let fresh = store.read();
+            store.record(0, [0, 1], write, None);
+            store.record(1, [5, 6], stale, None);
+            store.record(2, [5, 6], fresh, None);
+
+            store.blur(1, &mut Seed(seed).rng());
+            let (verdict, text) = store.check();
+            assert_eq!(verdict.validity, Validity::Unknown, "{workload}\n{text}");
+        }
+    }
+}
+
+#[test]
+fn read_before_a_write_of_its_own_process_is_not_final() {
+    for workload in ["g-set", "g-counter"] {
+        let mut store = Store::new(workload);
+        for (process, times, call, mark) in [
+            (0, [0, 1], store.write(), None),
+            (1, [5, 5], store.read(), None),
+            (0, [5, 5], store.read(), Some("final")),
+            (0, [5, 5], store.write(), None),
+            (0, [8, 9], store.read(), Some("final")),
+        ] {
+            store.record(process, times, call, mark);
+        }
+        let (verdict, text) = store.check();
+        assert_eq!(verdict.validity, Validity::Valid, "{workload}\n{text}");
     }
 }

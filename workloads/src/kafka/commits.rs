@@ -55,9 +55,9 @@ type Commits = BTreeMap<String, Vec<Commit>>;
 pub(super) fn check(history: &History, verdict: &mut Verdict) {
     let (commits, listings) = collect(history);
 
-    let mut forgotten: Vec<String> = listings
+    let mut forgotten: Vec<Forgotten> = listings
         .iter()
-        .filter_map(|listing| describe_forgotten(history, listing, &commits))
+        .filter_map(|listing| Forgotten::find(listing, &commits))
         .collect();
     // One of several nodes may be stale, or know only the commits of its own clients.
     let mut listed = listings.iter().flat_map(|listing| listing.offsets.values());
@@ -66,11 +66,16 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
         forgotten.clear();
     }
     verdict.metrics.count(FORGOTTEN_COMMITS, forgotten.len());
-    if let Some(text) = forgotten.first() {
-        verdict.warn(FORGOTTEN_WARNING, text);
+    // If even a client's own commit is missing, a remark about other clients would mislead.
+    if let Some(example) = forgotten
+        .iter()
+        .min_by_key(|each| each.is_of_other_client(history))
+    {
+        let text = example.describe(history);
+        verdict.warn(FORGOTTEN_WARNING, &text);
         verdict.examples.push(MetricExample {
             metric: FORGOTTEN_COMMITS,
-            text: text.clone(),
+            text,
             warning: Some(FORGOTTEN_WARNING),
             violation: None,
         });
@@ -130,31 +135,49 @@ fn collect(history: &History) -> (Commits, Vec<Listing>) {
     (commits, listings)
 }
 
-/// Describes an acknowledged commit that `listing` lacks, if there is one.
-fn describe_forgotten(history: &History, listing: &Listing, commits: &Commits) -> Option<String> {
-    let (key, commit) = listing.keys.iter().find_map(|key| {
-        let reported = listing.offsets.get(key).map_or(0, |&offset| offset.max(0));
-        Some((
-            key,
-            missed_commit(reported, listing.span, commits.get(key)?)?,
-        ))
-    })?;
+/// An acknowledged commit that a later reply lacks.
+struct Forgotten<'a> {
+    key: &'a str,
+    commit: &'a Commit,
+    listing: &'a Listing,
+}
 
-    let mut text = format!(
-        "{}, but a commit of offset {} had been acknowledged by {}",
-        describe_reply(history, listing, key),
-        commit.offset,
-        history.describe_origin(commit.operation),
-    );
-    if history.operations[commit.operation].client != history.operations[listing.operation].client {
-        text.push_str("; all clients share their commits");
+impl<'a> Forgotten<'a> {
+    fn find(listing: &'a Listing, commits: &'a Commits) -> Option<Forgotten<'a>> {
+        listing.keys.iter().find_map(|key| {
+            let reported = listing.offsets.get(key).map_or(0, |&offset| offset.max(0));
+            let commit = missed_commit(reported, listing.span, commits.get(key)?)?;
+            Some(Forgotten {
+                key,
+                commit,
+                listing,
+            })
+        })
     }
-    Some(text)
+
+    fn is_of_other_client(&self, history: &History) -> bool {
+        let operations = &history.operations;
+        operations[self.commit.operation].client != operations[self.listing.operation].client
+    }
+
+    fn describe(&self, history: &History) -> String {
+        let mut text = format!(
+            "{}, but a commit of offset {} had been acknowledged by {}",
+            describe_reply(history, self.listing, self.key),
+            self.commit.offset,
+            history.describe_origin(self.commit.operation),
+        );
+        if self.is_of_other_client(history) {
+            text.push_str("; all clients share their commits");
+        }
+        text
+    }
 }
 
 /// Describes an offset of `listing` that is above every commit that the node could have received.
 fn describe_invented(history: &History, listing: &Listing, commits: &Commits) -> Option<String> {
     for (key, &reported) in &listing.offsets {
+        // Of equal commits, this finds the first, which is the most likely to precede the reply.
         let highest = commits
             .get(key)
             .into_iter()

@@ -13,6 +13,10 @@ use super::{Messages, Offsets, PolledLog};
 /// The size at which a poll gets no further log. Each log and each expected message counts as 1.
 const POLL_SIZE: usize = 32;
 
+/// The number of consecutive failed polls that end a round, which is enough to prove a hang. The
+/// first may not count, because a simulation can send it at the same instant as an answered one.
+pub(super) const MAX_ATTEMPTS: usize = MIN_UNANSWERED + 1;
+
 /// The progress of the final polls of one node.
 #[derive(Default)]
 pub(super) struct FinalReader {
@@ -81,7 +85,7 @@ impl FinalReader {
         expected: &Messages,
     ) {
         // Once the node has answered, a lost request must not leave the other logs unread.
-        self.attempts_left = MIN_UNANSWERED;
+        self.attempts_left = MAX_ATTEMPTS;
 
         for log in polled {
             if let Some(next) = self.positions.get_mut(&log.key) {

@@ -399,7 +399,7 @@ impl Workload for Kafka {
 
         // Bound the number of polls, in case nodes keep returning messages that were never sent.
         // A correct node needs at most one for each message, and one for the end of each log.
-        if step > (self.sends + self.expected.len()) * liveness::MIN_UNANSWERED {
+        if step > (self.sends + self.expected.len()) * final_reader::MAX_ATTEMPTS {
             return None;
         }
         reader.next_poll(&self.expected).as_ref().map(poll)

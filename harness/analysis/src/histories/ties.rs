@@ -170,8 +170,8 @@ fn search_orders(
     }
 
     let text = format!(
-        "events of different processes have the same `time`, and each of their orders that was \
-         tried has a violation, such as {}\n\
+        "events of different processes have the same `time`, so a violation ({}) could be \
+         neither proved nor ruled out\n\
          help: record finer times or, if the lines are in their true order, remove `time`",
         verdict.anomalies[0].kind
     );
