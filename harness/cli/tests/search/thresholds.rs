@@ -280,3 +280,13 @@ fn strategy_for_which_more_is_worse_gets_an_upper_limit() {
         "{search}"
     );
 }
+
+#[test]
+#[ignore = "slow"]
+fn unconfirmed_fall_is_not_reported_as_a_minimum() {
+    let search = Project::new()
+        .run("lab threshold --builtin rumor --vary limit=1..6 --n 25 --target 95% --trials 1000");
+
+    assert!(search.stdout.contains("limit=1 is enough"), "{search}");
+    assert!(!search.stdout.contains("smallest"), "{search}");
+}

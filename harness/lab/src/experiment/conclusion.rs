@@ -244,10 +244,12 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
         let display = |index: usize| candidates.display(candidates.value(index));
         let [low, high] = threshold.range;
         let enough = [0, low].into_iter().dedup().map(display).join(" to ");
-        let short = display(high + 1);
-        return format!(
-            "{setting}, {parameter}={enough} is enough {goal}, but {parameter}={short} falls short."
-        );
+        let beyond = if high + 1 < candidates.len() {
+            format!("{parameter}={} falls short", display(high + 1))
+        } else {
+            "it takes more trials to tell whether larger values fall short".to_owned()
+        };
+        return format!("{setting}, {parameter}={enough} is enough {goal}, but {beyond}.");
     }
 
     let [low, high] = match threshold.values() {

@@ -137,7 +137,7 @@ impl Block {
     }
 }
 
-/// A `[[threshold]]` block: a search for the smallest parameter value that reaches every node.
+/// A `[[threshold]]` block: a search for the parameter values that reach every node.
 ///
 /// ```toml
 /// [[threshold]]

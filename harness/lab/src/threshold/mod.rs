@@ -1,4 +1,4 @@
-//! Searches for the smallest parameter value that reaches all nodes with a target probability.
+//! Searches for the parameter values that reach all nodes with a target probability.
 //!
 //! A candidate gets more trials until it is known to be below the target or above it. Those that are
 //! too close to decide within [`Search::trials`] and [`Search::budget`] remain in the result:

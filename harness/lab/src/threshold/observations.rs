@@ -104,6 +104,12 @@ pub(super) struct Crossing {
 }
 
 impl Crossing {
+    /// Returns `true` if a candidate that is not ruled out looks as if it were above the target.
+    pub(super) fn is_in_sight(&self) -> bool {
+        let mut open = self.evidence.range(self.bounds.low..);
+        open.any(|(_, evidence)| evidence.estimate >= self.target)
+    }
+
     pub(super) fn new(search: &Search, observed: &Observations) -> Crossing {
         let mut target = search.target;
         let mut evidence = observed.evidence();

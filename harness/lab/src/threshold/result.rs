@@ -49,8 +49,8 @@ pub struct Threshold {
     /// The indices of the smallest and largest candidates that could be the threshold. An index
     /// equal to the number of candidates means that no candidate is known to reach the target.
     pub range: [usize; 2],
-    /// `true` if the first candidate is sufficient and a larger one is not. The threshold is then the
-    /// last sufficient candidate before that fall.
+    /// `true` if the first candidate is sufficient and a larger one seems not to be. The threshold is
+    /// then the last sufficient candidate before that fall.
     pub is_falling: bool,
     /// The trials of the candidates.
     pub observed: Observations,
@@ -91,8 +91,8 @@ impl Threshold {
     #[must_use]
     pub fn new(search: &Search, seed: Seed, observed: Observations) -> Threshold {
         let crossing = Crossing::new(search, &observed);
+        let is_falling = crossing.is_inverted && crossing.is_in_sight();
         let bounds = crossing.bounds;
-        let is_falling = crossing.is_inverted && bounds.high < search.candidates.len();
         let range = if is_falling {
             [bounds.low - 1, bounds.high - 1]
         } else if crossing.is_inverted {

@@ -25,6 +25,10 @@ const BUDGET_WITHOUT_ANSWER: f64 = 8.0;
 /// happen to be close to the target would otherwise postpone it forever.
 const MAX_FORESEEN_GROWTH: f64 = 16.0;
 
+/// The trials of a larger candidate, if the first is sufficient and no trial has failed. A fall is then
+/// unlikely, and large candidates are expensive.
+const SPOT_CHECK_TRIALS: u64 = 32;
+
 /// A request for more trials of one candidate.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Step {
@@ -51,8 +55,7 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     fn next(&self) -> Option<Step> {
-        let mut open = self.crossing.evidence.range(self.crossing.bounds.low..);
-        let is_promising = open.any(|(_, evidence)| evidence.estimate >= self.crossing.target);
+        let is_promising = self.crossing.is_in_sight();
         // If all candidates look as good as a sufficient first one, there is no range to narrow.
         let probes = if self.crossing.is_inverted && !is_promising {
             Vec::new()
@@ -70,14 +73,27 @@ impl Planner<'_> {
             untried.extend(self.explore());
             untried.extend(&probes);
         }
-        if let Some(&candidate) = untried.iter().find(|&&index| !self.was_tried(index)) {
-            let trials = INITIAL_TRIALS.min(self.search.trials);
-            return (self.remaining_work(true) > 0.0).then_some(Step { candidate, trials });
-        }
 
         let steps = probes.iter().filter_map(|&probe| self.extension(probe));
-        let (step, _) = steps.min_by(|(_, left), (_, right)| left.total_cmp(right))?;
-        Some(step)
+        let extension = steps.min_by(|(_, left), (_, right)| left.total_cmp(right));
+        // A fall that is too slight to confirm may be deeper toward the other end.
+        let seeks_fall =
+            self.crossing.is_inverted && self.crossing.bounds.high == self.search.candidates.len();
+        if seeks_fall && extension.is_none() {
+            untried.extend(self.explore());
+        }
+
+        let Some(&candidate) = untried.iter().find(|&&index| !self.was_tried(index)) else {
+            return extension.map(|(step, _)| step);
+        };
+        let mut failure_rates = self.crossing.evidence.values().map(|each| each.estimate);
+        let wanted = if seeks_fall && failure_rates.all(|rate| rate == 0.0) {
+            SPOT_CHECK_TRIALS
+        } else {
+            INITIAL_TRIALS
+        };
+        let trials = wanted.min(self.search.trials);
+        (self.remaining_work(true) > 0.0).then_some(Step { candidate, trials })
     }
 
     fn was_tried(&self, candidate: usize) -> bool {
