@@ -9,7 +9,6 @@ use std::env;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Seek as _, Write as _};
-use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -31,8 +30,8 @@ pub(crate) struct Reporter {
     junit: Option<PathBuf>,
     /// GitHub's step summary, if the job has one.
     summary: Option<PathBuf>,
-    /// The bytes of the summary that say that this command did not finish.
-    notice: Option<Range<u64>>,
+    /// The position of this command's [`notice`] in the summary.
+    notice: Option<u64>,
     /// The first case is [`Case::unfinished`].
     results: Results,
     /// `true` to write CI commands to stderr, because stdout is reserved for JSON.
@@ -163,22 +162,27 @@ impl Reporter {
 
         // The notice becomes a blank line. Cutting it out would move what other commands have
         // appended since, including their own notices.
-        if let Some(notice) = &self.notice {
-            let blank = vec![b' '; (notice.end - notice.start) as usize];
-            File::options()
-                .write(true)
-                .open(path)?
-                .write_all_at(&blank, notice.start)?;
+        if let Some(start) = self.notice {
+            let file = File::options().read(true).write(true).open(path)?;
+            let mut bytes = vec![0; notice().len()];
+            // Another program may have replaced the file's contents.
+            if file.read_exact_at(&mut bytes, start).is_ok() && bytes == notice().as_bytes() {
+                bytes.fill(b' ');
+                file.write_all_at(&bytes, start)?;
+            }
         }
         Ok(())
     }
 }
 
+fn notice() -> String {
+    format!("⚠️ **Swelkie:** {}", ci::UNFINISHED)
+}
+
 /// Appends a paragraph to the step summary that says that the command did not finish. Returns the
 /// position of its text, or `None` if it does not fit or could not be taken back.
-fn append_notice(path: &Path) -> io::Result<Option<Range<u64>>> {
-    let text = format!("⚠️ **Swelkie:** {}", ci::UNFINISHED);
-    let paragraph = format!("{text}\n\n");
+fn append_notice(path: &Path) -> io::Result<Option<u64>> {
+    let paragraph = notice() + "\n\n";
     let length = paragraph.len() as u64;
     if fs::metadata(path)
         .is_ok_and(|file| !file.is_file() || file.len() + length > SUMMARY_LIMIT as u64)
@@ -188,8 +192,7 @@ fn append_notice(path: &Path) -> io::Result<Option<Range<u64>>> {
 
     let mut file = File::options().append(true).create(true).open(path)?;
     file.write_all(paragraph.as_bytes())?;
-    let start = file.stream_position()? - length;
-    Ok(Some(start..start + text.len() as u64))
+    Ok(Some(file.stream_position()? - length))
 }
 
 fn provider(rule: CiRule) -> Provider {

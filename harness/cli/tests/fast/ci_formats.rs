@@ -139,7 +139,10 @@ fn invalid_is_failure_and_undecided_is_error() {
         Case::from_report("a", interrupted),
         Case::from_report("b", terminated),
         case_without_report(CaseOutcome::NotRun("no such file".to_owned())),
-        case_without_report(CaseOutcome::Skipped("time budget exhausted".to_owned())),
+        case_without_report(CaseOutcome::Skipped {
+            reason: "time budget exhausted".to_owned(),
+            unlisted: 0,
+        }),
     ];
 
     let xml = junit(&results(cases), &no_attachments);
@@ -311,9 +314,10 @@ fn annotations_are_limited_to_ten_errors() {
     let mut cases: Vec<Case> = (0..13)
         .map(|_| case_without_report(CaseOutcome::NotRun("no such file".to_owned())))
         .collect();
-    cases.push(case_without_report(CaseOutcome::Skipped(
-        "time budget exhausted".to_owned(),
-    )));
+    cases.push(case_without_report(CaseOutcome::Skipped {
+        reason: "time budget exhausted".to_owned(),
+        unlisted: 0,
+    }));
     cases.push(Case::from_report("a", report(&[], 1)));
     let log = annotations(Provider::GitHub, &results(cases.clone()));
     assert_eq!(log.lines().count(), 10, "{log}");
@@ -475,4 +479,21 @@ fn compacting_a_case_preserves_its_output() {
     };
     assert_eq!(render(&compacted), render(&case));
     assert!(compacted.report().unwrap().metrics.0.len() < case.report().unwrap().metrics.0.len());
+}
+
+#[test]
+fn summary_counts_unlisted_runs_and_leads_with_a_missing_shard() {
+    let missing = swelkie::shards::ShardProblem::Missing {
+        indices: vec![2],
+        count: 2,
+    };
+    let skipped = case_without_report(CaseOutcome::Skipped {
+        reason: "interrupted".to_owned(),
+        unlisted: 41,
+    });
+    let summary = job_summary(&results(vec![skipped, missing.ci_case()]), SUMMARY_LIMIT);
+    assert!(
+        summary.contains("**Did not finish:** 42 skipped\n"),
+        "{summary}"
+    );
 }

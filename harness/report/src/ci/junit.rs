@@ -324,7 +324,7 @@ fn system_out(case: &Case, shared: &Properties, attachments: &Attachments) -> St
     let report = match &case.outcome {
         CaseOutcome::Checked(report) => report,
         CaseOutcome::Aggregate { warnings, .. } => return headline_and_warnings(case, warnings),
-        CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) | CaseOutcome::Unfinished => {
+        CaseOutcome::NotRun(_) | CaseOutcome::Skipped { .. } | CaseOutcome::Unfinished(_) => {
             return String::new();
         }
     };

@@ -131,7 +131,7 @@ fn heading(results: &Results) -> String {
     let (unfinished, runs): (Vec<&Case>, Vec<&Case>) = results
         .cases
         .iter()
-        .partition(|case| matches!(case.outcome, CaseOutcome::Unfinished));
+        .partition(|case| matches!(case.outcome, CaseOutcome::Unfinished(_)));
     let caveat = if unfinished.is_empty() {
         ""
     } else {
@@ -144,17 +144,20 @@ fn heading(results: &Results) -> String {
         (Status::Error, "without a verdict"),
         (Status::Skipped, "skipped"),
     ];
-    let counts: Vec<String> = kinds
-        .into_iter()
-        .map(|(status, label)| {
-            (
-                runs.iter().filter(|run| run.status() == status).count(),
-                label,
-            )
-        })
-        .filter(|(count, _)| *count > 0)
-        .map(|(count, label)| format!("{count} {label}"))
-        .collect();
+    let mut counts = Vec::new();
+    for (status, label) in kinds {
+        let count = runs
+            .iter()
+            .filter(|run| run.status() == status)
+            .map(|run| match run.outcome {
+                CaseOutcome::Skipped { unlisted, .. } => 1 + unlisted,
+                _ => 1,
+            })
+            .fold(0, u64::saturating_add);
+        if count > 0 {
+            counts.push(format!("{count} {label}"));
+        }
+    }
     let tally = if counts.is_empty() {
         "no runs".to_owned()
     } else {

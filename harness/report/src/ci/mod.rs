@@ -88,10 +88,15 @@ pub enum CaseOutcome {
     Checked(Box<Report>),
     /// The run could not be started. Contains the reason.
     NotRun(String),
-    /// The run was skipped, for example because the time budget ran out. Contains the reason.
-    Skipped(String),
-    /// The command has not finished, so the other cases are incomplete.
-    Unfinished,
+    /// The run was skipped, for example because the time budget ran out.
+    Skipped {
+        /// The reason, as a phrase.
+        reason: String,
+        /// The number of further skipped runs that have no case of their own.
+        unlisted: u64,
+    },
+    /// The command or a shard has not finished, so the other cases are incomplete. Contains the message.
+    Unfinished(String),
     /// Many runs that are reported as one case, such as the search of a hunt.
     Aggregate {
         /// The overall result.
@@ -167,7 +172,7 @@ impl Case {
             suite: "swelkie".to_owned(),
             class: "swelkie.command".to_owned(),
             name: "unfinished".to_owned(),
-            outcome: CaseOutcome::Unfinished,
+            outcome: CaseOutcome::Unfinished(UNFINISHED.to_owned()),
             duration: Duration::ZERO,
             expected: Expected::Valid,
         }
@@ -204,8 +209,8 @@ impl Case {
                 }
                 _ => Status::Error,
             },
-            CaseOutcome::NotRun(_) | CaseOutcome::Unfinished => Status::Error,
-            CaseOutcome::Skipped(_) => Status::Skipped,
+            CaseOutcome::NotRun(_) | CaseOutcome::Unfinished(_) => Status::Error,
+            CaseOutcome::Skipped { .. } => Status::Skipped,
             CaseOutcome::Aggregate { status, .. } => *status,
         }
     }
@@ -225,7 +230,7 @@ impl Case {
                 _ => "unknown",
             },
             (CaseOutcome::Aggregate { .. }, _) => "unknown",
-            (CaseOutcome::Unfinished, _) => "unfinished",
+            (CaseOutcome::Unfinished(_), _) => "unfinished",
             (_, Status::Error) => "not run",
         }
     }
@@ -285,8 +290,9 @@ impl CaseOutcome {
     fn headline(&self) -> &str {
         match self {
             CaseOutcome::Checked(report) => &report.headline,
-            CaseOutcome::Unfinished => UNFINISHED,
-            CaseOutcome::NotRun(reason) | CaseOutcome::Skipped(reason) => reason,
+            CaseOutcome::NotRun(reason)
+            | CaseOutcome::Unfinished(reason)
+            | CaseOutcome::Skipped { reason, .. } => reason,
             CaseOutcome::Aggregate { headline, .. } => headline,
         }
     }
@@ -309,7 +315,9 @@ impl Results {
                 CaseOutcome::Aggregate { warnings, .. } => {
                     lines.extend(warnings.iter().map(|line| (test, line.clone())));
                 }
-                CaseOutcome::NotRun(_) | CaseOutcome::Skipped(_) | CaseOutcome::Unfinished => {}
+                CaseOutcome::NotRun(_)
+                | CaseOutcome::Skipped { .. }
+                | CaseOutcome::Unfinished(_) => {}
             }
         }
 

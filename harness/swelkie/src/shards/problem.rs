@@ -76,7 +76,16 @@ impl ShardProblem {
             ShardProblem::Mismatched { shard, .. } => format!("mismatched shard {shard}"),
             ShardProblem::Unreadable { .. } => "unreadable shard".to_owned(),
         };
-        ci_error(&name, self.to_string())
+        let mut case = ci_error(&name, self.to_string());
+        if matches!(
+            self,
+            ShardProblem::Missing { .. }
+                | ShardProblem::Interrupted { .. }
+                | ShardProblem::Unfinished { .. }
+        ) {
+            case.outcome = ci::CaseOutcome::Unfinished(self.to_string());
+        }
+        case
     }
 }
 

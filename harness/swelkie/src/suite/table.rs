@@ -16,7 +16,7 @@ use super::aggregate::{merge_warnings, named_warnings};
 use super::failures::write_failures;
 use super::scorecard::scorecard;
 use super::seeds::format_seeds_briefly;
-use super::{Counts, Results, RunResult, TestCase, TestResults};
+use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
 
 /// The lengths at which the names of suites and tests are truncated.
 const MAX_SUITE_NAME: usize = 80;
@@ -59,9 +59,15 @@ impl Table {
     }
 }
 
-/// Writes the seeds of all runs, which may have been chosen at random.
+/// Writes the seeds of the runs that took place, which may have been chosen at random.
 pub(super) fn write_seeds(out: &mut SummaryWriter, results: &Results) {
-    let seeds: BTreeSet<u64> = results.runs().map(|run| run.seed).collect();
+    let runs = results
+        .runs()
+        .filter(|run| run.status() != RunStatus::Skipped);
+    let seeds: BTreeSet<u64> = runs.map(|run| run.seed).collect();
+    if seeds.is_empty() {
+        return;
+    }
     let label = if seeds.len() == 1 { "seed" } else { "seeds" };
     out.fact(label, &format_seeds_briefly(seeds));
 }
