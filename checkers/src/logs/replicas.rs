@@ -3,6 +3,7 @@
 //! The logs are correct if any node returns each message, because a poll may always be stale. A node
 //! that never catches up is still of no use to its consumers.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use swelkie_protocol::text::counted;
@@ -13,6 +14,10 @@ use crate::history::{History, Nanos, Outcome, Phase};
 /// The kind of the warning about a [`LaggingNode`].
 pub const STALE_POLLS: &str = "stale-polls";
 
+/// The number of empty polls from one message that staleness no longer explains. If half of all polls
+/// are stale, the odds are one in a million. A recovery of 10 s has about 25 rounds.
+const MIN_EMPTY_POLLS: usize = 20;
+
 /// A node whose final polls succeeded, but omitted messages that other final polls returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LaggingNode {
@@ -20,7 +25,7 @@ pub struct LaggingNode {
     pub node: usize,
     /// The invocation time of the node's first poll in the recovery phase.
     pub since: Nanos,
-    /// `true` if the omission was evident before the last round. Otherwise the message
+    /// `true` if the omission has lasted for several rounds. Otherwise the message
     /// may just have arrived, or one poll may have been stale.
     pub is_persistent: bool,
     /// A sentence with the evidence, without a final period.
@@ -37,22 +42,13 @@ struct NodePolls {
     served_starts: BTreeSet<(Key, i64)>,
     /// For each key whose last poll was empty, the offset at which that poll started.
     dead_ends: BTreeMap<Key, i64>,
-    /// The first empty poll that started at each offset.
-    first_empty: BTreeMap<(Key, i64), usize>,
+    /// The number of empty polls that started at each offset.
+    empty_counts: BTreeMap<(Key, i64), usize>,
 }
 
 impl NodePolls {
-    /// Returns `true` if a poll that started at the newest message of some log returned anything.
-    /// Offset 0 does not count, because programs often treat it specially.
-    fn has_served_newest(&self) -> bool {
-        self.served_starts.iter().any(|&(key, offset)| {
-            let mut from_here = self.returned.range((key, offset)..=(key, i64::MAX));
-            offset > 0 && from_here.next_back() == Some(&(key, offset))
-        })
-    }
-
-    /// Records that the poll at `index`, from the offsets `start`, returned `entries`.
-    fn record(&mut self, index: usize, start: BTreeMap<Key, i64>, entries: &[LogEntry]) {
+    /// Records that a poll from the offsets `start` returned `entries`.
+    fn record(&mut self, start: BTreeMap<Key, i64>, entries: &[LogEntry]) {
         for entry in entries {
             self.returned.insert((entry.key, entry.offset));
             if let Some(&offset) = start.get(&entry.key) {
@@ -64,7 +60,7 @@ impl NodePolls {
         for (key, offset) in start {
             if entries.is_empty() {
                 self.dead_ends.insert(key, offset);
-                self.first_empty.entry((key, offset)).or_insert(index);
+                *self.empty_counts.entry((key, offset)).or_default() += 1;
             } else {
                 self.dead_ends.remove(&key);
             }
@@ -97,7 +93,7 @@ pub fn lagging_nodes(history: &History) -> Vec<LaggingNode> {
         if parser.parse_poll(index, &poll.output).is_err() {
             return Vec::new();
         }
-        polls.record(index, start, parser.entries_of(index));
+        polls.record(start, parser.entries_of(index));
     }
 
     // The entries are in invocation order, so this keeps the first observation of each message.
@@ -139,7 +135,7 @@ fn find_lag(
         }
     }
 
-    let (witness, problem) = if let Some(example) =
+    let (is_persistent, problem) = if let Some(example) =
         omitted.iter().min_by_key(|entry| entry.operation())
     {
         let other = &history.operations[example.operation()];
@@ -150,10 +146,7 @@ fn find_lag(
             example.offset,
             parser.key_name(example.key),
         );
-        (example.operation(), problem)
-    } else if polls.has_served_newest() {
-        // Its empty replies were only stale.
-        return None;
+        (other.phase == Phase::Recovery, problem)
     } else {
         // The node has every message, but a consumer that starts at one may still never get it.
         let (key, offset) = polls
@@ -161,19 +154,22 @@ fn find_lag(
             .iter()
             .map(|(&key, &offset)| (key, offset))
             .filter(|start| polls.returned.contains(start) && !polls.served_starts.contains(start))
-            .min_by_key(|start| polls.first_empty[start])?;
+            .min_by_key(|start| Reverse(polls.empty_counts[start]))?;
         let problem = format!(
             "those that started at offset {offset} of key {} returned nothing, although an \
              earlier poll had returned the message at that offset",
             parser.key_name(key),
         );
-        (polls.first_empty[&(key, offset)], problem)
+        (
+            polls.empty_counts[&(key, offset)] >= MIN_EMPTY_POLLS,
+            problem,
+        )
     };
 
     Some(LaggingNode {
         node,
         since: history.operations[polls.operations[0]].invoked,
-        is_persistent: history.operations[witness].phase == Phase::Recovery,
+        is_persistent,
         text: format!(
             "{} answered final polls{}, but {problem}",
             history.nodes[node].name,

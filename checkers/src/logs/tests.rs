@@ -123,22 +123,24 @@ fn polls_of_each_key_are_judged_separately() {
     // n0 has offset 1 of keys 8 and 9. A poll of n1 has a key, a start, and whether it returned that
     // message, unless it failed.
     let complete = [("8", 0, Some(true)), ("9", 0, Some(true))];
-    for (earlier, later, is_lagging) in [
-        (&[][..], [("8", 0, Some(false)), ("9", 0, None)], true),
-        (&[], [("8", 0, Some(true)), ("9", 0, None)], false),
+    let hidden = ("8", 1, Some(false));
+    for (earlier, later, is_persistent) in [
+        (
+            &[][..],
+            &[("8", 0, Some(false)), ("9", 0, None)][..],
+            Some(false),
+        ),
+        (&[], &[("8", 0, Some(true)), ("9", 0, None)], None),
+        (&complete, &[hidden; 20], Some(true)),
         (
             &complete,
-            [("8", 1, Some(false)), ("9", 1, Some(false))],
-            true,
+            &[hidden, hidden, ("9", 1, Some(true))],
+            Some(false),
         ),
-        (
-            &complete,
-            [("8", 1, Some(false)), ("9", 1, Some(true))],
-            false,
-        ),
+        (&complete, &[("8", 1, Some(true)), hidden], None),
     ] {
         let mut builder = HistoryBuilder::new(2);
-        let polls = [&complete, earlier, &later].concat();
+        let polls = [&complete, earlier, later].concat();
         for (time, (key, start, has_message)) in (0..).zip(polls) {
             let span = if has_message.is_some() { ok } else { fail };
             let messages = (has_message == Some(true)).then_some([[1, 1]]);
@@ -153,11 +155,9 @@ fn polls_of_each_key_are_judged_separately() {
             );
             builder.operations.last_mut().unwrap().0.phase = Phase::Final;
         }
-        assert_eq!(
-            lagging_nodes(&builder.build()).len(),
-            usize::from(is_lagging),
-            "{later:?}"
-        );
+        let lagging = lagging_nodes(&builder.build());
+        let found = lagging.first().map(|node| node.is_persistent);
+        assert_eq!(found, is_persistent, "{later:?}");
     }
 }
 
