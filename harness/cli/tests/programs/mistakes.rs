@@ -66,6 +66,7 @@ fn added_tests_catch_their_mistakes() {
         ("5b uneven", "skips-unfilled-offsets", "poll-skip"),
         ("6a one", "misses-its-own-writes", "INVALID: internal"),
         ("6b long", "awaits-its-peers", "INVALID: unavailable"),
+        ("6c contention", "awaits-each-write", "INVALID: G1b"),
         ("6c uneven", "sends-each-write", "INVALID: G1b"),
     ] {
         let stdout = simulate(test, &[], mistake);
@@ -84,6 +85,7 @@ fn added_tests_require_only_what_the_challenges_do() {
         ("4 long", "leader n2"),
         ("5a consumers", ""),
         ("6a one", ""),
+        ("6c contention", ""),
         // This node does not retry its replication.
         ("6c long", ""),
     ] {
@@ -171,7 +173,5 @@ fn log() {
 #[ignore = "slow"]
 fn transactions() {
     assert_caught("6b under", "2", &[("awaits-its-peers", "unavailable")]);
-
-    let mistakes = [("awaits-each-write", "G1b"), ("sends-each-write", "G1b")];
-    assert_caught("6c read", "2", &mistakes);
+    assert_caught("6c read", "2", &[("awaits-each-write", "G1b")]);
 }
