@@ -221,7 +221,7 @@ pub trait Workload: Send {
     }
 
     /// Returns the nodes whose reads succeeded to the end of recovery, but without data that other
-    /// nodes had returned in an earlier round. The workload's checker accepts such nodes.
+    /// reads had returned in an earlier round. The workload's checker accepts such nodes.
     fn lagging_nodes(&self, history: &History) -> Vec<LaggingNode> {
         let _ = history;
         Vec::new()

@@ -15,7 +15,7 @@ use crate::history::{History, Nanos, Outcome, Phase};
 pub const STALE_POLLS: &str = "stale-polls";
 
 /// The number of empty polls from one message that staleness no longer explains. If half of all polls
-/// are stale, the odds are one in a million. A recovery of 10 s has about 25 rounds.
+/// are stale, the odds are one in a million. A recovery of 10 s has at most about 25 rounds.
 const MIN_EMPTY_POLLS: usize = 20;
 
 /// A node whose final polls succeeded, but omitted messages that other final polls returned.
@@ -25,8 +25,8 @@ pub struct LaggingNode {
     pub node: usize,
     /// The invocation time of the node's first poll in the recovery phase.
     pub since: Nanos,
-    /// `true` if the omission has lasted for several rounds. Otherwise the message
-    /// may just have arrived, or one poll may have been stale.
+    /// `true` if another node returned the message before the last round, or if many polls from it were
+    /// empty. Otherwise the message may just have arrived, or the polls may have been stale.
     pub is_persistent: bool,
     /// A sentence with the evidence, without a final period.
     pub text: String,
@@ -68,7 +68,7 @@ impl NodePolls {
     }
 }
 
-/// Returns the checked nodes that lag behind the others at the end of the recovery phase.
+/// Returns the checked nodes whose polls still omit messages at the end of the recovery phase.
 ///
 /// The final polls of each node must cover the same keys, from the start of each log. A node that
 /// answered no poll of the last round does not count.
