@@ -134,7 +134,10 @@ test("minimap spans the whole run during an excerpt", async () => {
     await page.mouse.up();
     await settled(page);
     const period = await textOf(page, "#diagram .period");
-    assert.ok(Math.abs(parseFloat(period) / (end / 1e9) - 0.925) < 0.035 && !period.includes("filtered"), period);
+    // Each end snaps to an event, and the rounds of final reads are 0.5 s apart.
+    const [from, to] = period.split(" to ").map(parseFloat);
+    assert.ok(Math.abs(from - (0.9 * end) / 1e9) < 0.5 && Math.abs(to - (0.95 * end) / 1e9) < 0.5, period);
+    assert.ok(!period.includes("filtered"), period);
   });
 });
 
