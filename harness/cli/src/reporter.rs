@@ -28,6 +28,8 @@ use super::{print, terminal};
 pub(crate) struct Reporter {
     provider: Provider,
     junit: Option<PathBuf>,
+    /// `true` if `junit` is a pipe or a device, which can take only one document.
+    is_stream: bool,
     /// GitHub's step summary, if the job has one.
     summary: Option<PathBuf>,
     /// The position of this command's [`notice`] in the summary.
@@ -55,6 +57,7 @@ impl Reporter {
         let mut reporter = Reporter {
             provider,
             junit: arguments.junit.clone(),
+            is_stream: arguments.junit.as_deref().is_some_and(is_stream),
             summary,
             notice: None,
             results: Results {
@@ -71,7 +74,7 @@ impl Reporter {
             // `finish` warns if the summary cannot be written.
             reporter.notice = append_notice(path).unwrap_or_default();
         }
-        if let Err(error) = reporter.write_junit() {
+        if let Err(error) = reporter.checkpoint() {
             bail_usage!(
                 "--junit: {error:#}\nhelp: pass the path of a writable file, such as junit.xml"
             );
@@ -115,7 +118,7 @@ impl Reporter {
             self.results.cases.push(case);
         }
         // `finish` writes the file again, with links to postponed reports, and warns if it cannot.
-        let _ = self.write_junit();
+        let _ = self.checkpoint();
     }
 
     /// Replaces the added cases with `cases`, and writes the JUnit file.
@@ -143,6 +146,14 @@ impl Reporter {
             let written = self.append_summary(path);
             warn_on_error(written.with_context(|| format!("cannot write {}", path.display())));
         }
+    }
+
+    /// Writes the JUnit file of the unfinished command, if a later write can replace it.
+    fn checkpoint(&self) -> Result<()> {
+        if self.is_stream {
+            return Ok(());
+        }
+        self.write_junit()
     }
 
     fn write_junit(&self) -> Result<()> {
@@ -216,12 +227,17 @@ fn time_span(duration: Duration) -> (u64, u64) {
     (now.saturating_sub(duration).as_secs(), now.as_secs())
 }
 
-/// Replaces a file atomically. A special file such as `/dev/stdout` is written in place.
+fn is_stream(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
+}
+
+/// Replaces a file atomically. A special file or a symbolic link, such as `/dev/stdout`, is written in
+/// place, because a rename would remove it.
 fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
     }
-    if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
+    if fs::symlink_metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
         return fs::write(path, text);
     }
 

@@ -427,7 +427,8 @@ impl<'a> PageSlot<'a> {
     }
 }
 
-fn warn_about_page(store: &Path, error: &io::Error) {
+/// Warns that a page could not be written. Reports never change an exit status.
+pub(crate) fn warn_about_page(store: &Path, error: &io::Error) {
     terminal::warn(&format!(
         "cannot write a page in {}: {error}",
         store.display()

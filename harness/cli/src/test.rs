@@ -116,10 +116,8 @@ fn run_once(
     let directory = report.run.directory.clone();
     let case = Case::from_report(name, report);
     reporter.add([case.clone()]);
-    let printed = print_report(&case, arguments, &reporter);
-    // The CI reports are written even if printing failed.
+    print_report(&case, arguments, &reporter)?;
     reporter.finish(status);
-    printed?;
 
     match directory {
         Some(directory) if arguments.runner.shrink && status == ExitStatus::Failure => {

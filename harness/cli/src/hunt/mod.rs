@@ -27,7 +27,7 @@ use crate::arguments::RunnerArguments;
 use crate::error::usage_error;
 use crate::flags::{TestFlags, hide_defaults, list_only};
 use crate::reporter::Reporter;
-use crate::runner::{Runner, Suite};
+use crate::runner::{Runner, Suite, warn_about_page};
 use crate::search::SearchProgress;
 use crate::{environment, print, signals, terminal};
 
@@ -281,13 +281,14 @@ pub(crate) fn publish(
     // The page links only to the reports that exist.
     signals::render_postponed();
     let page = summary.page(spec.store(), results.exit_status, results.wall);
-    let saved = directory.and_then(|directory| page.save(&directory));
+    if let Err(error) = directory.and_then(|directory| page.save(&directory)) {
+        warn_about_page(spec.store(), &error);
+    }
     runner.reporter.finish(results.exit_status);
 
     if let Some(error) = error_of(report) {
         return Err(error);
     }
-    saved?;
     Ok(results.exit_status)
 }
 

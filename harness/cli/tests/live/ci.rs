@@ -332,6 +332,63 @@ fn command_that_cannot_start_replaces_an_earlier_result() {
 }
 
 #[test]
+fn series_prints_only_the_failure_that_it_keeps() {
+    let project = Project::new();
+    let line = "test -w echo --builtin broken-echo-garbles --sim --test-count 8 --seed 1 --jobs 8";
+    assert_eq!(start_in_ci(&project, line).wait().unwrap().code(), Some(1));
+
+    let log = project.read("log");
+    assert_eq!(log.matches("mismatch").count(), 1, "{log}");
+    assert_eq!(cases(&project.path("all.xml")).len(), 1);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn pass_that_cannot_be_printed_is_unfinished() {
+    for flags in ["", "--test-count 2"] {
+        let project = Project::new();
+        let line = format!("test -w echo --builtin echo --sim --no-store --junit all.xml {flags}");
+        let output = program()
+            .args(line.split_whitespace())
+            .current_dir(project.root())
+            .stdout(fs::File::create("/dev/full").unwrap())
+            .output()
+            .unwrap();
+        assert!(!output.status.success(), "{line}");
+        assert_eq!(cases(&project.path("all.xml"))[0], unfinished(), "{line}");
+    }
+}
+
+#[test]
+fn junit_can_go_to_a_pipe_or_through_a_link() {
+    let project = Project::new();
+    let line = "test -w echo --builtin echo --sim --no-store --test-count 2 -q --junit";
+    let piped = project.run(&format!("{line} /dev/stdout"));
+    Document::parse(&piped.stdout).expect(&piped.stdout);
+
+    project.write("all.xml", "stale");
+    std::os::unix::fs::symlink("all.xml", project.path("link.xml")).unwrap();
+    project.run(&format!("{line} link.xml"));
+    assert_eq!(cases(&project.path("all.xml")).len(), 2);
+}
+
+#[test]
+fn summary_that_another_program_has_replaced_is_not_erased() {
+    let project = Project::new();
+    let line = "test -w echo --builtin echo --sim --no-store --stress-duration 10m --jobs 1";
+    let mut child = start_in_ci(&project, line);
+    eventually("a run", || {
+        fs::read_to_string(project.path("all.xml")).is_ok_and(|xml| xml.contains("· seed"))
+    });
+
+    let other = "Another program's summary.\n".repeat(10);
+    project.write("summary.md", &other);
+    kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
+    child.wait().unwrap();
+    assert!(project.read("summary.md").starts_with(&other));
+}
+
+#[test]
 fn suite_that_uses_up_its_time_has_finished_and_names_its_tests() {
     let project = Project::new();
     project.write("ci.toml", "[[test]]\nname = 'my test'\nworkload = 'echo'\n");

@@ -258,7 +258,11 @@ impl Scheduler<'_> {
                 }),
                 Ok(WorkerEvent::Finished(run)) => {
                     active.retain(|other| other.order != run.order);
-                    self.report_finished(&run.result);
+                    // Only the failure that started first is kept, and it may still be running.
+                    // `finish_wave` reports it, so that no reported failure is discarded.
+                    if !(self.limits.fail_fast && run.result.failed()) {
+                        self.report_finished(&run.result);
+                    }
                     finished.push(*run);
                 }
                 Ok(WorkerEvent::Progress(job, progress)) => {
@@ -297,6 +301,7 @@ impl Scheduler<'_> {
             && let Some(first_failed) = finished.iter().position(RunResult::failed)
         {
             let run = &finished[first_failed];
+            self.report_finished(run);
             let test = &self.tests[run.test].name;
             self.stop_reason = Some(format!("an earlier run failed (`{test}`, {})", run.name()));
             // Discard later runs, because which of them had started depends on the number of jobs.
