@@ -330,13 +330,28 @@ impl History {
         )
     }
 
-    /// Returns the index of the first operation invoked after every write that may have taken
-    /// effect was invoked, and after every `ok` write completed.
+    /// Returns the indices of the operations invoked after every write that may have taken effect was
+    /// invoked, and after every `ok` write completed. The result has no writes.
     ///
-    /// If ties have no order, all operations that are invoked in the last write's tie count as
-    /// later, even writes. Otherwise, an arbitrary order would decide which reads are checked.
+    /// If ties have no order, an operation in the last write's tie counts as later, unless its own
+    /// process writes after it. Otherwise, an arbitrary order would decide which reads are checked.
     #[must_use]
-    pub fn first_after(&self, is_write: impl Fn(&Operation) -> bool) -> usize {
+    pub fn after_writes(&self, is_write: impl Fn(&Operation) -> bool) -> BTreeSet<usize> {
+        let mut later_writers = BTreeSet::new();
+        let mut indices = BTreeSet::new();
+        for index in (self.first_after(&is_write)..self.operations.len()).rev() {
+            let operation = &self.operations[index];
+            if !is_write(operation) && !later_writers.contains(&operation.process) {
+                indices.insert(index);
+            } else if operation.outcome != Outcome::Fail {
+                later_writers.insert(operation.process);
+            }
+        }
+        indices
+    }
+
+    /// Returns the lowest index that an operation [after all writes](History::after_writes) can have.
+    fn first_after(&self, is_write: impl Fn(&Operation) -> bool) -> usize {
         let operations = &self.operations;
         if self.tie_rule != TieRule::Ordered {
             let writes = operations.iter().filter(|write| is_write(write));

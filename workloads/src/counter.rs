@@ -210,13 +210,12 @@ impl Workload for Counter {
             // Every read is checked anyway, so one that ties with an add need not count as final.
             imported.history.tie_rule = TieRule::Ordered;
         }
-        let after_writes = imported.first_after_writes();
+        let after_writes = imported.after_writes();
         let history = &mut *imported.history;
         imported.is_pooled = true;
-        let reads = (after_writes..history.operations.len()).filter(|&index| {
-            let read = &history.operations[index];
-            read.f == "read" && read.outcome == Outcome::Ok
-        });
+        let reads = after_writes
+            .into_iter()
+            .filter(|&read| history.operations[read].outcome == Outcome::Ok);
         let Some(last) = history.last_read(reads, |read| counter::returns_final_sum(history, read))
         else {
             let verdict = verdict.merge(counter::check_unfinished(history, self.name));

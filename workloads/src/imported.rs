@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
-use swelkie_checkers::{History, Outcome, Phase, Verdict};
+use swelkie_checkers::{History, Phase, Verdict};
 use swelkie_protocol::text::list;
 
 use crate::recorded::Schema;
@@ -34,10 +34,10 @@ pub struct ImportedHistory<'a> {
 }
 
 impl ImportedHistory<'_> {
-    /// Returns the index of the first operation that [follows](History::first_after) all writes.
-    pub(crate) fn first_after_writes(&self) -> usize {
+    /// Returns the indices of the operations that [follow](History::after_writes) all writes.
+    pub(crate) fn after_writes(&self) -> BTreeSet<usize> {
         self.history
-            .first_after(|operation| self.schema.is_write(operation))
+            .after_writes(|operation| self.schema.is_write(operation))
     }
 
     /// Decides which marked reads are final and which nodes must have one. Returns `true` if there
@@ -71,16 +71,10 @@ impl ImportedHistory<'_> {
 
     /// A read that overlaps a write need not show the final state, whatever its marker says.
     fn demote_early_reads(&mut self, verdict: &mut Verdict) {
-        let after_writes = self.first_after_writes();
+        let after_writes = self.after_writes();
         let mut any_demoted = false;
-        // No tie hides that a process wrote after its own read.
-        let mut later_writers = FxHashSet::default();
-        for (index, operation) in self.history.operations.iter_mut().enumerate().rev() {
-            if self.schema.is_write(operation) && operation.outcome != Outcome::Fail {
-                later_writers.insert(operation.process);
-            }
-            let is_early = index < after_writes || later_writers.contains(&operation.process);
-            if is_early && operation.phase == Phase::Final {
+        for (index, operation) in self.history.operations.iter_mut().enumerate() {
+            if operation.phase == Phase::Final && !after_writes.contains(&index) {
                 operation.phase = Phase::Main;
                 any_demoted = true;
             }

@@ -227,9 +227,10 @@ impl Workload for Queue {
 
     /// Checks the nodes that have a successful `drain` or a final dequeue after all enqueues.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
-        let after_enqueues = imported.first_after_writes();
+        let after_enqueues = imported.after_writes();
         let history = &mut *imported.history;
-        for operation in &history.operations[after_enqueues..] {
+        for index in after_enqueues {
+            let operation = &history.operations[index];
             history.nodes[operation.node].checked |= match operation.f {
                 DRAIN => operation.outcome == Outcome::Ok,
                 _ => operation.phase == Phase::Final,

@@ -344,10 +344,9 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
 
 /// Returns the index of each node's last dequeue or drain, if that followed all enqueues.
 fn last_requests(history: &History) -> Vec<Option<usize>> {
-    let after_enqueues = history.first_after(|operation| operation.f == ENQUEUE);
-
     let mut last_requests = vec![None; history.nodes.len()];
-    for (index, request) in history.operations.iter().enumerate().skip(after_enqueues) {
+    for index in history.after_writes(|operation| operation.f == ENQUEUE) {
+        let request = &history.operations[index];
         // Any request in a tie may be the last, so none displaces one that left the queue empty.
         let ties_with_drain = last_requests[request.node].is_some_and(|last: usize| {
             let last = &history.operations[last];
@@ -357,7 +356,7 @@ fn last_requests(history: &History) -> Vec<Option<usize>> {
                 && last.outcome == Outcome::Ok
                 && (last.f == DRAIN || last.output == Value::Nothing)
         });
-        if request.f != ENQUEUE && !ties_with_drain {
+        if !ties_with_drain {
             last_requests[request.node] = Some(index);
         }
     }

@@ -340,3 +340,21 @@ fn read_before_a_write_of_its_own_process_is_not_final() {
         assert_eq!(verdict.validity, Validity::Valid, "{workload}\n{text}");
     }
 }
+
+#[test]
+fn unmarked_read_before_a_write_of_its_own_process_shows_no_final_state() {
+    for workload in ["g-counter", "queue"] {
+        let mut store = Store::new(workload);
+        let stale = store.read();
+        for (process, times, call) in [
+            (0, [0, 1], store.write()),
+            (1, [1, 2], store.write()),
+            (1, [5, 5], stale),
+            (1, [5, 5], store.write()),
+        ] {
+            store.record(process, times, call, None);
+        }
+        let (verdict, text) = store.check();
+        assert_eq!(verdict.validity, Validity::Unknown, "{workload}\n{text}");
+    }
+}
