@@ -105,7 +105,7 @@ pub(super) fn check(
 
         let consumer = consumers.entry(operation.process).or_default();
         match operation.f {
-            "assign" => match parser.parse_assign(&operation.input) {
+            "assign" => match parser.parse_assign(&operation.input, &operation.output) {
                 Ok(assignment) => consumer.assign(assignment),
                 Err(error) => checker.findings.add_unreadable(index, error),
             },

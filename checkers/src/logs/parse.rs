@@ -183,8 +183,12 @@ impl LogParser {
         Some(self.intern_keys(by_name))
     }
 
-    /// Parses an `assign`. Keys without an offset start at 0.
-    pub(super) fn parse_assign(&mut self, input: &Value) -> Result<Assignment, ParseError> {
+    /// Parses an `assign`. A key without an offset starts after its commit in `output`, or else at 0.
+    pub(super) fn parse_assign(
+        &mut self,
+        input: &Value,
+        output: &Value,
+    ) -> Result<Assignment, ParseError> {
         if !matches!(input, Value::Json(_)) {
             return Err(ParseError::MissingArgument);
         }
@@ -195,9 +199,17 @@ impl LogParser {
         let by_name = if seeks {
             parse(input)?
         } else {
+            // In Jepsen's histories, the output only repeats the keys.
+            let committed: BTreeMap<String, i64> = parse(output).unwrap_or_default();
             let keys: Vec<KeyName> = parse(input)?;
             keys.into_iter()
-                .map(|key| (key.0.into_owned(), 0))
+                .map(|key| {
+                    let name = key.0.into_owned();
+                    let start = committed
+                        .get(&name)
+                        .map_or(0, |last| last.saturating_add(1));
+                    (name, start)
+                })
                 .collect()
         };
 

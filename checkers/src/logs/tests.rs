@@ -162,6 +162,23 @@ fn polls_of_each_key_are_judged_separately() {
 }
 
 #[test]
+fn poll_without_offsets_starts_after_the_commit() {
+    for (committed, kind) in [(4, "unseen"), (5, "not-polled")] {
+        let mut log = Log::default();
+        log.send(0, "9", 1, 5);
+        log.push(
+            1,
+            "assign",
+            json!(["9"]),
+            Outcome::Ok,
+            json!({"9": committed}),
+        );
+        log.poll(1, &json!({}));
+        assert_eq!(log.kinds(), kinds([kind]));
+    }
+}
+
+#[test]
 fn ordered_log_with_gaps_is_valid() {
     let mut log = Log::default();
     log.assign(1, &["9"]);
