@@ -39,7 +39,8 @@ struct LastRequests {
 }
 
 /// Returns `true` if the client timed out, or if the node replied with a `timeout` error.
-fn timed_out(operation: &Operation) -> bool {
+#[must_use]
+pub fn timed_out(operation: &Operation) -> bool {
     operation.cause_kind() == Some(&CauseKind::Timeout)
 }
 

@@ -241,6 +241,9 @@ impl Kafka {
             reader.on_failed();
         } else if let Some(requested) = parse_poll(&read.input) {
             reader.on_polled(&requested, &polled, &self.expected);
+            if !polled.is_empty() {
+                reader.on_commit(liveness::timed_out(read), &self.unpolled);
+            }
         } else if let Some(start) = parse(&read.input) {
             reader.start_round(start, &self.unpolled);
         }
@@ -635,6 +638,7 @@ impl Workload for Kafka {
         }
 
         commits::check(history, &mut verdict);
+        commits::warn_about_timeouts(history, &mut verdict);
         verdict
     }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A log on one node that leaves all messages to the final polls: until then, polls are stale.
 
-The argument selects how the node treats the final polls.
+The argument selects how the node treats the final polls. With `stops-committing`, no poll is stale.
 """
 import json
 import sys
@@ -51,6 +51,10 @@ for line in sys.stdin:
             # Only the clients of the main phase start with this request.
             consumers.add(client)
             reply["offsets"] = {}
+        case "poll" if behavior == "stops-committing":
+            reply["msgs"] = final_poll(body["offsets"])
+        case "commit_offsets" if behavior == "stops-committing" and client not in consumers:
+            continue
         case "poll":
             reply["msgs"] = {} if client in consumers else final_poll(body["offsets"])
             if reply["msgs"] is None:
