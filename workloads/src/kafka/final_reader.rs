@@ -26,8 +26,6 @@ pub(super) struct FinalReader {
     queue: VecDeque<String>,
     /// The number of consecutive failed polls after which the round ends.
     attempts_left: usize,
-    /// The number of consecutive commits that have timed out.
-    commit_timeouts: usize,
     /// The messages that the node has returned, in all rounds.
     returned: Messages,
 }
@@ -107,20 +105,6 @@ impl FinalReader {
             if has_advanced && self.remaining(key, expected) > 0 {
                 self.queue.push_front(key.clone());
             }
-        }
-    }
-
-    /// Records the outcome of the commit that followed a poll.
-    pub(super) fn on_commit(&mut self, has_timed_out: bool, unpolled: &Messages) {
-        self.commit_timeouts = if has_timed_out {
-            self.commit_timeouts + 1
-        } else {
-            0
-        };
-
-        // Waiting 5 s after each of 300 polls would take 25 minutes. Read only what no poll has yet.
-        if self.commit_timeouts >= MIN_UNANSWERED {
-            self.queue.retain(|key| unpolled.contains_key(key));
         }
     }
 

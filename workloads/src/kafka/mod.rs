@@ -241,9 +241,6 @@ impl Kafka {
             reader.on_failed();
         } else if let Some(requested) = parse_poll(&read.input) {
             reader.on_polled(&requested, &polled, &self.expected);
-            if !polled.is_empty() {
-                reader.on_commit(liveness::timed_out(read), &self.unpolled);
-            }
         } else if let Some(start) = parse(&read.input) {
             reader.start_round(start, &self.unpolled);
         }
