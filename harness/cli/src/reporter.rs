@@ -17,7 +17,7 @@ use anyhow::{Context as _, Result};
 use swelkie::ExitStatus;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{
-    self, Attachments, Case, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
+    self, Attachments, Case, CaseOutcome, LogSection, Provider, Results, SUMMARY_LIMIT, Status,
 };
 
 use super::arguments::{CiRule, RunnerArguments};
@@ -28,7 +28,7 @@ use super::{print, terminal};
 pub(crate) struct Reporter {
     provider: Provider,
     junit: Option<PathBuf>,
-    /// `true` if `junit` is a pipe or a device, which can take only one document.
+    /// `true` if `junit` [is a stream](is_stream), which can take only one document.
     is_stream: bool,
     /// GitHub's step summary, if the job has one.
     summary: Option<PathBuf>,
@@ -132,6 +132,14 @@ impl Reporter {
         if !status.is_interrupted() {
             self.results.cases.remove(0);
         }
+        // A report without cases looks green, as for a shard that got no runs.
+        if status == ExitStatus::Inconclusive && self.results.cases.is_empty() {
+            self.results.cases.push(Case {
+                name: "no runs".to_owned(),
+                outcome: CaseOutcome::NotRun("no run was completed".to_owned()),
+                ..Case::unfinished()
+            });
+        }
         warn_on_error(self.write_junit());
 
         let annotations = ci::annotations(self.provider, &self.results);
@@ -227,19 +235,28 @@ fn time_span(duration: Duration) -> (u64, u64) {
     (now.saturating_sub(duration).as_secs(), now.as_secs())
 }
 
+/// Returns `true` for a pipe or a device, and for a link such as `/dev/stdout`, which may lead to a log.
 fn is_stream(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
+    (path.starts_with("/dev") && path.is_symlink())
+        || fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }
 
-/// Replaces a file atomically. A special file or a symbolic link, such as `/dev/stdout`, is written in
-/// place, because a rename would remove it.
+/// Replaces a file atomically, or appends to a stream.
 fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
+    if is_stream(path) {
+        return File::options()
+            .append(true)
+            .open(path)?
+            .write_all(text.as_bytes());
+    }
+    if path.is_dir() {
+        return Err(io::ErrorKind::IsADirectory.into());
+    }
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
     }
-    if fs::symlink_metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
-        return fs::write(path, text);
-    }
+    // Replace the target of a symbolic link, which would otherwise keep an earlier result.
+    let path = &path.canonicalize().unwrap_or_else(|_| path.to_owned());
 
     // The temporary file is in the same directory, because a rename cannot cross file systems.
     let name = path.file_name().ok_or(io::ErrorKind::IsADirectory)?;

@@ -373,6 +373,32 @@ fn junit_can_go_to_a_pipe_or_through_a_link() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn junit_on_redirected_stdout_keeps_the_log() {
+    let project = Project::new();
+    project.write("log", "earlier\n");
+    let log = fs::File::options().append(true).open(project.path("log"));
+    let line = "test -w echo --builtin echo --sim --no-store -q --junit /dev/fd/1";
+    program()
+        .args(line.split(' '))
+        .stdout(log.unwrap())
+        .status()
+        .unwrap();
+
+    let log = project.read("log");
+    Document::parse(log.strip_prefix("earlier\n").expect(&log)).expect(&log);
+}
+
+#[test]
+fn shard_without_runs_is_a_ci_error() {
+    let project = Project::new();
+    let line = "test -w echo --builtin echo --sim --seed 1 --stress-count 1 --shard 2/2";
+    assert_eq!(start_in_ci(&project, line).wait().unwrap().code(), Some(2));
+    let error = ("no runs".to_owned(), Some("error".to_owned()));
+    assert_eq!(cases(&project.path("all.xml")), [error]);
+}
+
+#[test]
 fn summary_that_another_program_has_replaced_is_not_erased() {
     let project = Project::new();
     let line = "test -w echo --builtin echo --sim --no-store --stress-duration 10m --jobs 1";
