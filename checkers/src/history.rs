@@ -341,10 +341,12 @@ impl History {
         let mut indices = BTreeSet::new();
         for index in (self.first_after(&is_write)..self.operations.len()).rev() {
             let operation = &self.operations[index];
-            if !is_write(operation) && !later_writers.contains(&operation.process) {
+            if is_write(operation) {
+                if operation.outcome != Outcome::Fail {
+                    later_writers.insert(operation.process);
+                }
+            } else if !later_writers.contains(&operation.process) {
                 indices.insert(index);
-            } else if operation.outcome != Outcome::Fail {
-                later_writers.insert(operation.process);
             }
         }
         indices

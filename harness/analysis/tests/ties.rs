@@ -240,6 +240,7 @@ fn generate(workload: &'static str, scenario: Scenario, rng: &mut Rng) -> Store 
 
 fn assert_rounded_verdicts(scenario: Scenario, allowed: &[Validity]) {
     for workload in FINAL_STATES.into_iter().chain(["kafka", "txn-list-append"]) {
+        let mut decided = 0;
         for seed in 0..50 {
             let mut rng = Seed(seed).rng();
             let mut store = generate(workload, scenario, &mut rng);
@@ -250,7 +251,9 @@ fn assert_rounded_verdicts(scenario: Scenario, allowed: &[Validity]) {
                 "{workload}, seed {seed}: {:?}\n{text}",
                 verdict.anomalies
             );
+            decided += usize::from(verdict.validity != Validity::Unknown);
         }
+        assert!(decided >= 5, "{workload}: only {decided} verdicts");
     }
 }
 

@@ -76,6 +76,7 @@ fn percentile(values: &[usize], percent: usize) -> usize {
 fn wrong_verdicts_are_rare_on_all_curves() {
     let seeds = env::var("SEEDS").map_or(20, |seeds| seeds.parse().unwrap());
     let mut wrong = 0;
+    let mut unanswered = 0;
     let mut searches = 0;
 
     println!("curve    target  together  wrong  unanswered  undecided p50   p95  runs p50   p95");
@@ -93,9 +94,12 @@ fn wrong_verdicts_are_rare_on_all_curves() {
             percentile(&score.runs, 95),
         );
         wrong += score.wrong;
+        unanswered += score.unanswered;
         searches += seeds;
     }
     assert!(wrong * 100 <= searches, "{wrong} of {searches}");
+    // A planner that decides nothing is never wrong.
+    assert!(unanswered * 10 <= searches, "{unanswered} of {searches}");
 }
 
 #[test]
