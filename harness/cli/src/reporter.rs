@@ -9,7 +9,8 @@ use std::env;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Seek as _, Write as _};
-use std::os::unix::fs::FileExt as _;
+use std::os::fd::AsFd as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -235,19 +236,37 @@ fn time_span(duration: Duration) -> (u64, u64) {
     (now.saturating_sub(duration).as_secs(), now.as_secs())
 }
 
-/// Returns `true` for a pipe or a device, and for a link such as `/dev/stdout`, which may lead to a log.
+/// Returns `true` for a pipe, a device, or an open descriptor such as `/dev/fd/3`, which may be a log.
 fn is_stream(path: &Path) -> bool {
-    (path.starts_with("/dev") && path.is_symlink())
+    let is_descriptor =
+        (path.starts_with("/dev") || path.starts_with("/proc")) && path.is_symlink();
+    is_descriptor
+        || own_output(path).is_some()
         || fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
+}
+
+/// Returns a duplicate of stdout or stderr, if `path` leads to it. A file that is opened again has
+/// its own offset, so later output would overwrite what is written through it.
+fn own_output(path: &Path) -> Option<File> {
+    let target = fs::metadata(path).ok()?;
+    for descriptor in [io::stdout().as_fd(), io::stderr().as_fd()] {
+        let file = File::from(descriptor.try_clone_to_owned().ok()?);
+        let own = file.metadata().ok()?;
+        if own.dev() == target.dev() && own.ino() == target.ino() {
+            return Some(file);
+        }
+    }
+    None
 }
 
 /// Replaces a file atomically, or appends to a stream.
 fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
     if is_stream(path) {
-        return File::options()
-            .append(true)
-            .open(path)?
-            .write_all(text.as_bytes());
+        let mut stream = match own_output(path) {
+            Some(output) => output,
+            None => File::options().append(true).open(path)?,
+        };
+        return stream.write_all(text.as_bytes());
     }
     if path.is_dir() {
         return Err(io::ErrorKind::IsADirectory.into());

@@ -258,7 +258,7 @@ pub(crate) fn publish(
         .reporter
         .replace(output::ci_cases(results, spec, &summary));
 
-    // The findings are printed even if the disk is full.
+    // The results are printed even if their page has no directory.
     let directory = match &report.directory {
         Some(directory) => Ok(directory.clone()),
         None => create_hunt_directory(spec.store(), spec.seed().0),

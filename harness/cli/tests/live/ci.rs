@@ -376,17 +376,17 @@ fn junit_can_go_to_a_pipe_or_through_a_link() {
 #[cfg(target_os = "linux")]
 fn junit_on_redirected_stdout_keeps_the_log() {
     let project = Project::new();
-    project.write("log", "earlier\n");
-    let log = fs::File::options().append(true).open(project.path("log"));
-    let line = "test -w echo --builtin echo --sim --no-store -q --junit /dev/fd/1";
-    program()
-        .args(line.split(' '))
-        .stdout(log.unwrap())
+    let script = "{ echo earlier; \"$0\" test -w echo --builtin echo --sim --no-store -q --ci none \
+                  --junit /proc/self/fd/1; echo later; } > log";
+    Command::new("sh")
+        .args(["-c", script, env!("CARGO_BIN_EXE_swelkie")])
+        .current_dir(project.root())
         .status()
         .unwrap();
 
     let log = project.read("log");
-    Document::parse(log.strip_prefix("earlier\n").expect(&log)).expect(&log);
+    let rest = log.strip_prefix("earlier\n").expect(&log);
+    Document::parse(rest.strip_suffix("later\n").expect(&log)).expect(&log);
 }
 
 #[test]
