@@ -105,6 +105,7 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
 /// a poll is `ok` even without its commit.
 pub(super) fn warn_about_timeouts(history: &History, verdict: &mut Verdict) {
     for node in 0..history.nodes.len() {
+        // Only a poll that returned messages is followed by a commit. The latest comes first.
         let timeouts: Vec<usize> = history
             .operations
             .iter()
