@@ -108,5 +108,12 @@ export async function showWholeRun(page) {
 /** Expands the charts that are collapsed because they are flat. */
 export const expandFlatCharts = (page) => page.locator("details.flat").evaluateAll((charts) => charts.forEach((chart) => (chart.open = true)));
 
-/** Returns the trimmed text of the first element that matches `selector`. */
-export const textOf = async (page, selector) => (await page.locator(selector).first().textContent()).trim();
+/**
+ * Returns the trimmed text of the first element that matches `selector`, once pending view changes
+ * have been drawn. Each plot is debounced separately, so the list can already show an excerpt while
+ * the slower diagram still shows the whole run.
+ */
+export async function textOf(page, selector) {
+  await settled(page);
+  return (await page.locator(selector).first().textContent()).trim();
+}

@@ -44,7 +44,6 @@ async function search(page, text) {
   await page.locator("#diagram .announcement:empty").waitFor({ state: "attached" });
   await page.fill("input[type=search]", text);
   await page.locator("#diagram .announcement", { hasText: "contain this text" }).waitFor();
-  await settled(page);
   return textOf(page, "#diagram .announcement");
 }
 
@@ -84,7 +83,6 @@ test("failure opens at the events of its first anomaly", async () => {
     await saveScreenshot(page, "events-logged");
 
     await page.getByLabel("axis").selectOption("time");
-    await settled(page);
     assert.match(await textOf(page, "#diagram .period"), /^1\.\d+ s to 1\.\d+ s \(\d+ ms\)/);
   });
 });
@@ -110,7 +108,6 @@ test("report opens on the whole timeline of its first anomaly", async () => {
     assert.match(await textOf(page, ".entry.evidence .time"), /^\d+\.\d{6}s$/);
     assert.match(await textOf(page, "#diagram .period"), new RegExp(`: ${messages} messages, filtered`));
     await saveScreenshot(page, "events-excerpt");
-    await settled(page);
 
     await page.reload();
     await ready(page);
@@ -123,7 +120,6 @@ test("report opens on the whole timeline of its first anomaly", async () => {
 test("dense messages are drawn as their density", async () => {
   await withDiagram("allFaults", async (page) => {
     await page.click("#whole-run");
-    await settled(page);
     assert.match(await textOf(page, "#diagram .period"), /zoom in to see individual messages$/);
     await saveScreenshot(page, "events-dense");
   });
@@ -141,7 +137,6 @@ test("log line is on its node's track and in the list", async () => {
     await page.locator(".entry.log", { hasText: "learned 4 from n2" }).click();
     await page.focus("#diagram .timeline");
     await page.keyboard.press("-");
-    await settled(page);
     assert.equal(await textOf(page, ".event-details pre"), "learned 4 from n2");
 
     const { events, selection } = parseHash(await page.evaluate(() => location.hash));
@@ -153,12 +148,10 @@ test("log line is on its node's track and in the list", async () => {
 
     await page.keyboard.press("Escape");
     await page.mouse.click(stage.x + mark.x, stage.y + mark.y);
-    await settled(page);
     assert.match(await textOf(page, '.entry[aria-selected="true"]'), /n1loglearned 4 from n2$/);
 
     await page.focus(".event-list");
     await page.keyboard.press("ArrowDown");
-    await settled(page);
     assert.match(await textOf(page, ".details h3"), /^gossip: n1 → /);
   });
 });
@@ -183,7 +176,6 @@ test("log lines are escaped", async () => {
   await withDiagram("hostile", async (page) => {
     await search(page, "onerror");
     await page.locator(".entry.log").first().click();
-    await settled(page);
     assert.match(await textOf(page, ".event-details pre"), /^<\/pre><\/details><img src=x onerror=alert\(1\)>/);
 
     await search(page, "\u202e");

@@ -12,12 +12,10 @@ test("anomaly links to the path of the lost value", async () => {
   await withPage(path, {}, async (page) => {
     await ready(page);
     await page.click(".cause.current .jump");
-    await settled(page);
     assert.match(await textOf(page, ".path h3"), /^Path of value 4/);
     assert.deepEqual(await page.locator(".path ol li").allTextContents(), ["c3 → n2 at 1.609 s broadcast", "n2 → n1 at 1.709 s broadcast", "n1 → n0 at 1.809 s broadcast", "n0 → n3 at 1.909 s broadcast"]);
     assert.match(await textOf(page, ".path"), /The value never reached n4.*to n4, blocked by nemesis-partition-1: from n1 at 1\.809 s, from n3 at 2\.009 s/);
     await page.click("text=from n3 at 2.009 s");
-    await settled(page);
     assert.match(await textOf(page, ".details h3"), /^broadcast: n3 → n4/);
     assert.match(await textOf(page, ".details dl"), /dropped at 2\.009 s, 100 ms later: blocked by nemesis-partition-1/);
     await page.waitForFunction(() => document.querySelector(".details pre").textContent === '{\n  "type": "broadcast",\n  "message": 4\n}');
@@ -25,10 +23,8 @@ test("anomaly links to the path of the lost value", async () => {
     assert.match(fragment, /^#tab=timeline&t=[\d.]+-[\d.]+&row=\d+&value=\d+&node=4&anomaly=0$/);
 
     await page.click(".details .link >> nth=0");
-    await settled(page);
     assert.match(await textOf(page, ".details h3"), /^broadcast: n0 → n3/, "the link selects the possible cause");
     await page.goBack();
-    await settled(page);
     assert.match(await textOf(page, ".details h3"), /^broadcast: n3 → n4/, "the back button restores the selection");
     await page.goto("about:blank");
     await page.goto(pathToFileURL(path).href + fragment);
@@ -104,7 +100,7 @@ test("charts zoom together, apart from the diagram", async () => {
   await withPage(reportPath("lost"), {}, async (page) => {
     await ready(page);
     await openTab(page, "network");
-    const period = async () => (await settled(page), (await textOf(page, "#links .note")).split(",")[0]);
+    const period = async () => (await textOf(page, "#links .note")).split(",")[0];
     await page.locator("#links").scrollIntoViewIfNeeded();
     assert.equal(await period(), "0.000 s to 20.000 s");
     assert.ok(await page.locator("#whole-run").isHidden());
@@ -124,7 +120,7 @@ test("filter bar filters, searches and follows values", async () => {
     const { messages } = await load(reportPath("lost"));
     const all = [...messages.sent.keys()];
     await showWholeRun(page);
-    const shownCount = async () => (await settled(page), Number(/: ([\d,]+) message/.exec(await textOf(page, "#diagram .period"))[1]));
+    const shownCount = async () => Number(/: ([\d,]+) message/.exec(await textOf(page, "#diagram .period"))[1]);
     assert.equal(await shownCount(), messages.count);
     await page.selectOption(".filter select", { label: "n4" });
     assert.equal(await shownCount(), all.filter((row) => messages.src[row] === 4 || messages.dest[row] === 4).length);
@@ -140,7 +136,6 @@ test("filter bar filters, searches and follows values", async () => {
     assert.match(await textOf(page, "#diagram .announcement"), /value no such value does not occur/);
     await page.getByLabel("follow value").fill("7");
     await page.keyboard.press("Enter");
-    await settled(page);
     assert.match(await textOf(page, ".path h3"), /^Path of value 7/);
     assert.equal(await page.inputValue("input[type=search]"), "", "the search would hide the path");
   });
@@ -156,7 +151,6 @@ test("keyboard steps through messages and deselects", async () => {
     const times = [];
     for (let step = 0; step < 4; step += 1) {
       await page.keyboard.press("ArrowRight");
-      await settled(page);
       assert.match(await textOf(page, ".details h3"), /n0/);
       times.push(parseFloat(await textOf(page, ".details dd")));
     }
@@ -189,7 +183,6 @@ test("hovering shows tooltips and clicking selects", async () => {
     assert.match(await tooltipAt("#diagram .timeline", x, 20 + 4 + (height - 50) / 6), /^broadcast from n1 to n0sent at 1\.709 s.*delivered.*values: 4$/);
     await page.mouse.down();
     await page.mouse.up();
-    await settled(page);
     assert.match(await textOf(page, ".details h3"), /^broadcast: n1 → n0/);
     assert.match(await tooltipAt("#diagram .timeline", 300, 5), /^nemesis-partition-1: partition n4 \| n0 n1 n2 n3.*affected 11 messages/);
 
@@ -199,7 +192,6 @@ test("hovering shows tooltips and clicking selects", async () => {
     await page.focus("#matrix .grid");
     await page.keyboard.press("ArrowRight");
     await page.keyboard.press("Enter");
-    await settled(page);
     assert.match(await textOf(page, ".path h3"), /^Path of value 5/);
     assert.ok(await page.locator(".path h3").isVisible());
 

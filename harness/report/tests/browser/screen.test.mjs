@@ -54,7 +54,6 @@ test("missed limit opens on the path of the slowest value", async () => {
   const { report } = await load(reportPath("slow"));
   await withPage(reportPath("slow"), {}, async (page) => {
     await ready(page);
-    await settled(page);
     assert.match(await textOf(page, ".path"), new RegExp(`reached all 25 nodes after ${report.metrics["broadcast.propagation.time-to-all.max"]} ms`));
 
     const value = /Path of value (\d+)/.exec(await textOf(page, ".path h3"))[1];
@@ -132,7 +131,6 @@ test("minimap spans the whole run during an excerpt", async () => {
     await page.mouse.down();
     await page.mouse.move(...pointAt(0.95));
     await page.mouse.up();
-    await settled(page);
     const period = await textOf(page, "#diagram .period");
     // Each end snaps to an event, and the rounds of final reads are 0.5 s apart.
     const [from, to] = period.split(" to ").map(parseFloat);
@@ -145,7 +143,6 @@ test("run without messages claims no paths", async () => {
   await withPage(reportPath("noMessages"), {}, async (page) => {
     await ready(page);
     await page.click(".cause.current .jump");
-    await settled(page);
     assert.match(await textOf(page, "#details"), /broadcast 4$/);
   });
 });
