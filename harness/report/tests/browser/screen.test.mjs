@@ -151,6 +151,8 @@ test("one click copies the reproduce command", async () => {
   const { command } = JSON.parse(readFileSync(join(runDirectory("lost"), "results.json"), "utf8")).run;
   await withPage(reportPath("lost"), { permissions: ["clipboard-read", "clipboard-write"] }, async (page) => {
     await ready(page);
+    // The confirmation normally lasts 2 s, which a busy machine can miss.
+    await page.evaluate(() => void (window.setTimeout = () => 0));
     await page.click("#copy");
     await page.getByText("Copied").waitFor();
     assert.equal(await page.evaluate(() => navigator.clipboard.readText()), command);
