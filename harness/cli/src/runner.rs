@@ -266,6 +266,7 @@ impl<'a> Runner<'a> {
             pending: Vec::new(),
             start: self.start,
             next_flush: Duration::ZERO,
+            last_write: Duration::ZERO,
         };
         let runs = suite::run_suite(&self.suite.tests, &limits, &mut watcher);
         watcher.flush();
@@ -454,6 +455,8 @@ struct LiveReport<'a> {
     start: Instant,
     /// The time since `start` until which runs stay pending.
     next_flush: Duration,
+    /// The duration of the previous write.
+    last_write: Duration,
 }
 
 impl LiveReport<'_> {
@@ -473,7 +476,12 @@ impl LiveReport<'_> {
             .filter(|case| self.report_skipped || case.status() != ci::Status::Skipped);
         self.reporter.add(cases);
         let after = self.start.elapsed();
-        self.next_flush = after + (after - before) * PAUSE_FACTOR;
+
+        // One slow write may be a stall. Suspending the command for a minute in the middle of a write
+        // must not hold back the results of the next 20 minutes.
+        let write = after - before;
+        self.next_flush = after + write.min(self.last_write) * PAUSE_FACTOR;
+        self.last_write = write;
 
         for run in self.pending.drain(..) {
             self.progress.on_run_finished(&self.tests[run.test], &run);
