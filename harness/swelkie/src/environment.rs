@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn guide_lists_every_inherited_variable() {
-        let guide = concat!(env!("CARGO_MANIFEST_DIR"), "/../guide/simulation.md");
+        let guide = concat!(env!("CARGO_MANIFEST_DIR"), "/../guide/simulator.md");
         let text = std::fs::read_to_string(guide).unwrap();
         for pattern in patterns(&INHERITED) {
             assert!(text.contains(&format!("`{pattern}`")), "{pattern}");
