@@ -7,7 +7,8 @@
 //!
 //! Events are in real-time order, and a completion belongs to the last invocation of its process.
 //! Every value is canonicalized and validated here, so input that is not understood is an
-//! [`Error`] and never reaches a checker. The guide's `results.md` describes the format.
+//! [`Error`] and never reaches a checker. The guide's `external-histories.md` describes the
+//! format.
 
 mod edn;
 mod error;

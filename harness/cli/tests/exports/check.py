@@ -29,7 +29,7 @@ import jsonschema
 
 HERE = pathlib.Path(__file__).resolve().parent
 NODES = HERE.parent / "nodes"
-GUIDE = HERE.parents[2] / "guide" / "results.md"
+GUIDE = HERE.parents[2] / "guide" / "files.md"
 # Arguments of each run. The files of the "truncated" run are damaged afterwards.
 SIM = ["--builtin", "flood-retry", "--sim", "--time-limit", "20", "--latency", "20"]
 LIVE = ["--time-limit", "3", "--latency", "5", "--nemesis-interval", "500ms", "--recovery", "3s"]

@@ -344,7 +344,7 @@ pub(super) struct Row {
 }
 
 pub(super) fn guide_rows() -> Vec<Row> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../guide/results.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../guide/verdicts.md");
     let guide = std::fs::read_to_string(path).unwrap();
     let lines = guide
         .lines()

@@ -1,4 +1,4 @@
-//! The JSON object for an entry. The guide's `results.md` describes the fields.
+//! The JSON object for an entry. The guide's `files.md` describes the fields.
 
 use serde::Serialize;
 use serde_json::value::RawValue;
