@@ -1,18 +1,46 @@
 //! Checks histories of concurrent operations for linearizability and transactional isolation.
 //!
 //! These are the checkers of [Swelkie](https://docs.rs/swelkie), a test harness for distributed
-//! systems. They also work without it: record the operations of your own test with a
+//! systems. A checker is a pure function from a [`History`] to a [`Verdict`]. It performs no I/O
+//! and reads no clock. It never skips an operation that it cannot interpret: the verdict is then
+//! [`Validity::Unknown`], with an explanation.
+//!
+//! # Checkers that you can use on their own
+//!
+//! These checkers also work without Swelkie. Record the operations of your own test with a
 //! [`HistoryBuilder`], and pass the history to one of them.
 //!
-//! | Module | Property |
-//! |---|---|
-//! | [`model`] | The operations of any API are linearizable, given its sequential specification |
-//! | [`linearizable`] | Reads, writes and compare-and-sets of registers are linearizable |
-//! | [`transactions`] | Transactions satisfy an isolation level |
+//! | Module | What it checks | Swelkie's workloads that use it |
+//! |---|---|---|
+//! | [`linearizable`] | Reads, writes and compare-and-sets of registers are linearizable. | `lin-kv` |
+//! | [`transactions`] | Transactions satisfy an isolation level. | `txn-list-append`, `txn-rw-register` |
+//! | [`model`] | The operations of any API are linearizable, given its sequential specification. | Any test with `--model` |
 //!
-//! A checker is a pure function from a [`History`] to a [`Verdict`]. It performs no I/O and reads
-//! no clock. It never skips an operation that it cannot interpret: the verdict is then
-//! [`Validity::Unknown`], with an explanation.
+//! # Checkers that are internal to Swelkie
+//!
+//! The remaining checkers are not part of the public API, so they have no pages here. To read
+//! about one, open its module in the source code, which starts with the rules that it applies.
+//! For example, the checker of the `broadcast` workload is in `src/set/mod.rs`.
+//!
+//! | Module | What it checks | Swelkie's workloads that use it |
+//! |---|---|---|
+//! | `set` | Every acknowledged value ends up on every node. | `broadcast`, `g-set` |
+//! | `echo` | Every reply equals its request. | `echo` |
+//! | `unique_ids` | No ID is generated twice. | `unique-ids` |
+//! | `counter` | The final reads equal the sum of the additions. | `g-counter`, `pn-counter` |
+//! | `logs` | Each acknowledged message is in its log exactly once, and is read in order. | `kafka` |
+//! | `bank` | Transfers take effect, and preserve the total of all accounts. | `bank` |
+//! | `queue` | Every item that was enqueued is eventually dequeued. | `queue` |
+//! | `liveness` | Every node keeps answering its clients until the end of the run. | All workloads except `none` |
+//! | `coverage` | The run had enough successful operations to test something. | All workloads except `none` |
+//! | `availability` | The required fraction of the operations succeeded. | Any test with `--availability` |
+//! | `assertion` | The metrics of the run are within the user's limits. | Any test with `--assert` |
+//! | `node_assertions` | The assertions that the nodes make about their own state hold. | All workloads |
+//! | `races` | Go's race detector has reported no data race. | All workloads |
+//!
+//! Three more modules compute metrics. `stats` counts operations and measures their latencies.
+//! For `broadcast` and `g-set`, `visibility` measures how fast values reach each node, and
+//! `set_full` computes the statistics that Maelstrom reports.
 //!
 //! # Examples
 //! ```
@@ -43,6 +71,10 @@
 // on an unknown metric is rejected before any node starts.
 //
 // Checkers report what happened. `excuses` decides what the nodes are to blame for.
+//
+// The checkers of most workloads are hidden because they depend on how the harness records a run.
+// For example, `set` needs interned values and read diffs, which `HistoryBuilder` does not produce.
+// When you add a checker, list it in one of the tables above.
 
 #[doc(hidden)]
 pub mod assertion;

@@ -1,8 +1,15 @@
 //! The `broadcast` workload: a value that is broadcast at one node must reach every node.
 //!
-//! `broadcast {message: any}` → `broadcast_ok`; `read` → `read_ok {messages: [any]}`.
-//! Nodes first receive a `topology` request. Half of the operations are broadcasts of 0, 1, 2, …,
-//! and the others are reads.
+//! Each node first receives a `topology` request that lists its neighbors. About half of the
+//! operations then broadcast the values 0, 1, 2, …, and the others read all values of a node:
+//!
+//! | Request | Reply |
+//! |---|---|
+//! | `broadcast`, with the value in `message` | `broadcast_ok` |
+//! | `read` | `read_ok`, with a list of values in `messages` |
+//!
+//! This file defines only those messages. The rest of the workload is shared with `g-set`, and is
+//! in [`SetWorkload`]. The checker is the module `set` of `swelkie_checkers`.
 
 use swelkie_checkers::set::Rules;
 

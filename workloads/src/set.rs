@@ -7,7 +7,11 @@
 //!   n1       |--add 1--|ok            |--read--|ok [0,1]   (0 has propagated to n1)
 //! ```
 //!
-//! With [labels], each value is an object that may be restricted to some nodes.
+//! This module generates the operations, encodes their requests and parses the replies. It leaves
+//! the verdict to the module `set` of `swelkie_checkers`.
+//!
+//! If the test uses [labels], a value is not a number but a JSON object, which can name the nodes
+//! that must receive it.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;

@@ -1,10 +1,15 @@
-//! Decides what the nodes are to blame for.
+//! Decides whether the nodes are to blame for an anomaly.
 //!
-//! Checkers report anomalies, and the engine reports the [`Circumstance`]s of a run. Neither weighs
-//! one against the other. That is done by [`apply`], according to one table, which the guide
-//! repeats under "Excuses".
+//! Some anomalies have an innocent explanation. For example, a value may be missing from a final
+//! read only because the run was interrupted before the nodes had time to recover. Such a fact
+//! about a run is a [`Circumstance`].
 //!
-//! To add an excuse, add a [`CircumstanceKind`] and its row, and report the circumstance.
+//! The checkers report anomalies without considering circumstances, and the engine reports
+//! circumstances without considering anomalies. [`apply`] then looks up each anomaly in a table,
+//! which says which circumstances *excuse* it. The guide has a copy of that table, under "Excuses".
+//!
+//! To add an excuse, add a [`CircumstanceKind`] and a row in `table.rs`. Then report the
+//! circumstance from the code that can observe it.
 
 mod table;
 #[cfg(test)]

@@ -1,4 +1,7 @@
-//! Per-value audiences and classes.
+//! Records which nodes must receive each value, for tests in which a value is not meant for all.
+//!
+//! Those nodes are the value's *audience*. A value can also belong to a *class*, such as `urgent`,
+//! and the latencies of each class are reported separately.
 
 use crate::index::Index;
 use crate::value_table::ValueId;

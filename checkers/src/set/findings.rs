@@ -1,4 +1,8 @@
-//! Finds the anomalies of a set history, in one pass over the reads of each node.
+//! Finds the values that break a rule of the set checker, in one pass over the reads of each node.
+//!
+//! This is where a value is found to be lost. While it goes through the reads,
+//! [`SetFindings::find`] counts how many final reads omit each required value. A value with at
+//! least one omission is then classified as `lost` or `partial`.
 
 use rustc_hash::FxHashSet;
 

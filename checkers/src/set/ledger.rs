@@ -1,4 +1,8 @@
-//! Indexes of a set history: the key operations of each value, and the reads of each node.
+//! Two indexes into the history of a set.
+//!
+//! The [`Ledger`] says which operations sent, acknowledged and first read each value. That decides
+//! whether the final reads must contain the value. [`Reads`] lists the successful reads of each
+//! node.
 
 use super::audience::Audiences;
 use super::rules::Rules;

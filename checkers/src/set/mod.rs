@@ -1,28 +1,29 @@
-//! Checks broadcast and g-set: every known value must end up on every node.
+//! The checker of the `broadcast` and `g-set` workloads: every value must end up on every node.
 //!
-//! A value is *known* once its add was acknowledged or any successful read returned it. Unlike
-//! Maelstrom's rule ([`set_full`]), this checker examines each node separately.
+//! In both workloads, clients add values to a set and read the set back, so a broadcast is called
+//! an *add* here. A value is *known* once a node has acknowledged its add, or once any successful
+//! read has returned it. Every known value must be in the final reads of every *checked* node,
+//! which is a node that has neither crashed nor been killed permanently. This checker examines each
+//! node separately, whereas Maelstrom ([`set_full`]) pools the reads of all nodes.
 //!
-//! | anomaly | violated property |
+//! | Anomaly | What happened |
 //! |---|---|
-//! | `lost` | every known value is in every final read of every checked node |
-//! | `partial` | an indeterminate add is visible on every checked node or on none |
-//! | `vanished` | the reads of a node are monotonic within one incarnation |
-//! | `unexpected` | a read returns only values that have already been sent |
-//! | `failed-but-visible` | an add that definitely failed is never visible |
-//! | `duplicate` | no read lists a value twice (unless allowed) |
-//! | `leaked` | no node returns a value whose audience excludes the node |
-//! | `unresponsive` | every node responds until the end of the run (see [`liveness`]) |
-//! | `no-final-read`, `unreadable` | none: the verdict is unknown for lack of information |
+//! | `lost` | A final read lacks a known value, and the value is not `partial`. |
+//! | `partial` | A value that was never acknowledged is in some final reads, but not in all. |
+//! | `vanished` | A node returned a value and later omitted it, without a restart in between. |
+//! | `unexpected` | A read returned a value that no client had sent yet. |
+//! | `failed-but-visible` | A read returned a value whose add had definitely failed. |
+//! | `duplicate` | A read listed a value twice, and the [`Rules`] forbid that. |
+//! | `leaked` | A node returned a value that was meant only for other nodes. |
+//! | `unresponsive` | A node stopped answering its clients. See [`liveness`]. |
+//! | `no-final-read` | A checked node has no successful final read, so the verdict is unknown. |
+//! | `unreadable` | An operation has a value of the wrong type, so the verdict is unknown. |
 //!
-//! A missing value is `lost` if it was acknowledged, or if it was read earlier but is in no final
-//! read. An unacknowledged value that is in some final reads is `partial`.
+//! By default, every node must receive every value. [`Audiences`] can restrict a value to some of
+//! the nodes. Only the final reads of those nodes must then contain it.
 //!
-//! By default, every node must receive every value. If [`Audiences`] restricts a value, then "every
-//! checked node" and "every final read" refer to the value's audience.
-//!
-//! Monotonicity compares a completed read only with reads that were invoked strictly later, because
-//! concurrent reads of one node may complete in any order:
+//! Concurrent reads of one node may complete in any order. A value has therefore `vanished` only if
+//! the read that omits it was invoked after the read that returned it had completed:
 //!
 //! ```text
 //!   client 1   |------ read A ------------|ok [1]       B returned 2 first, but A was invoked
@@ -30,8 +31,16 @@
 //!   client 3                        |- read C -|ok [1]  invoked after B completed: 2 vanished
 //! ```
 //!
-//! The checker makes one pass over the read diffs. Time is linear in the length of the history, and
-//! memory in the number of values.
+//! # Algorithm
+//!
+//! 1. `ledger` records when each value was sent, acknowledged and first read.
+//! 2. `findings` goes through the reads of each node with the help of `scan`, and finds the values
+//!    that break a rule.
+//! 3. `evidence` turns those findings into anomalies, with a description for the user.
+//!
+//! The history stores each read as its difference from the node's previous read. The checker makes
+//! one pass over these differences, so its time is linear in the length of the history, and its
+//! memory is linear in the number of values.
 
 mod audience;
 mod evidence;

@@ -1,4 +1,8 @@
-//! Replays the reads of one node at a time, tracking the node's current set and vanished values.
+//! Reconstructs the contents of one node's set, read by read.
+//!
+//! The history stores only what each read added to the previous one, and what it removed.
+//! [`ReadScan`] applies these differences in order. [`Monotonicity`] watches for a value that the
+//! node returns and later omits.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,7 @@
-//! Faults that apply when a message is due: holds and partitions.
+//! The faults that apply at the moment when a message is due to arrive: partitions and holds.
+//!
+//! A partition drops the message. A hold keeps the message in the network until the hold ends.
+//! Both therefore also affect messages that were sent before the fault started.
 
 use rustc_hash::FxHashSet;
 

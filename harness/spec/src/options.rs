@@ -1,4 +1,7 @@
-//! The table of options, which defines [`RunSpec`] and [`Key`].
+//! The table of all options of `swelkie test`.
+//!
+//! Each entry of the table defines a field of [`RunSpec`] and a variant of [`Key`]. The flag on the
+//! command line and the key in suite files are generated from the same entry.
 
 use std::ffi::OsString;
 use std::fmt;

@@ -5,10 +5,12 @@
 //!              └─ received, then the node restarted       ─► lost/lost-on-restart ×6
 //! ```
 //!
-//! A [`Cause`] states only what the history and the journal prove, and link to its anomalies: it is
-//! not enough that an event has happened in the same run. Its key contains no node, time or seed, so
-//! runs that fail for the same reason have the same key. Anomalies without a proved cause are grouped
-//! by kind.
+//! A [`Cause`] states only what the history and the journal prove. For example, a partition is
+//! blamed for a lost value only if it dropped a message with that value. It is not enough that the
+//! partition happened in the same run. Anomalies without a proved cause are grouped by kind.
+//!
+//! Each cause has a key, such as `lost/not-retried`. The key contains no node, time or seed, so
+//! runs that fail for the same reason have the same key.
 //!
 //! Every anomaly belongs to exactly one cause. This module performs no I/O.
 

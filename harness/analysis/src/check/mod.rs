@@ -2,13 +2,14 @@
 //!
 //! [`check_run`] is a pipeline, in which each stage only reads the results of the earlier ones:
 //!
-//! 1. `observations` collects the anomalies, the circumstances and the metrics.
-//! 2. The table of [`excuses`] pairs each anomaly with its excuse.
-//! 3. `ruling` derives the validity, and selects the anomalies that are its reasons.
+//! 1. `observations` runs the checkers, and collects their anomalies and metrics. It also collects
+//!    the *circumstances* of the run, such as a node that stayed down.
+//! 2. [`excuses`] decides for each anomaly whether one of those circumstances excuses it.
+//! 3. `ruling` decides whether the run is valid, and which anomalies to report as the reasons.
 //!    `workload_verdict` does the same for the anomalies of the workload's checker alone.
-//! 4. `explanation` adds evidence to those anomalies, and groups them by cause.
+//! 4. `explanation` adds evidence to the reported anomalies, and groups them by cause.
 //!
-//! It performs no I/O. Nothing that is rendered later changes its verdict.
+//! The pipeline performs no I/O. Its verdict is final: the reports only display it.
 
 mod circumstances;
 mod damage;

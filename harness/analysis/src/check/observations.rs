@@ -1,4 +1,7 @@
-//! Collects what happened in a run. Nothing here depends on whether an anomaly counts.
+//! Runs every check on a finished run, and collects the anomalies and metrics that they report.
+//!
+//! This is the first stage of [`check_run`](super::check_run). It does not decide whether the nodes
+//! are to blame for an anomaly, which is left to the later stages.
 
 use std::ops::Range;
 

@@ -1,6 +1,8 @@
-//! Derives the validity of a run, and selects the anomalies that are reported as its reasons.
+//! Decides whether a run is valid, invalid or unknown, and which anomalies to report as reasons.
 //!
-//! The validity is the worst that any anomaly or gap implies. The selection cannot change it.
+//! The worst anomaly decides, once its excuse has been taken into account. A run that would
+//! otherwise be valid is unknown if it has [`Gaps`], which means that it tested less than it should
+//! have. Leaving an anomaly out of the report never changes the validity.
 
 use swelkie_checkers::excuses::{Assessment, Effect};
 use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity};

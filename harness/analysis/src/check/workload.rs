@@ -1,4 +1,8 @@
-//! Reports what the clients observed: the workload's property, availability, coverage and progress.
+//! Checks what the clients observed.
+//!
+//! This module calls the workload's own checker. It also checks that enough operations succeeded
+//! (availability), that the run exercised the workload at all (coverage), and that the cluster
+//! worked again after the faults (progress).
 
 use swelkie_checkers::{
     AnomalyKind, Class, Validity, Verdict, availability, coverage, set_full, stats,

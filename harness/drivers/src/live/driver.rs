@@ -1,4 +1,8 @@
-//! The main loop: waits for events, passes them to the core and executes its outputs.
+//! The main loop of a live run.
+//!
+//! The loop waits for an event, such as output from a node, and passes it to the engine (the
+//! [`Core`]). It then executes the engine's outputs, for example by starting a process or by
+//! writing a message to a node.
 
 use std::future::poll_fn;
 use std::io::ErrorKind;

@@ -1,26 +1,34 @@
 //! The live driver: runs nodes as child processes in real time.
 //!
-//! The driver runs on a current-thread tokio runtime. One task per pipe reads the nodes' output.
-//! The main loop owns the engine: it passes on the tasks' events and executes the engine's outputs.
-//! Messages for a node are queued in its outbox, and written in batches.
+//! The driver runs on a single-threaded tokio runtime. Each pipe from a node has a task that reads
+//! it and sends events to the main loop. The main loop owns the engine. It passes each event to the
+//! engine, and executes the outputs that the engine returns. Messages for a node wait in a queue,
+//! its *outbox*, and are written to the node's stdin in batches.
 //!
 //! ```text
-//!   stdout, stderr ─► tasks ─┐                              ┌─► outboxes ─► stdin
-//!   supervisor ─────► task ──┼─► events ─► main loop ─► core┤
-//!   timers ──────────────────┘                              └─► supervisor: spawn, signal
+//!   stdout, stderr ─► tasks ─┐                                ┌─► outboxes ─► stdin
+//!   supervisor ─────► task ──┼─► events ─► main loop ─► engine┤
+//!   timers ──────────────────┘                                └─► supervisor: spawn, signal
 //! ```
 //!
+//! The code calls the engine the [`Core`], because tests replace it with a script.
+//!
 //! # Guarantees
-//! - [`ProcessInput::Exited`](swelkie_engine::ProcessInput::Exited) follows all output of the process. If a descendant keeps the pipe open, the
-//!   exit is reported after 100 ms regardless, and the descendants are killed.
+//! - The exit of a process ([`ProcessInput::Exited`](swelkie_engine::ProcessInput::Exited)) is
+//!   reported after all of its output. If a descendant of the process keeps a pipe open, the exit
+//!   is reported after 100 ms anyway, and the descendants are killed.
 //! - If the harness kills or terminates a node in the middle of a line, the incomplete line is
-//!   discarded. A line that exceeds the limit is always reported exactly once, as a fragment.
-//! - Assertions are reported until the last process has exited, even after [`Output::Finished`].
-//! - An [`Output::Start`] is deferred until the exit of the previous incarnation has been reported.
-//! - The run's clock pauses while the harness is stopped, suspended or frozen, and until the output
-//!   that nodes wrote in the meantime has been read. The stall is reported as [`Input::Suspended`].
+//!   discarded. A line that exceeds the length limit is reported exactly once, as a fragment.
+//! - The assertions that nodes write are reported until the last process has exited, even after
+//!   [`Output::Finished`].
+//! - When a node restarts, its [`Output::Start`] waits until the exit of the node's previous
+//!   process has been reported.
+//! - If the harness itself is stopped, for example with Ctrl-Z, the run's clock pauses. It resumes
+//!   once the driver has read what the nodes wrote in the meantime. The engine is told about the
+//!   pause with [`Input::Suspended`].
 //! - A deadline that is already due is handled without waiting for a timer.
-//! - Nodes that send to a node with a large backlog are throttled, but never blocked completely.
+//! - If many unread messages are waiting for a node, the nodes that send to it are slowed down, but
+//!   they are never blocked completely.
 //! - The supervisor kills all nodes when the harness exits, for whatever reason.
 
 mod backlog;

@@ -1,9 +1,13 @@
-//! Handles the output of nodes and their exits.
+//! Reports to the engine what the nodes write, and when they exit.
 //!
-//! ```text
-//!   process exits ─► both pipes end, or 100 ms ─► report the exit, kill descendants
-//!   EOF on stdout ─► incomplete line? ─► Fragment ─► 100 ms ─► still running? ─► report the EOF
-//! ```
+//! What a node writes to stdout is split into lines, and each line becomes one input of the engine.
+//!
+//! When a process exits, its pipes may still hold output. The exit is therefore reported only once
+//! both pipes have ended, or after 100 ms. Any descendants of the process are then killed.
+//!
+//! When stdout ends in the middle of a line, that line is reported as a fragment. The end of stdout
+//! usually means that the process is exiting, so it is reported only if the process is still
+//! running 100 ms later.
 
 use swelkie_engine::{Exit, IncarnationId, Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;

@@ -1,7 +1,9 @@
-//! Writes messages to nodes, and applies backpressure if they do not read them.
+//! Writes messages to the stdin of the nodes.
 //!
-//! A throttled node's stdout is read once every 10 ms instead of whenever it is readable. Reading
-//! never stops completely, because two nodes that are blocked on full pipes would deadlock.
+//! If a node does not read its messages fast enough, the driver slows down the nodes that send to
+//! it. It *throttles* such a sender by reading its stdout only once every 10 ms, instead of
+//! whenever there is output. Reading never stops completely, because two nodes that are blocked on
+//! full pipes would deadlock.
 
 use std::io::ErrorKind;
 use std::task::{Context, Poll};

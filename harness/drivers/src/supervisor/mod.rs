@@ -1,12 +1,18 @@
 //! The supervisor, which spawns the nodes and ensures that no process outlives the run.
 //!
-//! A harness that receives SIGKILL cannot clean up. The harness therefore re-executes its own
-//! binary as a supervisor, which spawns each node in its own process group. When its socket to the
-//! harness closes for any reason, the supervisor kills these groups and exits. The supervisor
-//! consists of two processes, the guard and the reaper, because a node may kill or stop its parent.
+//! If the harness receives SIGKILL, it has no chance to stop its nodes. It therefore starts its own
+//! binary a second time as a supervisor, and asks the supervisor over a socket to spawn each node.
+//! Every node gets its own process group. When the socket closes for any reason, the supervisor
+//! kills these groups and exits.
 //!
-//! On Linux, both are also subreapers, and find the descendants that have left their process group
-//! in `/proc`. On other systems, such descendants are neither signaled nor cleaned up.
+//! The supervisor consists of two processes, because a node may kill or stop its parent. The
+//! *reaper* is the parent of the nodes. The *guard* is the parent of the reaper, and steps in if
+//! the reaper is killed or stopped.
+//!
+//! A node may start a process that leaves its process group. On Linux, the supervisor finds such a
+//! process in `/proc`. Both of its processes are *subreapers* for that purpose, which means that
+//! they adopt orphaned descendants. On other systems, a process that has left its group is neither
+//! signaled nor cleaned up.
 //!
 //! ```text
 //!              ┌──────(socket)──────┐

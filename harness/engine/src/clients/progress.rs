@@ -1,17 +1,23 @@
-//! The progress phase: after the faults and the final reads, the cluster must work again.
+//! The progress phase, which checks that the cluster works again after the faults.
 //!
-//! An error reply shows that a node is alive, but "no leader" is also what a stuck cluster replies.
-//! As in TigerBeetle's VOPR, a run therefore ends with a fault-free phase in which each basic
-//! operation must succeed through at least one node, and then each member must answer. The phase is
-//! a sequence of [`Trial`]s from the [`agenda`]. Within a trial, the [`Prober`] decides what to try
-//! and when. Before a simulation gives up, it applies a steady [`Load`]. It does not wait that long
-//! for a node that [has hung](Operations::hung_nodes).
+//! A cluster that is stuck can still answer every request with an error such as "no leader". A run
+//! therefore ends with a phase without faults, after the final reads. Each basic operation of the
+//! workload must succeed through at least one node, and then each member of the cluster must
+//! answer. The idea comes from TigerBeetle's simulator, the VOPR.
 //!
-//! The phase must not change what the run measured, so the network statistics are taken at its
-//! start.
+//! The requests of this phase are called *probes*. The [`agenda`] groups them into [`Trial`]s, each
+//! of which has one goal. Within a trial, the [`Prober`] decides which probe to send, and when.
 //!
-//! The optional *majority phase* consists of progress phases before the final heal, in and between
-//! its rounds. Their operations stay in the history, because the final reads follow them.
+//! Some nodes make progress only while they are busy. If the probes keep failing, a simulation
+//! therefore applies a steady [`Load`] before it gives up. It skips that wait for a node that
+//! [has hung](Operations::hung_nodes).
+//!
+//! The probes must not change what the run has measured, so the network statistics are taken at the
+//! start of the phase.
+//!
+//! With `--availability majority`, the same code also runs before the faults are finally healed, to
+//! check that the cluster works without a minority of its nodes. Those probes stay in the history
+//! that is checked, because they can affect the final reads.
 
 use std::collections::VecDeque;
 use std::time::Duration;

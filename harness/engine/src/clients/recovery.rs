@@ -1,26 +1,30 @@
-//! The recovery phase: rounds of final reads until the nodes have converged and stayed converged.
+//! The recovery phase, which gives the nodes time to catch up and then takes their final reads.
+//!
+//! The phase starts once the faults have ended, no operation is in flight, and the killed nodes are
+//! up again. Clients read from every node in *rounds*, with growing pauses in between. After each
+//! round, the workload says whether the reads are correct. The phase ends when the reads have
+//! stayed correct for the *agreement* time, or when the recovery time has run out:
 //!
 //! ```text
-//!   heal ─► operations drain, nodes restart ─► round ─ stable, or timed out ─► check
-//!                                                ▲        │ otherwise
-//!                                                └ backoff
-//!   converged?   no   yes   no   yes ├──── agreement ────┤ yes
-//!                                 └ the recovery time: convergence lasts from here on
+//!   reads correct?   no   yes   no   yes   yes      yes
+//!                                     ├── agreement ──┤ the phase ends
 //! ```
 //!
-//! Converging once proves little, because a retry that is still in flight may apply an operation a
-//! second time. Traffic between nodes neither ends nor extends the wait, because gossip may tick
-//! only every 5 s, or never stop. Superseded rounds stay in the history as [`Phase::Recovery`], and
-//! only the last round counts in statistics.
+//! One correct round would prove little, because a retry that is still in flight may apply an
+//! operation a second time. Waiting until the nodes fall silent would not work either, because a
+//! node may gossip only every 5 s, or never stop.
 //!
-//! A final read that returns an error is retried on its own, within its round. A round during which
-//! the supervisor restarts a node does not count.
+//! The reads of the last round are the final reads. Earlier rounds stay in the history as
+//! [`Phase::Recovery`], and do not count in the statistics.
 //!
-//! In a workload without final reads, nodes that left a request unanswered are probed until they
-//! reply or recovery ends.
-//!
-//! Simultaneous requests can defeat each other forever, as two Paxos proposers do. A node that has
-//! let a request of this phase time out therefore takes turns with the others: see [`Pace`].
+//! # Special cases
+//! - If a read returns an error, that read alone is retried, as part of the same round.
+//! - If a node exits and is restarted automatically during a round, the round is repeated.
+//! - Some workloads have no final reads. A round then sends an ordinary request to each node that
+//!   has left a request unanswered, until the node replies or the recovery time runs out.
+//! - Simultaneous requests can block each other forever, as two Paxos proposers do. Once a request
+//!   to a node has timed out in this phase, the node therefore gets its later requests at a
+//!   different moment than the other nodes. See [`Pace`].
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;

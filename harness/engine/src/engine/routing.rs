@@ -1,13 +1,18 @@
-//! Message routing, from a line that a node wrote to its recipient.
+//! Carries each message from its sender, through the simulated network, to its recipient.
 //!
-//! ```text
-//!   line ─ parse ─► route ─ known dest? ─► send ─► network ─► arrive ─┬─► node: deliver, or queue
-//!            │                   │                   │                ├─► service: reply
-//!            └ violation         └ dropped           └ dropped        └─► client: complete
-//! ```
+//! A line that a node writes to stdout passes through these methods:
 //!
-//! A node that is initializing receives only `init` and replies from services. Other messages are
-//! queued, as they are for a paused node.
+//! 1. `route_line` parses the line. A line that is not a message is a protocol violation.
+//! 2. `route` looks up the recipient, and drops the message if there is no such recipient.
+//! 3. `send` records the message in the journal, and puts it into the network. The requests of
+//!    clients and the replies of services start here.
+//! 4. `on_arrival` gets the message back from the network once its latency has passed. If a
+//!    partition has dropped the message, the drop is recorded in the journal.
+//! 5. `arrive` hands the message to its recipient. For a node, the engine asks the driver to
+//!    deliver it. A service replies at once, and a client completes its operation.
+//!
+//! A node that is initializing receives only `init` and replies from services. Its other messages
+//! wait in a queue, as do the messages for a paused node.
 
 use bytes::Bytes;
 use swelkie_network::{Arrival, Endpoint, FaultId, Role, SendOutcome};

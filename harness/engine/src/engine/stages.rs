@@ -1,11 +1,19 @@
-//! The course of a run, and its outcome.
+//! Moves a run from one [`Stage`] to the next, and assembles the outcome when the run ends.
 //!
-//! ```text
-//!   Starting ─ all up ─► Operating ─ time limit ─► Draining ─ idle ─► Recovering ─► Probing ─► Finished
-//! ```
+//! Most runs go through these stages:
 //!
-//! With a majority phase, `Degraded` comes between the time limit and the final heal. `Stabilizing`
-//! comes last if a supervised node has exited only recently.
+//! 1. `Starting`: the nodes are spawned and initialized. The stage ends when all of them are up.
+//! 2. `Operating`: clients invoke operations and the nemesis injects faults, until the time limit.
+//!    This is also called the *main phase*.
+//! 3. `Draining`: the faults have been healed. The run waits for the operations that are still in
+//!    flight, and for the nodes that are restarting.
+//! 4. `Recovering`: clients read from every node repeatedly. The last reads are the final reads.
+//! 5. `Probing`: clients send a few new requests, to check that the cluster still works. This is
+//!    also called the *progress phase*.
+//!
+//! With `--availability majority`, the stage `Degraded` follows `Operating`. It checks that the
+//! cluster works while a minority of its nodes is impaired. If a node has recently exited and been
+//! restarted automatically, the run ends with `Stabilizing`, which checks that the node stays up.
 //!
 //! Any stage can also end the run directly, for example if every node has crashed, or after a
 //! violation of [`safety`](super::safety).

@@ -1,16 +1,20 @@
-//! Takes a process from its spawn until it is up.
+//! Initializes a process that has just been spawned, until it is *up* and can take requests.
+//!
+//! A node is up once it has answered `init` and, if the workload has one, `topology`. A server does
+//! not speak that protocol, and is up once it is [ready](super::readiness).
 //!
 //! ```text
-//!   Started ─► init ─► init_ok ─► topology ─► topology_ok ─► up     (each step has a timeout)
-//!           └► a server is [ready](super::readiness) ──────► up
+//!   node:    started ─► init ─► init_ok ─► topology ─► topology_ok ─► up
+//!   server:  started ─► ready ─► up
 //! ```
 //!
-//! Time zero of the fault schedule is when all processes are first up.
+//! The times in the fault schedule count from the moment at which all processes are first up.
 //!
-//! A timeout counts only while the process has the chance to become ready. A node with sockets may
-//! wait for its cluster, so after a restart its timeout counts only while no fault is active. If a peer
-//! is down for good, such a node is *stranded*: it is stopped, and that peer is a
-//! circumstance of its timeout.
+//! Each step has a timeout, which runs only while the process has a fair chance to complete the
+//! step. For example, a node that uses sockets may wait for its peers when it restarts, so its
+//! timeout does not run while a fault is active. If such a node times out while a peer is down for
+//! good, the node is *stranded*. The harness stops it, and records the missing peer as a possible
+//! excuse for the timeout.
 
 use std::time::Duration;
 

@@ -1,7 +1,11 @@
-//! Arms faults, and starts and ends their activations.
+//! Executes the steps of the schedule: arms faults, and starts and ends their activations.
 //!
-//! A step that was `due` at some time runs at `now`, which is later only in a live run. Durations
-//! count from `due`, so that lateness does not add up.
+//! A fault on links, such as a partition, is started in the network, which then applies it to each
+//! message on those links.
+//!
+//! Many functions here take two times. `due` is when a step should have run, and `now` is when it
+//! does run, which can be slightly later in a live run. The duration of a fault counts from `due`,
+//! so that these delays do not add up.
 
 use swelkie_faults::{Action, FaultEdge};
 use swelkie_network::{LinkFault, Links};

@@ -1,24 +1,25 @@
-//! Executes the fault schedule.
+//! The nemesis, which starts and ends the faults of the schedule.
 //!
-//! A fault is armed at a scheduled offset from time zero, or from the end of another fault. It then
-//! starts, either immediately or each time its trigger fires. Each start is an *activation*, which
-//! has its own targets and its own [`FaultRecord`].
+//! A fault is *armed* at its scheduled time, which counts either from the start of the operations
+//! or from the end of another fault. Most faults start as soon as they are armed. A fault with a
+//! trigger instead waits for an event, such as a certain message, and can start several times. Each
+//! start is an *activation*, which has its own targets and its own [`FaultRecord`].
 //!
-//! | module | responsibility |
+//! | Module | Responsibility |
 //! |---|---|
-//! | `execution` | starts and ends activations |
-//! | `triggers` | evaluates `on` and `until` |
-//! | `targets` | resolves dynamic names |
-//! | `victim` | chooses the node that random corruptions strike |
-//! | `matching` | selects the messages for `match`, `skip` and `count` |
-//! | `processes` | kills, pauses and skews nodes |
-//! | `disk_errors` | makes disk calls fail |
-//! | `operator` | sends the requests of an operator |
-//! | `minority` | impairs the minorities of the majority phase |
-//! | `record` | the stored outcome of an activation |
+//! | `execution` | Starts and ends activations. |
+//! | `triggers` | Watches for the events that a fault names in its keys `on` and `until`. |
+//! | `targets` | Looks up targets that depend on the run, such as the current leader. |
+//! | `victim` | Chooses the node whose files the random faults corrupt. |
+//! | `matching` | Selects the messages that a fault names in its keys `match`, `skip` and `count`. |
+//! | `processes` | Kills and pauses nodes, and skews their clocks. |
+//! | `disk_errors` | Makes disk calls fail. |
+//! | `operator` | Sends administrative requests, such as one that adds a node to the cluster. |
+//! | `minority` | Impairs one minority of the nodes after another, for `--availability majority`. |
+//! | `record` | Defines what the results of a run say about an activation. |
 //!
-//! The final heal ends the activations that are still active. Ending an activation undoes only its
-//! own effect, so a node stays down while any kill is active.
+//! After the time limit, the *final heal* ends the activations that are still active. Ending an
+//! activation undoes only its own effect, so a node stays down while any kill is active:
 //!
 //! ```text
 //!   kill-1 on n0   |────────────|

@@ -1,20 +1,25 @@
-//! Generates the faults for `[random]` and `--nemesis`. Each kind starts and ends repeatedly.
+//! Generates the random faults that `--nemesis` or the `[random]` table of a schedule asks for.
+//!
+//! Each kind of fault starts and ends repeatedly. The time from one start or end to the next is
+//! chosen uniformly at random, between zero and twice the configured interval:
 //!
 //! ```text
-//!   at ──┬── gap ──┬── gap ──┬── gap ──┬─ …   gaps are uniform on [0, 2 · interval]
-//!        │         start     end       start
+//!   ──┬── wait ──┬── wait ──┬── wait ──┬─ …
+//!     at         start      end        start
 //! ```
 //!
-//! Kinds are independent and may overlap. Each has its own random streams for times and targets, so
-//! adding or removing a kind does not change the others.
+//! Faults of different kinds are independent, and may overlap. Each kind has its own random streams
+//! for times and targets, so adding or removing a kind does not change the others.
 //!
-//! In a short run these gaps often yield no fault, or none that heals in time. One fault is then
-//! placed in the middle of the run: see [`Timing::ensure_full_cycle`].
+//! Three rules adjust the random choices:
 //!
-//! All corruptions of a run strike the same node: see [`Reference::Victim`].
-//!
-//! A kill at a random time rarely lands inside a short sequence of disk calls. Most kills and power
-//! failures therefore wait for a crash point: see [`draw_crash_point`].
+//! - A short run often gets no fault in this way, or none that ends in time. One fault is then
+//!   placed in the middle of the run. See [`Timing::ensure_full_cycle`].
+//! - A kill at a random time rarely interrupts a short sequence of disk calls. Most kills and power
+//!   failures therefore wait until the node reaches a *crash point*, such as a write to its disk.
+//!   See [`draw_crash_point`].
+//! - All faults that corrupt files strike the same node, because a restart does not repair the
+//!   damage. See [`Reference::Victim`].
 
 use std::ops::Range;
 use std::time::Duration;

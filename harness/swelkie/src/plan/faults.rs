@@ -1,4 +1,5 @@
-//! Reads the fault schedule of a run, and draws its random faults.
+//! Builds the fault schedule of a run from the user's schedule, if there is one, and from the
+//! random faults that `--nemesis` asks for.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,8 @@
-//! Turns a specification into a plan: resolves names, reads input files and draws random faults.
+//! Turns a [`RunSpec`] into a [`Plan`], which has everything that is needed to start the run.
 //!
-//! Invalid options are detected here, before any node starts.
+//! Planning creates the workload, finds the programs to run, reads input files such as the fault
+//! schedule, and chooses the random faults. Invalid options are detected here, before any node
+//! starts.
 
 mod assertions;
 mod builtin;

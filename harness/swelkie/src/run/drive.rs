@@ -1,4 +1,8 @@
-//! Connects the engine to the driver that fits the run.
+//! Creates the engine, and runs it to the end with the right driver.
+//!
+//! Without `--sim`, the `live` driver runs the nodes as processes in real time. With `--sim`, the
+//! `traced` driver runs the user's program in virtual time, and the `sim` driver does the same for
+//! a built-in node without starting a process.
 
 use std::collections::BTreeMap;
 use std::io;

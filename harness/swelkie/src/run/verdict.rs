@@ -1,4 +1,8 @@
-//! Checks a finished run, with the user's checker and model, and with an analysis of the stored journal.
+//! Gathers what is needed to check a finished run, and passes it to [`check_run`].
+//!
+//! The check itself performs no I/O, so the steps that need I/O are here. They run the programs
+//! that the user gave with `--model` and `--checker`, and read the stored journal to find out which
+//! messages carried each value.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

@@ -1,7 +1,12 @@
 //! Finds the reason why a value is missing on a node.
 //!
-//! If the node received the value, its reads show whether a restart can have lost the value.
-//! Otherwise the search goes upstream, to the place where the value got stuck:
+//! If the node did receive the value, its reads show whether it can have lost the value in a
+//! restart. If messages with the value were sent to the node but dropped, those drops are the
+//! evidence.
+//!
+//! If nobody even sent the value to the node, the value got stuck further away. The search then
+//! collects the connected nodes that all lack the value, which form a *gap*. The nodes on the
+//! *border* of the gap could have sent the value into it, so the reason is sought there:
 //!
 //! ```text
 //!   n0 ──► n1 ──✗ n2 ··· n3        n2 and n3 are the gap, and n1 is on its border

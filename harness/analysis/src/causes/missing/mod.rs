@@ -1,8 +1,10 @@
-//! Explains values that are missing from final reads by tracing the messages that contained them.
+//! Explains why values are missing from final reads, from the messages that contained them.
 //!
 //! `classify` finds the reason why one value is missing on one node. This module groups the values
-//! by reason, and `describe` explains each group with the times of one example. The text of an
-//! anomaly and `swelkie show --follow-value` have the same explanation, for a group of one value.
+//! by reason, and `describe` writes a paragraph for each group, with one value as an example.
+//!
+//! The same code explains a single value, by treating it as a group of one. That text appears in
+//! the value's anomaly, and in the output of `swelkie show --follow-value`.
 
 mod classify;
 mod describe;

@@ -1,10 +1,18 @@
-//! The life cycle of a client operation: invocation, reply or timeout, and completion.
+//! Invokes the operations of clients, and records them in the history.
 //!
-//! ```text
-//!   generator ─ free slot ─► invoke ─► request ─► node … reply ─► ok | fail | info
-//!                              │ node down: fail immediately  timeout, or node dies: info
-//!                              └ (nothing was sent)           (fail for read-only operations)
-//! ```
+//! An operation starts when the workload generates it for an idle client. The client sends the
+//! request to its node, and the operation then ends in one of these ways:
+//!
+//! - The node replies. A normal reply makes the operation `ok`. An error makes it `fail` or `info`,
+//!   depending on whether the error rules out that the operation took effect.
+//! - No reply arrives before the timeout, or the node goes down first. The operation is `info`,
+//!   because it may have taken effect.
+//! - The node is already down, so nothing is sent. The operation is `fail`.
+//!
+//! A read-only operation has no effect in any case, so it is recorded as `fail` instead of `info`.
+//!
+//! Clients are identified by their *slot*, which is an index that stays the same when a client is
+//! replaced after a timeout.
 
 mod replies;
 

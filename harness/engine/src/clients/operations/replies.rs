@@ -1,4 +1,8 @@
-//! The messages that clients receive.
+//! Handles the messages that nodes send to clients.
+//!
+//! If a message answers the request that its client is waiting for, the workload parses it, and the
+//! result completes the operation. Any other message, such as a reply that arrives after the
+//! timeout, is dropped.
 
 use serde::Deserialize;
 use swelkie_checkers::{CauseKind, Operation, Outcome, Value};
