@@ -312,23 +312,145 @@ fn check_examples(is_selected: fn(&Example) -> bool) -> usize {
     count
 }
 
+/// Returns the lines of a page that are outside its code blocks.
+fn prose_lines(page: &str) -> Vec<&str> {
+    let mut lines = Vec::new();
+    let mut is_in_block = false;
+    for line in page.lines() {
+        if line.trim_start().starts_with("```") {
+            is_in_block = !is_in_block;
+        } else if !is_in_block {
+            lines.push(line);
+        }
+    }
+    lines
+}
+
+/// Returns the anchors that GitHub gives to the headings of a page, in order.
+///
+/// GitHub takes the visible text of a heading in lowercase, removes all punctuation except `-` and
+/// `_`, and replaces each space with `-`. If that anchor is taken, it appends `-1`, `-2` and so on.
+fn anchors(page: &str) -> Vec<String> {
+    let link_target = Regex::new(r"\]\([^)]*\)").unwrap();
+    let mut anchors: Vec<String> = Vec::new();
+    for line in prose_lines(page) {
+        let title = line.trim_start_matches('#');
+        let is_heading = line.starts_with('#') && title.starts_with(' ');
+        if !is_heading {
+            continue;
+        }
+
+        let mut slug = link_target.replace_all(title.trim(), "").to_lowercase();
+        slug.retain(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+        let slug = slug.replace(' ', "-");
+
+        let mut anchor = slug.clone();
+        let mut repetitions = 0;
+        while anchors.contains(&anchor) {
+            repetitions += 1;
+            anchor = format!("{slug}-{repetitions}");
+        }
+        anchors.push(anchor);
+    }
+    anchors
+}
+
 #[test]
-fn links_resolve_and_summary_is_complete() {
-    let link = Regex::new(r"\]\(([^)#:]+)[)#]").unwrap();
-    let source = Regex::new(r"\b(harness|workloads|checkers)/[\w./-]*").unwrap();
+fn anchors_follow_the_rule_of_github() {
+    let page = [
+        "# 3. Key-value stores (`lin_kv`)",
+        "```sh",
+        "# A comment",
+        "```",
+        "## Is 63% [enough](lab.md)?",
+        "#not-a-heading",
+        "## Faults & seeds",
+        "### Faults & seeds",
+    ];
+    let expected = [
+        "3-key-value-stores-lin_kv",
+        "is-63-enough",
+        "faults--seeds",
+        "faults--seeds-1",
+    ];
+    assert_eq!(anchors(&page.join("\n")), expected);
+}
+
+#[test]
+fn links_lead_to_files_and_headings() {
+    // Captures the file and the anchor, either of which may be absent. A URL contains a colon, and
+    // does not match.
+    let link = Regex::new(r"\]\(([^)#:]+)?(?:#([^)]*))?\)").unwrap();
+    let mut broken: Vec<String> = Vec::new();
+    for (path, page) in pages() {
+        let prose = prose_lines(&page).join("\n");
+        for found in link.captures_iter(&prose) {
+            let target = match found.get(1) {
+                Some(file) => path.with_file_name(file.as_str()),
+                None => path.clone(),
+            };
+            if !target.exists() {
+                broken.push(format!("{}: no file {}", path.display(), target.display()));
+                continue;
+            }
+
+            if let Some(anchor) = found.get(2)
+                && target.extension().is_some_and(|suffix| suffix == "md")
+            {
+                let anchor = anchor.as_str().to_owned();
+                let text = fs::read_to_string(&target).unwrap();
+                if !anchors(&text).contains(&anchor) {
+                    let problem = format!("no heading #{anchor} in {}", target.display());
+                    broken.push(format!("{}: {problem}", path.display()));
+                }
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+#[test]
+fn paths_in_the_repository_exist() {
+    // The directory of a run has a `nodes/` too, so this lists the directories of the crate.
+    let source = Regex::new(
+        r"\b((harness|workloads|checkers)/|nodes/(src|adapters|examples|libraries|templates))[\w./-]*",
+    )
+    .unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let pages = pages();
-    for (path, page) in &pages {
-        let links = link
-            .captures_iter(page)
-            .map(|found| path.with_file_name(&found[1]));
-        let sources = source
-            .find_iter(page)
-            .map(|found| root.join(found.as_str()));
-        for file in links.chain(sources) {
+    for (path, page) in pages() {
+        for found in source.find_iter(&page) {
+            let file = root.join(found.as_str());
             assert!(file.exists(), "{}: {}", path.display(), file.display());
         }
     }
+}
+
+/// Unlike the previous test, this one also rejects a path that does not start at the root.
+#[test]
+fn tour_of_the_code_names_existing_files() {
+    let page = include_str!("../../guide/architecture.md");
+    let tour = page
+        .split("\n## ")
+        .find(|section| section.starts_with("Following one value"))
+        .expect("the architecture page has a tour of the code");
+    let prose = prose_lines(tour).join("\n");
+
+    // Every second piece is between backticks.
+    let code_spans = prose.split('`').skip(1).step_by(2);
+    let files: Vec<&str> = code_spans
+        .filter(|code| code.contains('/') || code.contains(".rs"))
+        .collect();
+    assert!(files.len() > 20, "{files:?}");
+
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    for file in files {
+        assert!(root.join(file).exists(), "{file}");
+    }
+}
+
+#[test]
+fn summary_lists_every_page() {
+    let pages = pages();
     let (_, summary) = pages
         .iter()
         .find(|(path, _)| path.ends_with("SUMMARY.md"))
