@@ -32,7 +32,7 @@
 //! | `bank` | Transfers take effect, and preserve the total of all accounts. | `bank` |
 //! | `queue` | Every item that was enqueued is eventually dequeued. | `queue` |
 //! | `liveness` | Every node keeps answering its clients until the end of the run. | All workloads except `none` |
-//! | `coverage` | The run had enough successful operations to test something. | All workloads except `none` |
+//! | `coverage` | The run had enough successful operations to test something. | Any test that has clients |
 //! | `availability` | The required fraction of the operations succeeded. | Any test with `--availability` |
 //! | `assertion` | The metrics of the run are within the user's limits. | Any test with `--assert` |
 //! | `node_assertions` | The assertions that the nodes make about their own state hold. | All workloads |

@@ -9,8 +9,10 @@
 //! Directory operations, truncations and changes of attributes are atomic, and reach the disk in
 //! order through the journal. Any sync commits the journal. Writes are buffered per file, and a
 //! sync persists only those of the synced file. Overwrites may instead survive
-//! [page by page](writeback). The guide lists the resulting persistence
-//! properties in the terms of Pillai et al., "All File Systems Are Not Created Equal" (OSDI 2014).
+//! [page by page](writeback).
+//!
+//! The model is based on the persistence properties that Pillai et al. define in "All File Systems
+//! Are Not Created Equal" (OSDI 2014).
 
 mod describe;
 pub(super) mod failed;
