@@ -275,6 +275,24 @@ pub struct Warning {
     pub text: String,
 }
 
+impl Warning {
+    /// Returns `true` if warnings of this `kind` point to a defect of the nodes. The others say what
+    /// a history could not show, such as `no-replication` in a test that is too short for it.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn is_defect(kind: &str) -> bool {
+        matches!(
+            kind,
+            "commit-timeouts"
+                | "forgotten-commits"
+                | "internal"
+                | "lost-append"
+                | "malformed-assertion"
+                | "stale-polls"
+        )
+    }
+}
+
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         write!(f, "{}: {}", self.kind, self.text)

@@ -83,6 +83,16 @@ enum GroupKey {
     RenderError(usize),
 }
 
+impl GroupKey {
+    fn is_defect(&self) -> bool {
+        match self {
+            GroupKey::Warning { kind, subject, .. } => kind.is_defect(subject.as_deref()),
+            GroupKey::Violation(_) => true,
+            GroupKey::RenderError(_) => false,
+        }
+    }
+}
+
 /// The occurrences of one warning.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Group {
@@ -194,6 +204,12 @@ impl Warnings {
                 .and_modify(|group| group.merge(other_group))
                 .or_insert_with(|| other_group.clone());
         }
+    }
+
+    /// Removes the warnings that point to no defect of the nodes, and those that `known` has too.
+    pub fn retain_new_defects(&mut self, known: &Warnings) {
+        self.groups
+            .retain(|key, _| key.is_defect() && !known.groups.contains_key(key));
     }
 
     /// Returns the [group lines](Warnings::group_lines), followed by the

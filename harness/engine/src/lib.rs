@@ -76,6 +76,7 @@
 //! | [`services`] | implements `lin-kv`, `seq-kv`, `lww-kv` and `lin-tso` |
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
+//! | `circulation` | detects messages that the nodes pass around forever |
 //! | `circumstances` | records what may excuse an anomaly |
 //! | `quorum` | defines how many nodes are enough |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
@@ -83,6 +84,7 @@
 
 #![forbid(unsafe_code)]
 
+mod circulation;
 mod circumstances;
 mod clients;
 mod cluster;
@@ -105,6 +107,7 @@ mod stage;
 pub mod storm;
 mod violations;
 
+pub use circulation::Circulation;
 pub use clients::{LateConvergence, ProgressRecord};
 pub use config::{
     Config, EngineOptions, Interface, JournalConfig, NetworkConfig, NodeConfig, Rate, Recovery,

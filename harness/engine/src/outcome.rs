@@ -10,6 +10,7 @@ use swelkie_protocol::{NodeId, Time};
 use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
 
+use crate::circulation::Circulation;
 use crate::clients::{LateConvergence, ProgressRecord};
 use crate::engine::MajorityRecord;
 use crate::lifecycle::{Membership, NodeExit, WriteOff};
@@ -68,6 +69,8 @@ pub struct FinishedRun {
     pub late_convergence: Option<LateConvergence>,
     /// The network statistics, up to the progress phase.
     pub traffic: Traffic,
+    /// A message that the nodes were still passing around at the end, without waiting for a timer.
+    pub circulation: Option<Circulation>,
     /// The nodes' protocol violations.
     pub violations: ViolationLog,
     /// The assertions that the nodes reported.

@@ -69,6 +69,8 @@ pub enum WarningKind {
     FailedLeave,
     /// A node stopped working after a file of it was damaged, and counts as down.
     WrittenOff,
+    /// The nodes passed one message around until the end of the run.
+    Circulation,
     /// A simulated node never became idle.
     Throttled,
     /// The nodes could not be profiled.
@@ -94,6 +96,24 @@ impl Warning {
         Warning {
             subject: Some(subject.to_string()),
             ..self
+        }
+    }
+}
+
+impl WarningKind {
+    /// Returns `true` if a warning of this kind about `subject` points to a defect of the nodes. The
+    /// other warnings are about the test's options, its faults or the harness.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn is_defect(self, subject: Option<&str>) -> bool {
+        match self {
+            WarningKind::Outage
+            | WarningKind::FailedJoin
+            | WarningKind::FailedLeave
+            | WarningKind::Circulation
+            | WarningKind::Throttled => true,
+            WarningKind::Checker => subject.is_some_and(swelkie_checkers::Warning::is_defect),
+            _ => false,
         }
     }
 }

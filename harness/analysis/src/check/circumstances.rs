@@ -8,11 +8,21 @@ use swelkie_engine::FinishedRun;
 use swelkie_protocol::Time;
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::{damage, exits, progress, sockets};
+use super::{circulation, damage, exits, progress, sockets};
 
 /// Returns the circumstances that the engine has reported, and those that its records show.
 pub(super) fn of_run(run: &FinishedRun) -> Vec<Circumstance> {
     let mut circumstances = run.circumstances.clone();
+    for circumstance in &mut circumstances {
+        if let Some(node) = circulation::kept_busy(run, circumstance) {
+            circumstance.text = format!(
+                "{} kept receiving circulating messages and never became idle, so the simulator \
+                 slowed it down",
+                run.nodes[node]
+            );
+        }
+    }
+
     if run.end_reason.is_early() {
         let end = run.milestones.end;
         let text = format!("the run ended early, at {end}");
@@ -38,7 +48,8 @@ pub(super) fn until(run: &FinishedRun, end: Time) -> RangeInclusive<Nanos> {
     start.min(end.nanos())..=end.nanos()
 }
 
-/// Returns a warning about throttling after the startup, unless an anomaly has reported it.
+/// Returns a warning about throttling after the startup, unless an anomaly has reported it or
+/// the warning about circulating messages explains it.
 pub(super) fn throttling_warning(run: &FinishedRun, verdict: &Verdict) -> Option<Warning> {
     let is_reported = verdict.anomalies.iter().any(|anomaly| {
         anomaly.excuse == Some(CircumstanceKind::Throttled)
@@ -58,6 +69,7 @@ pub(super) fn throttling_warning(run: &FinishedRun, verdict: &Verdict) -> Option
         .filter(|each| {
             each.kind == CircumstanceKind::Throttled && period.contains(each.period.end())
         })
+        .filter(|each| circulation::kept_busy(run, each).is_none())
         .collect();
     throttled.dedup_by_key(|each| each.node);
 

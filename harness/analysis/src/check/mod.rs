@@ -11,6 +11,7 @@
 //!
 //! The pipeline performs no I/O. Its verdict is final: the reports only display it.
 
+mod circulation;
 mod circumstances;
 mod damage;
 mod exits;
@@ -174,6 +175,7 @@ pub fn check_run(
     warnings.extend(membership::warnings(run));
     warnings.extend(exits::warnings(run));
     warnings.extend(damage::warnings(run));
+    warnings.extend(circulation::warning(run));
     warnings.extend(circumstances::throttling_warning(run, &verdict));
     warnings.extend(analysis_warnings(&observed.journal));
 

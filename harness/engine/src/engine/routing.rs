@@ -20,6 +20,7 @@ use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{Body, NodeId, Rng, Time};
 
 use super::Engine;
+use crate::circulation::{Circulation, CirculationDetector};
 use crate::clients::{Operations, ReplyOutcome, deliver_to_program};
 use crate::config::Config;
 use crate::io::Output;
@@ -41,6 +42,7 @@ pub(super) struct Router {
     services_rng: Rng,
     /// `None` unless the workload propagates values.
     storm_detector: Option<StormDetector>,
+    circulation_detector: CirculationDetector,
 }
 
 impl Router {
@@ -57,11 +59,17 @@ impl Router {
             services: std::mem::take(&mut config.services),
             services_rng: config.seed.fork("services"),
             storm_detector,
+            circulation_detector: CirculationDetector::new(config.nodes.len()),
         }
     }
 
     pub(super) fn storm_detector(&self) -> Option<&StormDetector> {
         self.storm_detector.as_ref()
+    }
+
+    /// Returns a message that was still circulating at `end`, the end of the run.
+    pub(super) fn circulation(&self, end: Time) -> Option<Circulation> {
+        self.circulation_detector.finish(end)
     }
 
     pub(super) fn allocate_message_id(&mut self) -> u64 {
@@ -245,6 +253,9 @@ impl Engine {
                 _ => {}
             }
         }
+        self.router
+            .circulation_detector
+            .on_send(now, packet, directory);
         if let Some(recovery) = self.stages.active_recovery() {
             recovery.convergence().on_send(now, [src_role, dest_role]);
         }
@@ -444,6 +455,9 @@ impl Engine {
     /// arrived.
     fn deliver(&mut self, now: Time, packet: Packet, due: Time) {
         self.observe_delivery(now, &packet, due);
+        self.router
+            .circulation_detector
+            .on_delivery(now, &packet, &self.cx.directory);
         let storm = self.detect_storm_on_delivery(now, &packet);
 
         let src = match packet.payload.claimed_src() {

@@ -612,6 +612,7 @@ impl Engine {
             has_skipped_progress: stages.has_skipped_progress,
             late_convergence: recovery.late_convergence,
             traffic: measured.traffic,
+            circulation: self.router.circulation(stages.milestones.end),
             violations: cx.violations,
             assertions: self.assertions,
             races: self.races,

@@ -8,7 +8,7 @@ use serde::Serialize;
 use swelkie_analysis::warnings::Warnings;
 use swelkie_protocol::text::counted;
 
-use super::{FaultActivity, RunOutcome, RunResult, RunSummary, TestCase, format_seeds};
+use super::{FaultActivity, RunOutcome, RunResult, RunSummary, TestResults, format_seeds};
 
 /// The failed runs that share a kind of anomaly, displayed as `lost in 3 runs (seeds 4, 19, 33)`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -80,7 +80,7 @@ fn failure_kinds(run: &RunResult) -> Vec<&str> {
 }
 
 /// Merges the warnings of `runs`.
-pub(super) fn merge_warnings<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Warnings {
+fn merge_warnings<'c>(runs: impl IntoIterator<Item = &'c RunResult>) -> Warnings {
     let mut all = Warnings::default();
     for summary in runs.into_iter().filter_map(RunResult::summary) {
         all.merge(&summary.warnings);
@@ -94,18 +94,38 @@ pub fn warnings(runs: &[RunResult]) -> Vec<String> {
     [weak_pass_warnings(runs), merge_warnings(runs).lines()].concat()
 }
 
-/// Returns the [`warnings`] of `runs`, each prefixed with the name of the test. Leaves out the
-/// coverage of assertions, to which the other tests of a suite also contribute.
-pub(super) fn named_warnings(test: &TestCase, runs: &[RunResult]) -> Vec<String> {
-    // The warnings of an added test would give advice about options that the user did not choose.
-    if test.added.is_some() {
-        return Vec::new();
+/// Returns the [`warnings`] of `tests`, each prefixed with the name of its test, and then the
+/// assertions that no test covered. Leaves out the warnings of the tests for which `is_printed`
+/// returns `true`, because the reader has seen them.
+///
+/// An added test contributes only the defects of the node that no other test has shown. Its other
+/// warnings would give advice about options that the user did not choose.
+pub(super) fn named_warnings(
+    tests: &[TestResults],
+    is_printed: impl Fn(&TestResults) -> bool,
+) -> Vec<String> {
+    let complete = tests
+        .iter()
+        .filter(|test| test.test.added.is_none() || is_printed(test));
+    let mut known = merge_warnings(complete.flat_map(|test| test.runs));
+
+    let mut lines = Vec::new();
+    for test in tests.iter().filter(|test| !is_printed(test)) {
+        let mut merged = merge_warnings(test.runs);
+        let own_lines = if test.test.added.is_some() {
+            merged.retain_new_defects(&known);
+            known.merge(&merged);
+            merged.group_lines()
+        } else {
+            [weak_pass_warnings(test.runs), merged.group_lines()].concat()
+        };
+        for line in own_lines {
+            lines.push(format!("{}: {line}", test.test.name));
+        }
     }
-    weak_pass_warnings(runs)
-        .into_iter()
-        .chain(merge_warnings(runs).group_lines())
-        .map(|warning| format!("{}: {warning}", test.name))
-        .collect()
+
+    lines.extend(merge_warnings(tests.iter().flat_map(|test| test.runs)).coverage_lines());
+    lines
 }
 
 /// Returns warnings if a test did not fail, but its `runs` did not exercise what it describes.

@@ -105,11 +105,12 @@ pub struct TestCase {
     pub needs: Option<usize>,
     /// The wall-time limit for all runs of the test together.
     pub budget: Option<Duration>,
-    /// What the test does, in sentences, if it is an addition to the original tests of a challenge.
+    /// What the test does and which mistakes typically fail it, if it is an addition to the original
+    /// tests of a challenge. Each line is a paragraph.
     ///
     /// Such a test aims at one mistake, with options that work only together. Flags therefore do
-    /// not override those options, and a pass is shown without figures or warnings, which would
-    /// describe the unusual load rather than the node.
+    /// not override those options, and a pass is shown without figures, which would describe the
+    /// unusual load rather than the node. Only warnings about defects of the node are shown.
     pub added: Option<String>,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use swelkie_lab::interval::Proportion;
 use swelkie_store::ExitStatus;
 
-use super::aggregate::{merge_warnings, named_warnings};
+use super::aggregate::named_warnings;
 use super::{Counts, RunResult, RunSummary, TestCase, exit_status};
 use crate::shards::ShardProblem;
 
@@ -85,11 +85,7 @@ impl<'a> Results<'a> {
     /// the assertions that no test covered.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        self.tests
-            .iter()
-            .flat_map(|results| named_warnings(results.test, results.runs))
-            .chain(merge_warnings(self.runs()).coverage_lines())
-            .collect()
+        named_warnings(&self.tests, |_| false)
     }
 }
 

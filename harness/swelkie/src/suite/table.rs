@@ -12,7 +12,7 @@ use swelkie_report::summary::style::{BAD, FAINT, GOOD, SummaryWriter, UNDECIDED,
 use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
-use super::aggregate::{merge_warnings, named_warnings};
+use super::aggregate::named_warnings;
 use super::failures::write_failures;
 use super::scorecard::scorecard;
 use super::seeds::format_seeds_briefly;
@@ -197,27 +197,18 @@ fn write_overview(out: &mut SummaryWriter, results: &Results) {
 
 /// Writes the failures and the warnings.
 fn write_details(out: &mut SummaryWriter, results: &Results) {
-    // The summary of a failed run includes its warnings, so they are not repeated for its test.
-    let summarized: Vec<&TestResults> = results
-        .tests
-        .iter()
-        .filter(|test| !is_shown_in_full(test))
-        .collect();
-
     // Maelstrom does not run the added tests.
-    for test in summarized.iter().filter(|test| test.test.added.is_none()) {
-        write_maelstrom_rejections(out, test);
+    for test in &results.tests {
+        if test.test.added.is_none() && !is_shown_in_full(test) {
+            write_maelstrom_rejections(out, test);
+        }
     }
     for (index, test) in results.tests.iter().enumerate() {
         write_failures(out, test, &results.tests[..index]);
     }
 
-    let warnings: Vec<String> = summarized
-        .iter()
-        .flat_map(|test| named_warnings(test.test, test.runs))
-        .chain(merge_warnings(results.runs()).coverage_lines())
-        .collect();
-    summary::warnings(out, &warnings);
+    // The summary of a failed run includes its warnings, so they are not repeated for its test.
+    summary::warnings(out, &named_warnings(&results.tests, is_shown_in_full));
 }
 
 /// Returns `true` if the only completed run of a test failed, so that its summary is printed.

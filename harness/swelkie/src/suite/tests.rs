@@ -533,3 +533,42 @@ fn verdict_is_independent_of_retention() {
         assert_eq!(reports[0], reports[2], "{builtin}");
     }
 }
+
+#[test]
+fn added_tests_show_each_defect_of_the_node_once() {
+    // The tokens circulate forever, and the option has no effect.
+    let test = |name: &str, is_added: bool| {
+        let mut spec = RunSpec::builder("echo")
+            .builtin("circulate:window=1")
+            .build();
+        spec.sim = Some(true);
+        spec.no_store = Some(true);
+        spec.node_count = Some(1);
+        spec.time_limit = Some(Duration::from_millis(300));
+        spec.rate = Some(swelkie_engine::Rate::PerSecond(50.0));
+        spec.latency = Some(Duration::from_micros(200));
+        spec.key_count = Some(3);
+        TestCase {
+            added: is_added.then(String::new),
+            seeds: Seeds::List(vec![1]),
+            ..TestCase::new(name, spec)
+        }
+    };
+    let warnings_of = |tests: &[TestCase]| {
+        let runs = run_suite(tests, &limits(1), &mut ());
+        assert!(runs.iter().all(RunResult::passed));
+        results(tests, &runs).warnings()
+    };
+
+    let only_added = warnings_of(&[test("first", true), test("second", true)]);
+    assert_eq!(only_added.len(), 1, "{only_added:?}");
+    assert!(only_added[0].starts_with("first: a message was still circulating"));
+
+    let with_original = warnings_of(&[test("added", true), test("original", false)]);
+    assert_eq!(with_original.len(), 2, "{with_original:?}");
+    assert!(
+        with_original
+            .iter()
+            .all(|line| line.starts_with("original: "))
+    );
+}

@@ -1,6 +1,7 @@
 //! Tests of complete simulated runs, with purpose-built nodes or at chosen interruption times.
 
 mod archive;
+mod circulation;
 mod early_stop;
 mod excuses;
 mod followers;

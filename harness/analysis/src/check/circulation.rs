@@ -1,0 +1,44 @@
+//! Describes messages that the nodes pass around until the end of a run.
+
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind};
+use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_protocol::text::{excerpt, grouped};
+use swelkie_store::report::{Warning, WarningKind};
+
+/// The number of characters of the message that the warning quotes.
+const MAX_QUOTED_MESSAGE: usize = 120;
+
+/// Returns a warning about a circulating message. It states an observation, because a token ring
+/// works like that on purpose.
+pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
+    // The anomaly of a storm already shows the message, and gives the same advice.
+    if matches!(run.end_reason, EndReason::Storm(_)) {
+        return None;
+    }
+    let circulation = run.circulation.as_ref()?;
+
+    let advice = if run.workload.properties().propagates {
+        "forward a value only if it is new to the node"
+    } else {
+        "check whether a node passes on messages that it has already handled"
+    };
+    let text = format!(
+        "a message was still circulating when the run ended: `{}` was delivered from {} to {} at \
+         least {} times\n\
+         The nodes passed it on whenever they received it, without waiting for a timer. If you did \
+         not intend that, {advice}.",
+        excerpt(circulation.body.as_bytes(), MAX_QUOTED_MESSAGE),
+        run.directory.name(circulation.src),
+        run.directory.name(circulation.dest),
+        grouped(circulation.deliveries),
+    );
+    Some(Warning::new(WarningKind::Circulation, text))
+}
+
+/// Returns the index of the throttled node, if `circumstance` is the throttling of a node that
+/// circulating messages have kept busy. Such a node need not have a loop of its own.
+pub(super) fn kept_busy(run: &FinishedRun, circumstance: &Circumstance) -> Option<usize> {
+    let node = circumstance.node?;
+    let is_recipient = run.circulation.as_ref()?.recipients.contains(&node);
+    (circumstance.kind == CircumstanceKind::Throttled && is_recipient).then_some(node)
+}
