@@ -122,10 +122,14 @@ fn write_heading(out: &mut SummaryWriter, test: &TestResults, first_failure: &Ru
     );
 }
 
-/// Says what an added test does, because the challenge does not.
+/// Says what an added test does and what it is meant to catch, because the challenge does not.
 fn write_addition(out: &mut SummaryWriter, test: &TestResults) {
-    if let Some(description) = &test.test.added {
-        out.fact("added test", &safe(description));
+    let Some(description) = &test.test.added else {
+        return;
+    };
+    for (index, paragraph) in description.lines().enumerate() {
+        let label = if index == 0 { "added test" } else { "" };
+        out.fact(label, &safe(paragraph));
     }
 }
 
