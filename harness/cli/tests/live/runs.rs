@@ -482,3 +482,18 @@ fn missing_tracer_suggests_live_command() {
     insta::assert_snapshot!(redact(&transcript.join("\n")));
     assert!(!directory.path().join("store").exists());
 }
+
+#[test]
+fn launcher_without_a_shebang_line_runs_through_the_shell() {
+    let project = crate::common::project::Project::new();
+    let swelkie = env!("CARGO_BIN_EXE_swelkie");
+    project.write_script("launcher", "");
+    project.write(
+        "launcher",
+        &format!("exec '{swelkie}' node \"$1\"\nPK\x03\x04\0"),
+    );
+
+    let run = project
+        .run("test -w echo --bin launcher --node-count 1 --time-limit 300ms --rate 100 -- echo");
+    assert_eq!(run.status, 0, "{run}");
+}

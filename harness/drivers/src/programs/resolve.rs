@@ -50,12 +50,24 @@ pub enum ProgramError {
     /// The file is empty.
     #[error("{0} is an empty file, expected a program")]
     EmptyFile(PathBuf),
-    /// The file is not in the executable format of this system, and has no shebang line.
+    /// The file is binary, and is not in the executable format of this system.
     #[error(
-        "{0} is neither an executable for this operating system nor a script; a script must start \
-         with a shebang line such as #!/usr/bin/env python3"
+        "{0} is neither an executable for this operating system nor a script; build it for this \
+         system, or start it from a script"
     )]
     UnknownFormat(PathBuf),
+    /// The file has no shebang line, and is in a language other than the shell's.
+    #[error(
+        "{0} does not say which interpreter runs it; its first line must be a shebang line such \
+         as #!/usr/bin/env {1}"
+    )]
+    MissingShebang(PathBuf, &'static str),
+    /// The file has no shebang line, and may be a shell script. The kernel cannot execute it, but
+    /// the caller can pass it to `/bin/sh`.
+    #[error(
+        "{0} does not say which interpreter runs it; its first line must be a shebang line such as #!/bin/sh"
+    )]
+    NeedsShell(PathBuf),
     /// The file is a macOS executable, and this system is not macOS.
     #[error(
         "{0} is built for macOS, expected a program for Linux; the guide's page \"Using a Mac\" \
@@ -213,8 +225,8 @@ fn is_executable(file: &Path) -> bool {
 
 /// Checks that `execve` can load the file, based on its first bytes.
 fn check_format(file: &Path) -> Result<(), ProgramError> {
-    /// The number of bytes that Linux inspects.
-    const HEADER_LEN: u64 = 256;
+    /// Enough bytes to get past the comments at the top of a script.
+    const HEADER_LEN: u64 = 4096;
 
     // A file can be executable without being readable. Its format then cannot be checked.
     let Ok(opened) = fs::File::open(file) else {
@@ -234,10 +246,66 @@ fn check_format(file: &Path) -> Result<(), ProgramError> {
         Ok(())
     } else if header.starts_with(MACH_O_MAGIC) {
         Err(ProgramError::BuiltForMacos(file.to_owned()))
+    } else if starts_with_text(&header) {
+        match guess_interpreter(file, &String::from_utf8_lossy(&header)) {
+            Some(interpreter) => Err(ProgramError::MissingShebang(file.to_owned(), interpreter)),
+            None => Err(ProgramError::NeedsShell(file.to_owned())),
+        }
     } else if has_binfmt_misc_formats() {
         Ok(())
     } else {
         Err(ProgramError::UnknownFormat(file.to_owned()))
+    }
+}
+
+/// Returns `true` if the first line has no NUL byte, which is how shells recognize a script. The
+/// rest may be binary, such as a jar that follows its launcher.
+fn starts_with_text(header: &[u8]) -> bool {
+    let mut first_line = header.iter().take_while(|&&byte| byte != b'\n');
+    first_line.all(|&byte| byte != 0)
+}
+
+/// Returns the interpreter of a script without a shebang line, if its name or its first statement
+/// shows that it is not a shell script. A shell would only print confusing errors about such a file.
+fn guess_interpreter(file: &Path, text: &str) -> Option<&'static str> {
+    const JAVASCRIPT: [&str; 9] = [
+        "const ",
+        "var ",
+        "require(",
+        "import {",
+        "import *",
+        "\"use strict",
+        "'use strict",
+        "// ",
+        "/*",
+    ];
+    const PYTHON: [&str; 7] = [
+        "import ", "from ", "def ", "class ", "print(", "\"\"\"", "'''",
+    ];
+
+    match file.extension().and_then(OsStr::to_str) {
+        Some("py") => return Some("python3"),
+        Some("js" | "mjs" | "cjs") => return Some("node"),
+        Some("rb") => return Some("ruby"),
+        Some("pl") => return Some("perl"),
+        _ => {}
+    }
+
+    let without_byte_order_mark = text.trim_start_matches('\u{feff}');
+    let statement = without_byte_order_mark
+        .lines()
+        .map(str::trim)
+        .find(|line| !line.is_empty() && !line.starts_with('#'))?;
+    let starts_with_any = |starts: &[&str]| starts.iter().any(|start| statement.starts_with(start));
+
+    // Both languages have `import`, but only JavaScript quotes the name of the module.
+    let imports_quoted_name = statement.starts_with("import ") && statement.contains(['"', '\'']);
+    if starts_with_any(&JAVASCRIPT) || imports_quoted_name || statement.contains("= require(") {
+        Some("node")
+    } else if starts_with_any(&PYTHON) {
+        Some("python3")
+    } else {
+        None
     }
 }
 
@@ -325,7 +393,7 @@ mod tests {
         write_file(&root.join("bin"), "folder", b"#!/bin/sh\n", 0o755);
         write_file(root, "plain", b"#!/bin/sh\n", 0o644);
         write_file(root, "empty", b"", 0o755);
-        write_file(root, "prose", b"print('hello')\n", 0o755);
+        write_file(root, "foreign", b"MZ\x90\0\x03\n", 0o755);
         write_file(root, "windows", b"#!/usr/bin/env python3\r\n", 0o755);
         write_file(root, "lost", b"#!/opt/no/such/python\n", 0o755);
         let path = root.join("bin").into_os_string();
@@ -359,6 +427,33 @@ mod tests {
     }
 
     #[test]
+    fn only_a_shell_script_may_lack_the_shebang_line() {
+        let dir = tempfile::tempdir().unwrap();
+        for (name, text, expected) in [
+            ("launcher", "# A comment.\nexec java -jar node.jar\n", "sh"),
+            (
+                "app.jar",
+                ":; exec java -jar \"$0\"\r\nPK\x03\x04\0\0",
+                "sh",
+            ),
+            ("heredoc", "exec python3 - <<END\nimport sys\nEND\n", "sh"),
+            ("node.py", "x = 1\n", "python3"),
+            ("node.js", "x = 1\n", "node"),
+            ("late", "\n#!/usr/bin/env python3\nimport sys\n", "python3"),
+            ("module", "import fs from 'fs';\n", "node"),
+            ("common", "let fs = require('fs');\n", "node"),
+        ] {
+            write_file(dir.path(), name, text.as_bytes(), 0o755);
+            let interpreter = match check_format(&dir.path().join(name)) {
+                Err(ProgramError::NeedsShell(_)) => "sh",
+                Err(ProgramError::MissingShebang(_, interpreter)) => interpreter,
+                other => panic!("{name}: {other:?}"),
+            };
+            assert_eq!(interpreter, expected, "{name}");
+        }
+    }
+
+    #[test]
     fn rejects_programs_that_cannot_be_executed() {
         use ProgramError::{
             ContainsArguments, CrlfShebang, Directory, EmptyFile, EmptyName, MissingInterpreter,
@@ -385,7 +480,7 @@ mod tests {
         assert!(matches!(error("windows"), CrlfShebang(_)));
 
         // With `binfmt_misc`, the kernel may know any format.
-        let is_rejected = matches!(resolve("prose"), Err(UnknownFormat(_)));
+        let is_rejected = matches!(resolve("foreign"), Err(UnknownFormat(_)));
         assert_eq!(is_rejected, !has_binfmt_misc_formats());
     }
 }

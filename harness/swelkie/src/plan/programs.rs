@@ -267,7 +267,15 @@ fn program_command(
     } else {
         resolve_program(name.as_os_str(), &current_dir, search_path)
     };
-    let program = lookup.map_err(|error| UsageError::invalid(key, error))?;
+    let program = match lookup {
+        Ok(program) => program,
+        // Shells and Maelstrom run such a file in this way, and some build tools rely on that.
+        Err(ProgramError::NeedsShell(script)) => {
+            wrap.push("/bin/sh".into());
+            script
+        }
+        Err(error) => return Err(UsageError::invalid(key, error)),
+    };
 
     let args = spec
         .args()
