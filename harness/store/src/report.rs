@@ -180,13 +180,13 @@ pub struct ViolationReport {
     /// `true` if an anomaly quotes the description, as the reason for a startup timeout.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub quoted: bool,
-    /// `true` if Maelstrom could run this test, and would reject the violation.
+    /// `true` if Maelstrom could run this test, and may fail it because of the violation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fails_in_maelstrom: bool,
 }
 
 impl ViolationReport {
-    /// Returns the kinds of those `violations` that Maelstrom would reject.
+    /// Returns the kinds of those `violations` that Maelstrom may reject.
     #[must_use]
     pub fn rejected_by_maelstrom(violations: &[ViolationReport]) -> Vec<&str> {
         let mut kinds: Vec<&str> = violations

@@ -438,7 +438,7 @@ fn maelstrom_alias_prints_maelstrom_verdict_line() {
         out.ends_with("Everything looks good! ヽ(‘ー`)ノ\n"),
         "{out}"
     );
-    assert!(!out.contains("Maelstrom would reject"), "{out}");
+    assert!(!out.contains("Maelstrom may reject"), "{out}");
 }
 
 #[test]

@@ -146,7 +146,7 @@ fn flood_is_valid_on_every_topology() {
     }
 }
 
-/// Asserts that the nodes committed no protocol violation that Maelstrom would reject.
+/// Asserts that the nodes committed no protocol violation that Maelstrom may reject.
 fn assert_portable(report: &Report) {
     let violations = ViolationReport::rejected_by_maelstrom(&report.violations);
     assert!(violations.is_empty(), "{violations:?}");

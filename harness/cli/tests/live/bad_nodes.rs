@@ -321,7 +321,7 @@ fn second_init_ok_is_tolerated_unlike_in_maelstrom() {
     let summary = swelkie_report::summary::summary(&report, false);
     for expected in [
         "n0 sent a second `init_ok`",
-        "Maelstrom would reject this: duplicate-init-ok",
+        "Maelstrom may reject this: duplicate-init-ok",
     ] {
         assert!(summary.contains(expected), "{summary}");
     }

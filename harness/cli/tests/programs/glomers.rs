@@ -233,7 +233,7 @@ fn passing_runs_report_maelstrom_incompatibilities() {
         let arguments = ["suite", "glomers/1", "--sim", "--bin", node, "--", bug];
         let stdout = text(&swelkie(directory.path(), &arguments).stdout);
         assert!(stdout.starts_with("Passed"), "{stdout}");
-        let is_reported = stdout.contains("\nMaelstrom would reject 1 echo: not-json\n");
+        let is_reported = stdout.contains("\nMaelstrom may reject 1 echo: not-json\n");
         assert_eq!(is_reported, is_rejected, "{stdout}");
     }
 }

@@ -294,16 +294,13 @@ fn write_violation_kinds(out: &mut SummaryWriter, violations: &[&ViolationReport
     }
 }
 
-/// Lists the violations that Maelstrom would reject. Users who target both tools need this with or
+/// Lists the violations that Maelstrom may reject. Users who target both tools need this with or
 /// without `--strict`.
 fn write_maelstrom_rejections(out: &mut SummaryWriter, violations: &[ViolationReport]) {
     let kinds = ViolationReport::rejected_by_maelstrom(violations);
     if !kinds.is_empty() {
         out.blank_line();
-        out.line(&format!(
-            "Maelstrom would reject this: {}",
-            kinds.join(", ")
-        ));
+        out.line(&format!("Maelstrom may reject this: {}", kinds.join(", ")));
     }
 }
 

@@ -189,7 +189,7 @@ INVALID: lost ×7, crashed
 Protocol violations (by themselves, these fail the run only with --strict)
   not-json: n1 wrote a line that is not JSON: `hello`; write logs to stderr (1,204 times, first at 1.500 s)
 
-Maelstrom would reject this: not-json
+Maelstrom may reject this: not-json
 
 warning: the partitions of this run affected no message
 

@@ -130,7 +130,7 @@ pub struct RunSummary {
     pub anomalies: BTreeMap<String, u64>,
     /// The run's warnings.
     pub warnings: Warnings,
-    /// The kinds of protocol violations in this run that Maelstrom would reject.
+    /// The kinds of protocol violations in this run that Maelstrom may reject.
     pub maelstrom_rejections: Vec<String>,
     /// The metrics shown in the results table, by name.
     pub metrics: BTreeMap<String, Metric>,

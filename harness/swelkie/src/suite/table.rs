@@ -242,7 +242,7 @@ pub(super) fn describe_ignored(ignored: &[Key]) -> Option<String> {
     (!ignored.is_empty()).then(|| format!("ignores {}", names.join(", ")))
 }
 
-/// Lists the protocol violations that Swelkie tolerates but Maelstrom rejects.
+/// Lists the protocol violations that Swelkie tolerates but Maelstrom may reject.
 fn write_maelstrom_rejections(out: &mut SummaryWriter, test: &TestResults) {
     let kinds: BTreeSet<&String> = test
         .summaries()
@@ -250,7 +250,7 @@ fn write_maelstrom_rejections(out: &mut SummaryWriter, test: &TestResults) {
         .collect();
     if !kinds.is_empty() {
         out.line(&format!(
-            "Maelstrom would reject {}: {}",
+            "Maelstrom may reject {}: {}",
             short_name(test.test),
             kinds.iter().join(", ")
         ));
