@@ -145,8 +145,17 @@ struct Contender {
 
 /// Runs every node and prints the ranking. Returns the exit status.
 pub(crate) fn run(arguments: &CompareArguments, harness: &Harness) -> Result<ExitStatus> {
+    Reporter::run(&arguments.test.runner, "compare", |reporter| {
+        run_and_report(arguments, harness, reporter)
+    })
+}
+
+fn run_and_report(
+    arguments: &CompareArguments,
+    harness: &Harness,
+    reporter: &mut Reporter,
+) -> Result<ExitStatus> {
     let flags = &arguments.test.runner;
-    let reporter = Reporter::new(flags, "compare")?;
     let suite = arguments.suite(harness)?;
     if flags.dry_run {
         return suite.dry_run();

@@ -68,20 +68,14 @@ pub(crate) fn run(arguments: &MergeArguments, harness: &Harness) -> Result<ExitS
         ..RunnerArguments::default()
     };
 
-    let mut reporter = Reporter::new(&output, "merge")?;
-    let merged = match shards::merge(paths, harness) {
-        Ok(merged) => merged,
-        Err(error) => {
-            reporter.add([shards::ci_error("merge", error.to_string())]);
-            reporter.finish(ExitStatus::Usage);
-            return Err(usage_error(error));
+    Reporter::run(&output, "merge", |reporter| {
+        let merged = shards::merge(paths, harness).map_err(usage_error)?;
+        match merged {
+            Merged::Suite(merge) => report_suite(&merge, store, &output, harness, reporter),
+            Merged::Hunt(merge) => report_hunt(*merge, store, &output, harness, reporter),
+            Merged::Experiments(merges) => lab::report_merges(merges, store, &output, reporter),
         }
-    };
-    match merged {
-        Merged::Suite(merge) => report_suite(&merge, store, &output, harness, reporter),
-        Merged::Hunt(merge) => report_hunt(*merge, store, &output, harness, reporter),
-        Merged::Experiments(merges) => lab::report_merges(merges, store, &output, reporter),
-    }
+    })
 }
 
 fn report_suite(
@@ -89,7 +83,7 @@ fn report_suite(
     store: &Path,
     output: &RunnerArguments,
     harness: &Harness,
-    reporter: Reporter,
+    reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     let SuiteShard { kind, tests, runs } = &merge.results;
     let suite = Suite::new(&merge.title(), tests.clone(), output);
@@ -118,7 +112,7 @@ fn report_hunt(
     store: &Path,
     output: &RunnerArguments,
     harness: &Harness,
-    reporter: Reporter,
+    reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     merge.results.spec.store = Some(store.to_owned());
     let HuntShard {

@@ -22,7 +22,7 @@ use swelkie_report::ci::{
 };
 
 use super::arguments::{CiRule, RunnerArguments};
-use super::error::bail_usage;
+use super::error::{bail_usage, error_message, exit_status};
 use super::{print, terminal};
 
 /// A collector of test cases that writes the CI reports.
@@ -39,17 +39,44 @@ pub(crate) struct Reporter {
     results: Results,
     /// `true` to write CI commands to stderr, because stdout is reserved for JSON.
     to_stderr: bool,
+    /// `true` once the final reports are written.
+    is_finished: bool,
 }
 
 impl Reporter {
-    /// Creates a reporter for the results called `name`.
+    /// Runs `command` with a reporter for the results called `name`. If the command fails before it
+    /// has called [`Reporter::finish`], its error becomes a case of the reports.
     ///
     /// Call this before anything that can fail or take long, so that the JUnit file of an earlier
     /// command is not mistaken for the result.
     ///
     /// # Errors
-    /// Returns an error if the JUnit file cannot be written.
-    pub(crate) fn new(arguments: &RunnerArguments, name: &str) -> Result<Reporter> {
+    /// Returns the error of `command`, or an error if the JUnit file cannot be written.
+    pub(crate) fn run(
+        arguments: &RunnerArguments,
+        name: &str,
+        command: impl FnOnce(&mut Reporter) -> Result<ExitStatus>,
+    ) -> Result<ExitStatus> {
+        let mut reporter = Reporter::new(arguments, name)?;
+        let result = command(&mut reporter);
+
+        if let Err(error) = &result
+            && !reporter.is_finished
+            && !arguments.dry_run
+        {
+            let has_runs = reporter.results.cases.len() > 1;
+            reporter.add([Case::command_error(error_message(error))]);
+            if has_runs {
+                // Other runs may be missing, so the reports keep saying that they are incomplete.
+                reporter.write_final_reports();
+            } else {
+                reporter.finish(exit_status(error));
+            }
+        }
+        result
+    }
+
+    fn new(arguments: &RunnerArguments, name: &str) -> Result<Reporter> {
         let provider = provider(arguments.ci);
         let summary = match env::var_os("GITHUB_STEP_SUMMARY") {
             Some(path) if provider == Provider::GitHub && !path.is_empty() => Some(path.into()),
@@ -66,6 +93,7 @@ impl Reporter {
                 cases: vec![Case::unfinished()],
             },
             to_stderr: arguments.json,
+            is_finished: false,
         };
         if arguments.dry_run {
             return Ok(reporter);
@@ -129,7 +157,7 @@ impl Reporter {
     }
 
     /// Writes the final reports of a command that ends with `status`.
-    pub(crate) fn finish(mut self, status: ExitStatus) {
+    pub(crate) fn finish(&mut self, status: ExitStatus) {
         if !status.is_interrupted() {
             self.results.cases.remove(0);
         }
@@ -141,6 +169,11 @@ impl Reporter {
                 ..Case::unfinished()
             });
         }
+        self.write_final_reports();
+    }
+
+    fn write_final_reports(&mut self) {
+        self.is_finished = true;
         warn_on_error(self.write_junit());
 
         let annotations = ci::annotations(self.provider, &self.results);

@@ -168,7 +168,7 @@ pub(crate) struct Runner<'a> {
     suite: &'a Suite,
     arguments: &'a RunnerArguments,
     harness: &'a Harness,
-    pub reporter: Reporter,
+    pub reporter: &'a mut Reporter,
     pub signals: Signals,
     start: Instant,
     /// `true` to start no further runs after the first failure.
@@ -186,7 +186,7 @@ impl<'a> Runner<'a> {
         suite: &'a Suite,
         arguments: &'a RunnerArguments,
         harness: &'a Harness,
-        mut reporter: Reporter,
+        reporter: &'a mut Reporter,
     ) -> Result<Runner<'a>> {
         reporter.rename(&suite.title);
         Ok(Runner {
@@ -260,7 +260,7 @@ impl<'a> Runner<'a> {
         };
         let mut watcher = LiveReport {
             progress: &mut progress,
-            reporter: &mut self.reporter,
+            reporter: self.reporter,
             report_skipped: self.report_skipped,
             tests: &self.suite.tests,
             pending: Vec::new(),

@@ -19,7 +19,7 @@ pub(crate) fn run(
     spec: &RunSpec,
     seeds: Seeds,
     harness: &Harness,
-    reporter: Reporter,
+    reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     let name = test::name(spec);
     let mut spec = spec.clone();

@@ -28,7 +28,16 @@ Exit status: 0 valid, 1 invalid, 2 unknown, 254 usage error, 255 internal error,
 
 /// Executes a single run or a sweep. Returns the exit status.
 pub(crate) fn run(arguments: &TestArguments, harness: &Harness) -> Result<ExitStatus> {
-    let reporter = Reporter::new(&arguments.runner, name(&arguments.flags.spec))?;
+    Reporter::run(&arguments.runner, name(&arguments.flags.spec), |reporter| {
+        run_and_report(arguments, harness, reporter)
+    })
+}
+
+fn run_and_report(
+    arguments: &TestArguments,
+    harness: &Harness,
+    reporter: &mut Reporter,
+) -> Result<ExitStatus> {
     let spec = arguments.runner.with_seed(&arguments.flags.spec)?;
     for warning in &arguments.maelstrom.warnings {
         terminal::warn(warning);
@@ -93,7 +102,7 @@ fn run_once(
     arguments: &TestArguments,
     spec: &RunSpec,
     harness: &Harness,
-    mut reporter: Reporter,
+    reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     let name = name(spec);
     let report = match execute(spec, harness, arguments.runner.quiet) {
@@ -116,7 +125,7 @@ fn run_once(
     let directory = report.run.directory.clone();
     let case = Case::from_report(name, report);
     reporter.add([case.clone()]);
-    print_report(&case, arguments, &reporter)?;
+    print_report(&case, arguments, reporter)?;
     reporter.finish(status);
 
     match directory {

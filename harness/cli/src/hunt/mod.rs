@@ -118,7 +118,16 @@ impl HuntArguments {
 
 /// Runs a hunt. Returns the exit status.
 pub(crate) fn run(arguments: &HuntArguments, harness: &Harness) -> Result<ExitStatus> {
-    let reporter = Reporter::new(&arguments.runner, "hunt")?;
+    Reporter::run(&arguments.runner, "hunt", |reporter| {
+        run_and_report(arguments, harness, reporter)
+    })
+}
+
+fn run_and_report(
+    arguments: &HuntArguments,
+    harness: &Harness,
+    reporter: &mut Reporter,
+) -> Result<ExitStatus> {
     let given = suite::resolve(&arguments.flags.spec)?;
     let spec = RunSpec {
         sim: Some(arguments.should_simulate(&given)),
@@ -188,7 +197,7 @@ fn search(hunt: &Hunt, spec: &RunSpec, runner: &mut Runner, quiet: bool) -> Resu
 
     let observer = LiveFindings {
         progress: SearchProgress::new(quiet, &runner.signals),
-        reporter: Mutex::new(&mut runner.reporter),
+        reporter: Mutex::new(&mut *runner.reporter),
         spec,
     };
     let result = hunt.run(&observer);
@@ -251,12 +260,14 @@ pub(crate) fn publish(
     results: &Results,
     spec: &RunSpec,
     harness: &Harness,
-    mut runner: Runner,
+    runner: Runner,
 ) -> Result<ExitStatus> {
     let summary = output::summary(report, results.shard_problems, spec, harness);
-    runner
-        .reporter
-        .replace(output::ci_cases(results, spec, &summary));
+    let mut cases = output::ci_cases(results, spec, &summary);
+    if let Some(error) = &report.error {
+        cases.push(ci::Case::command_error(error.reason.clone()));
+    }
+    runner.reporter.replace(cases);
 
     // The results are printed even if their page has no directory.
     let directory = match &report.directory {

@@ -115,7 +115,7 @@ pub(crate) fn report_merges(
     merges: Vec<Merge<ExperimentShard>>,
     store: &Path,
     output: &RunnerArguments,
-    mut reporter: Reporter,
+    reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
     reporter.rename("lab");
     let mut worst = ExitStatus::Success;

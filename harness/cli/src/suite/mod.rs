@@ -88,7 +88,16 @@ pub(crate) struct SuiteArguments {
 
 /// Runs a suite. Returns the exit status.
 pub(crate) fn run(arguments: &SuiteArguments, harness: &Harness) -> Result<ExitStatus> {
-    let reporter = Reporter::new(&arguments.runner, "suite")?;
+    Reporter::run(&arguments.runner, "suite", |reporter| {
+        run_and_report(arguments, harness, reporter)
+    })
+}
+
+fn run_and_report(
+    arguments: &SuiteArguments,
+    harness: &Harness,
+    reporter: &mut Reporter,
+) -> Result<ExitStatus> {
     let loaded = LoadedSuite::load(&arguments.file)?;
     let suite = loaded.assemble(
         &arguments.only,

@@ -262,6 +262,11 @@ fn exhausted_budget_cancels_and_skips_runs() {
     assert_eq!(description(1), reason);
     let xml = std::fs::read_to_string(directory.path().join("junit.xml")).unwrap();
     assert_eq!(xml.matches("<skipped").count(), 2, "{xml}");
+    assert_eq!(xml.matches("<error").count(), 1, "{xml}");
+    assert!(
+        xml.contains("because 2 runs were skipped: the suite"),
+        "{xml}"
+    );
 }
 
 #[test]

@@ -316,18 +316,24 @@ fn stopped_sweep_is_unfinished_and_has_every_printed_failure() {
 }
 
 #[test]
-fn command_that_cannot_start_replaces_an_earlier_result() {
+fn command_that_cannot_start_replaces_an_earlier_result_with_the_reason() {
     for line in [
         "suite missing.toml",
         "test -w echo --bin ./missing --test-count 2",
         "hunt -w echo --bin ./missing",
-        "compare -w echo --bin ./missing",
+        "compare -w echo --builtin echo --bin ./missing",
     ] {
         let project = Project::new();
         project.write("all.xml", "stale");
         assert!(!start_in_ci(&project, line).wait().unwrap().success());
-        assert_eq!(cases(&project.path("all.xml")), [unfinished()], "{line}");
-        assert!(project.read("summary.md").contains("did not finish"));
+
+        let error = ("error".to_owned(), Some("error".to_owned()));
+        assert_eq!(cases(&project.path("all.xml")), [error], "{line}");
+        for file in ["all.xml", "summary.md"] {
+            let text = project.read(file);
+            assert!(text.contains("missing"), "{line}: {text}");
+            assert!(!text.contains("did not finish"), "{line}: {text}");
+        }
     }
 }
 

@@ -178,6 +178,16 @@ impl Case {
         }
     }
 
+    /// Creates the case for an error that kept a command from starting or continuing its runs.
+    #[must_use]
+    pub fn command_error(reason: String) -> Case {
+        Case {
+            name: "error".to_owned(),
+            outcome: CaseOutcome::NotRun(reason),
+            ..Case::unfinished()
+        }
+    }
+
     /// Drops the parts of a passing run's report that no CI output uses. This bounds memory use in
     /// a series, which may have 100,000 runs.
     pub fn compact(&mut self) {

@@ -32,7 +32,7 @@ use self::results::Mergeable;
 use self::select::Selection;
 use crate::harness::Harness;
 
-pub use problem::{ShardProblem, ci_error};
+pub use problem::ShardProblem;
 pub use record::{ShardRecord, ShardState};
 pub use results::{CellDefinition, ExperimentShard, HuntShard, ShardResults, SuiteShard};
 pub use shard::{ParseShardError, Shard};

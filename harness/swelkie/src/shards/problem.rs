@@ -91,7 +91,7 @@ impl ShardProblem {
 
 /// Returns a test case called `name` that makes a CI system report an error of a merge.
 #[must_use]
-pub fn ci_error(name: &str, message: String) -> ci::Case {
+fn ci_error(name: &str, message: String) -> ci::Case {
     ci::Case {
         suite: "shards".to_owned(),
         class: "swelkie.merge".to_owned(),

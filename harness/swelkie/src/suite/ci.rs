@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
+use swelkie_protocol::text::counted;
 use swelkie_report::ci;
 
 use super::aggregate::weak_pass_warnings;
-use super::{Results, RunOutcome, RunResult, RunSummary, TestCase};
+use super::{Counts, Results, RunOutcome, RunResult, RunStatus, RunSummary, TestCase};
 
 /// Converts a run for CI reports. Returns `None` if the run's report was not kept (see
 /// [`SuiteLimits::reports`](super::SuiteLimits::reports)).
@@ -30,12 +31,13 @@ pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
     })
 }
 
-/// Returns the cases for what no single run shows: the problems of a merge, and the tests that
-/// passed without exercising what they describe.
+/// Returns the cases for what no single run shows: the problems of a merge, a suite that ran out of
+/// time, and the tests that passed without exercising what they describe.
 #[must_use]
 pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
     let problems = results.shard_problems.iter();
     let mut cases: Vec<ci::Case> = problems.map(|problem| problem.ci_case()).collect();
+    cases.extend(incomplete_case(results));
 
     for test in &results.tests {
         let warnings = weak_pass_warnings(test.runs);
@@ -63,6 +65,31 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
         });
     }
     cases
+}
+
+/// Returns an error if skipped runs are all that keeps the results from passing. CI systems count a
+/// skipped case as a success, but the command does not.
+fn incomplete_case(results: &Results) -> Option<ci::Case> {
+    let counts = Counts::from_runs(results.runs());
+    let has_other_error = counts.failed > 0
+        || results.exit_status.is_interrupted()
+        || !results.shard_problems.is_empty();
+    if has_other_error {
+        return None;
+    }
+
+    let first = results
+        .runs()
+        .find(|run| run.status() == RunStatus::Skipped)?;
+    let message = format!(
+        "the results are incomplete, because {} skipped: {}",
+        counted(counts.skipped, "run was", "runs were"),
+        first.description()
+    );
+    Some(ci::Case {
+        outcome: ci::CaseOutcome::Unfinished(message),
+        ..ci::Case::unfinished()
+    })
 }
 
 /// Prefixes `run` with the name of its test, unless that is the workload, which the class names.
