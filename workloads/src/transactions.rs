@@ -400,6 +400,12 @@ impl Workload for Transactions {
         Schema::Transactions(self.data)
     }
 
+    fn real_time_model(&self) -> Option<&'static str> {
+        let mut models = self.models.iter();
+        let model = models.find(|model| model.depends_on_real_time())?;
+        Some(model.name())
+    }
+
     fn role(&self, operation: &Operation) -> Role {
         let requested = steps_of(&operation.input);
         match (steps::has_read(requested), steps::has_write(requested)) {

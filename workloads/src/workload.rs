@@ -230,6 +230,12 @@ pub trait Workload: Send {
     /// Returns the schema of the workload's operations in a recorded history.
     fn schema(&self) -> Schema;
 
+    /// Returns the name of a required model of transactions that depends on real time, if there is
+    /// one. Without such a model, a recorded history of transactions needs no invocations.
+    fn real_time_model(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Checks the history for anomalies. The caller checks that it exercised the workload.
     fn check(&self, history: &History) -> Verdict;
 

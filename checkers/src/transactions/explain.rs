@@ -227,9 +227,13 @@ fn later_reader(log: &TransactionLog, versions: &Versions, edge: &Edge) -> Optio
     }
 
     let source = log.transaction(edge.from);
-    let first_later = log
-        .transactions
-        .partition_point(|other| other.invoked < source.completed);
+    let first_later = if edge.kind == EdgeKind::WwProcess {
+        // A history without invocations has no real-time order, but still that of each process.
+        edge.from as usize + 1
+    } else {
+        log.transactions
+            .partition_point(|other| other.invoked < source.completed)
+    };
     log.ids()
         .skip(first_later)
         .filter(|&id| {

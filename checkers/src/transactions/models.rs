@@ -306,6 +306,12 @@ impl Model {
         IMPLIED[self.0] >> other.0 & 1 == 1
     }
 
+    /// Returns `true` if the model orders a transaction after those that completed before it began.
+    #[must_use]
+    pub fn depends_on_real_time(self) -> bool {
+        is_forbidden(&[self], &G0.with_order(Realtime))
+    }
+
     pub(super) fn method(self) -> Method {
         MODELS[self.0].method
     }

@@ -76,6 +76,18 @@ pub(super) enum EventError {
     WrongKey { found: String, invoked: String },
     #[error("process {process} completes {f}, but has invoked nothing")]
     NotInvoked { process: u64, f: &'static str },
+    #[error(
+        "this transaction has no invocation, but {model} depends on real time. Without invocations, \
+         a history does not show whether one transaction completed before another began\n\
+         help: record an `invoke` event before each transaction, or pass a model that does not \
+         depend on real time, such as --consistency-models serializable"
+    )]
+    NeedsInvocations { model: &'static str },
+    #[error(
+        "process {process} invokes a transaction, but the first transaction had no invocation; \
+         expected an invocation for every transaction, or for none"
+    )]
+    UnexpectedInvocation { process: u64 },
     #[error("process {process} completes {f}, but has invoked {invoked}")]
     WrongOperation {
         process: u64,

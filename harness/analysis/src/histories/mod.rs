@@ -6,6 +6,7 @@
 //! ```
 //!
 //! Events are in real-time order, and a completion belongs to the last invocation of its process.
+//! A history of transactions may have no invocations at all, unless its model depends on real time.
 //! Every value is canonicalized and validated here, so input that is not understood is an
 //! [`Error`] and never reaches a checker. The guide's `external-histories.md` describes the
 //! format.

@@ -187,6 +187,8 @@ pub(super) struct Reader<'a> {
     pending: FxHashMap<u64, usize>,
     /// `true` if events have a `process`. The first event decides.
     has_processes: Option<bool>,
+    /// `true` if the history consists only of completions, as Elle allows. The first event decides.
+    lacks_invocations: bool,
     recording: Recording,
 }
 
@@ -199,6 +201,7 @@ impl<'a> Reader<'a> {
             decoder: Decoder::new(workload.schema(), initial.map(InitialValue::json)),
             pending: FxHashMap::default(),
             has_processes: None,
+            lacks_invocations: false,
             recording: Recording::default(),
         }
     }
@@ -219,6 +222,9 @@ impl<'a> Reader<'a> {
         self.recording.clock.advance(event.time)?;
 
         let outcome = match name(event.kind).as_deref() {
+            Some("invoke") if self.lacks_invocations => {
+                return Err(EventError::UnexpectedInvocation { process });
+            }
             Some("invoke") => return self.invoke(process, f, event),
             Some("ok") => Outcome::Ok,
             Some("fail") => Outcome::Fail,
@@ -227,7 +233,33 @@ impl<'a> Reader<'a> {
             Some("info") => Outcome::Info,
             other => return Err(unexpected("type", other, "invoke, ok, fail or info")),
         };
+
+        let is_first = self.recording.history.operations.is_empty();
+        self.lacks_invocations |= is_first && self.is_transactional;
+        if self.lacks_invocations {
+            self.invoke_implicitly(process, f, event)?;
+        }
         self.complete(process, f, outcome, event)
+    }
+
+    /// Adds the invocation of a transaction of which the history has only the `completion`.
+    fn invoke_implicitly(
+        &mut self,
+        process: u64,
+        f: &'static str,
+        completion: &Event,
+    ) -> Result<(), EventError> {
+        if let Some(model) = self.workload.real_time_model() {
+            return Err(EventError::NeedsInvocations { model });
+        }
+        self.invoke(process, f, completion)?;
+
+        // The transaction may have begun at any time, so it follows no other one in real time.
+        let operations = &mut self.recording.history.operations;
+        let invoked = operations.last_mut().expect("an operation was just added");
+        invoked.prior_completions = 0;
+        self.recording.clock.missing = true;
+        Ok(())
     }
 
     /// Handles an event whose process is not a number.

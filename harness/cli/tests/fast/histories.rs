@@ -107,6 +107,47 @@ fn rejects_malformed_histories() {
 }
 
 #[test]
+fn transactions_need_invocations_only_for_models_of_real_time() {
+    let ok =
+        |process: u32, steps: &str| format!("{{:process {process} :type :ok :value [{steps}]}}\n");
+    let status = |model: &str, history: &str| {
+        let output = check("txn-list-append", &["--consistency-models", model], history);
+        (output.status.code().unwrap(), text(&output.stderr))
+    };
+
+    let cycle = ok(0, "[:append :a 1] [:r :b [2]]") + &ok(1, "[:append :b 2] [:r :a [1]]");
+    assert_eq!(status("serializable", &cycle).0, 1);
+
+    // The order of the lines is not an order in real time, so the read is not from the future.
+    let read_first = ok(0, "[:r :a [1]]") + &ok(1, "[:append :a 1]");
+    for model in Model::all().map(Model::name) {
+        let is_real_time = model.starts_with("str") && !model.contains("session");
+        let (status, error) = status(model, &read_first);
+        assert_eq!(
+            status,
+            if is_real_time { 254 } else { 0 },
+            "{model}: {error}"
+        );
+        assert_eq!(
+            error.contains("depends on real time"),
+            is_real_time,
+            "{error}"
+        );
+    }
+
+    // Each process still has its own order.
+    let stale = ok(0, "[:append :a 1]") + &ok(0, "[:r :a nil]") + &ok(1, "[:r :a [1]]");
+    assert_eq!(status("serializable", &stale).0, 0);
+    assert_eq!(status("strong-session-serializable", &stale).0, 1);
+
+    // A history that has lost its first lines must not pass for one without invocations.
+    let truncated = cycle + "{:process 0 :type :invoke :value [[:r :a nil]]}";
+    let (status, error) = status("serializable", &truncated);
+    assert_eq!(status, 254);
+    assert!(error.contains("line 3: process 0 invokes"), "{error}");
+}
+
+#[test]
 fn rejects_non_numeric_process() {
     let history = r#"{"process":"c1","type":"invoke","f":"read","value":[1,null]}"#;
     let output = check("lin-kv", &[], history);
