@@ -24,6 +24,7 @@
 //!   predecessor.
 //! - Computation takes no virtual time. Reading the clock, writing output and changing the data
 //!   directory take a small amount.
+//! - Sleeps are exact, except that a series of sleeps of under 100 µs each may end up to 22 ms late.
 //! - [`Tracer::nondeterminism`] lists the events that may make the run irreproducible.
 //!
 //! # Ticks

@@ -172,6 +172,25 @@ fn timers_behave_as_on_linux() {
     assert_checks_hold("timers.c");
 }
 
+#[test]
+fn only_a_series_of_short_sleeps_ends_late() {
+    let directory = tempfile::tempdir().unwrap();
+    let (chunks, _) = trace(&compile("sleeps.c", directory.path()), 0);
+    let output: Vec<u8> = chunks.into_iter().flat_map(|(_, chunk)| chunk).collect();
+
+    let expected = "\
+nanosleep: 20 80 320 1280 4000 4000 4000 4000 20 20
+relative clock_nanosleep: 20 80 320 1280 4000 4000 4000 4000 20 20
+longest short sleep: 99 396 1584 4000 4000 4000 4000 4000 99 99
+shortest exact sleep: 100 100 100 100 100 100 100 100 100 100
+one millisecond: 1000 1000 1000 1000 1000 1000 1000 1000 1000 1000
+absolute clock_nanosleep: 20 20 20 20 20 20 20 20 20 20
+with other calls: 20 20 20 20 20 20 20 20 20 20
+remaining after a signal: 0
+";
+    assert_eq!(String::from_utf8_lossy(&output), expected);
+}
+
 /// Makes `pidfd_getfd` fail in the calling thread and its descendants, as it does in Docker.
 fn deny_pidfd_getfd() {
     let instruction = |code: u32, jf, k| libc::sock_filter {

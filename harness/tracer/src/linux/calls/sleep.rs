@@ -7,31 +7,85 @@ use crate::system::Tracer;
 use crate::system::calls::call::{Call, TimeFormat};
 use crate::system::kernel::proc;
 use crate::system::scheduler::thread::{CallAction, Wait};
-use crate::system::time::clock::{ClockKind, Deadline};
+use crate::system::time::clock::{ClockKind, MICROSECOND, MILLISECOND};
+
+/// A relative sleep is *short* if it asks for less than this many nanoseconds. Linux cannot time
+/// such a sleep accurately, because its default timer slack alone is 50 µs.
+const SHORT_SLEEP_LIMIT: u64 = 100 * MICROSECOND;
+
+/// The arguments of a call that sleeps.
+struct Sleep {
+    clock: ClockKind,
+    /// The duration of the sleep in nanoseconds, or its end if `is_absolute`.
+    time: u64,
+    is_absolute: bool,
+}
+
+impl Sleep {
+    fn read(call: &Call) -> Result<Sleep> {
+        if call.number() == libc::SYS_nanosleep {
+            return Ok(Sleep {
+                clock: ClockKind::Monotonic,
+                time: call.read_time(call.argument(0), TimeFormat::Timespec)?,
+                is_absolute: false,
+            });
+        }
+
+        let clock = ClockKind::of(call.int_argument(0))?;
+        check_can_sleep_on(call.int_argument(0), call)?;
+        Ok(Sleep {
+            clock,
+            time: call.read_time(call.argument(2), TimeFormat::Timespec)?,
+            is_absolute: call.int_argument(1) & libc::TIMER_ABSTIME != 0,
+        })
+    }
+
+    fn is_short(&self) -> bool {
+        !self.is_absolute && self.clock != ClockKind::Cpu && self.time < SHORT_SLEEP_LIMIT
+    }
+}
 
 /// Handles `nanosleep` and `clock_nanosleep`.
 pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {
-    let deadline = match end_of_sleep(tracer, call) {
-        Ok(deadline) => deadline,
+    let sleep = match Sleep::read(call) {
+        Ok(sleep) => sleep,
         Err(error) => return error.into(),
     };
-    if tracer.nodes[call.node].clock.remaining(deadline) == 0 {
+
+    let clock = &tracer.nodes[call.node].clock;
+    let deadline = clock.deadline(sleep.clock, sleep.time, sleep.is_absolute);
+    if clock.remaining(deadline) == 0 {
         return sched_yield(tracer, call);
     }
-    CallAction::Wait(Wait::Time, deadline)
-}
-
-fn end_of_sleep(tracer: &Tracer, call: &Call) -> Result<Deadline> {
-    let clock = &tracer.nodes[call.node].clock;
-    if call.number() == libc::SYS_nanosleep {
-        return Ok(clock.after(call.read_time(call.argument(0), TimeFormat::Timespec)?));
+    if !sleep.is_short() {
+        return CallAction::Wait(Wait::Time, deadline);
     }
 
-    let kind = ClockKind::of(call.int_argument(0))?;
-    check_can_sleep_on(call.int_argument(0), call)?;
-    let time = call.read_time(call.argument(2), TimeFormat::Timespec)?;
-    let is_absolute = call.int_argument(1) & libc::TIMER_ABSTIME != 0;
-    Ok(clock.deadline(kind, time, is_absolute))
+    let duration = stretch(sleep.time, tracer.threads[call.thread].short_sleeps);
+    let slack = duration - sleep.time;
+    CallAction::Wait(Wait::ShortSleep { slack }, clock.after(duration))
+}
+
+/// Returns how many nanoseconds a short sleep lasts, if it asks for `requested` nanoseconds and
+/// directly follows `earlier` short sleeps of the same thread.
+///
+/// A thread that takes many short sleeps and makes no other call is usually polling memory, as the
+/// monitor threads of some language runtimes do after every message. Each sleep costs a ptrace stop,
+/// and such threads can cause most stops of a run. Linux allows a sleep to end late, so the sleeps
+/// of a series grow, and the thread needs fewer of them to pass the same time.
+///
+/// Only the first few sleeps grow, because a program may also count its sleeps to measure time. A
+/// series of any length ends less than 22 ms late.
+fn stretch(requested: u64, earlier: u32) -> u64 {
+    const GROWTH: u64 = 4;
+    const MAX_DURATION: u64 = 4 * MILLISECOND;
+    const GROWING_SLEEPS: u32 = 8;
+
+    if earlier < GROWING_SLEEPS {
+        (requested * GROWTH.pow(earlier)).min(MAX_DURATION)
+    } else {
+        requested
+    }
 }
 
 /// Returns the error of Linux if the thread of `call` cannot sleep on the clock `id`.

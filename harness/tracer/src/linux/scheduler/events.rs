@@ -91,7 +91,12 @@ impl Tracer {
         node.refusals.observe_call(&call, &node.pipes);
 
         let action = self.run_handler(handler, &call);
-        self.threads[id].enter_call(call);
+        let thread = &mut self.threads[id];
+        thread.short_sleeps = match action {
+            CallAction::Wait(Wait::ShortSleep { .. }, _) => thread.short_sleeps.saturating_add(1),
+            _ => 0,
+        };
+        thread.enter_call(call);
         self.perform(id, action)
     }
 

@@ -62,6 +62,8 @@ pub(crate) struct Thread {
     pub(crate) lock_wait: Option<LockWait>,
     /// The number of system calls in the current time slice.
     pub(crate) slice_syscalls: u32,
+    /// The number of [short sleeps](Wait::ShortSleep) since the thread's last other intercepted call.
+    pub(crate) short_sleeps: u32,
 
     /// The number of consecutive preemptions without any other ptrace stop.
     pub(crate) preemptions: u32,
@@ -99,6 +101,7 @@ impl Thread {
             transfer: None,
             lock_wait: None,
             slice_syscalls: 0,
+            short_sleeps: 0,
             preemptions: 0,
             cpu_time_at_preemption: 0,
             cpu_time: 0,
@@ -367,6 +370,10 @@ impl Resume {
 /// The event for which a blocked thread waits.
 pub(crate) enum Wait {
     Time,
+    /// The end of a very short sleep, which is `slack` nanoseconds later than the thread asked for.
+    ShortSleep {
+        slack: u64,
+    },
     Futex,
     Files(PolledFiles),
     Socket(SocketWait),

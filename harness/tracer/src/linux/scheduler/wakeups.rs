@@ -59,7 +59,7 @@ impl Tracer {
         // Emulate the result that each kind of call has on a timeout.
         let resume = match wait {
             Wait::Disk(call) => Resume::Disk(call),
-            Wait::Time => Resume::Return(0),
+            Wait::Time | Wait::ShortSleep { .. } => Resume::Return(0),
             Wait::Futex => {
                 self.futexes.remove(id);
                 Resume::fail(libc::ETIMEDOUT)
@@ -231,9 +231,14 @@ fn interrupt(thread: &mut Thread, clock: &Clock) -> Resume {
         // These threads are stopped at system call exit, and would restart the call.
         Wait::Child | Wait::Retry(_) => Resume::Interrupted(ERESTARTSYS),
         // The kernel would compare an absolute deadline with the real clock, and report a timeout.
-        Wait::Time | Wait::Futex if deadline != NEVER => {
+        Wait::Time | Wait::ShortSleep { .. } | Wait::Futex if deadline != NEVER => {
+            // A program must not be told that more time remains than it asked for.
+            let slack = match wait {
+                Wait::ShortSleep { slack } => *slack,
+                _ => 0,
+            };
             let call = thread.current_call();
-            calls::write_remaining_time(call, clock.remaining(deadline));
+            calls::write_remaining_time(call, clock.remaining(deadline).saturating_sub(slack));
             Injector::new(call).skip_call();
             Resume::Interrupted(ERESTARTNOHAND)
         }

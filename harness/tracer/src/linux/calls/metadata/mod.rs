@@ -61,7 +61,11 @@ impl Tracer {
             let is_at_entry = matches!(
                 thread.state,
                 ThreadState::Waiting(
-                    Wait::Time | Wait::Futex | Wait::Files(_) | Wait::Socket(_),
+                    Wait::Time
+                        | Wait::ShortSleep { .. }
+                        | Wait::Futex
+                        | Wait::Files(_)
+                        | Wait::Socket(_),
                     _
                 ) | ThreadState::Ready(Resume::Return(_) | Resume::Reenter)
             );

@@ -1,0 +1,65 @@
+// Prints how many microseconds each sleep of a series lasts. The output is exact only in virtual time.
+#include "check.h"
+
+static int64_t nanos(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+static void plain(long duration) {
+    syscall(SYS_nanosleep, &(struct timespec){0, duration}, NULL);
+}
+
+static void relative(long duration) {
+    clock_nanosleep(CLOCK_REALTIME, 0, &(struct timespec){0, duration}, NULL);
+}
+
+static void absolute(long duration) {
+    int64_t end = nanos() + duration;
+    struct timespec time = {end / 1000000000, end % 1000000000};
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &time, NULL);
+}
+
+static void then_poll(long duration) {
+    plain(duration);
+    poll(NULL, 0, 0);
+}
+
+static void measure(const char *name, void (*sleep)(long), long micros) {
+    // Start a new series, and leave the program no reason to yield in the middle of it.
+    sleep_ms(10);
+
+    printf("%s:", name);
+    for (int i = 0; i < 10; i++) {
+        int64_t start = nanos();
+        sleep(micros * 1000);
+        // Reading the clock takes 1.1 µs.
+        printf(" %ld", (nanos() - start - 1100) / 1000);
+    }
+    printf("\n");
+}
+
+static void ignore(int signal) {}
+
+// Interrupts a short sleep after the time that it asked for, but before it would have ended.
+static void interrupt_late_sleep(void) {
+    signal(SIGALRM, ignore);
+    ualarm(3000, 0);
+
+    struct timespec remaining = {1};
+    while (nanosleep(&(struct timespec){0, 20000}, &remaining) == 0) {
+    }
+    printf("remaining after a signal: %ld\n", remaining.tv_sec * 1000000000 + remaining.tv_nsec);
+}
+
+int main(void) {
+    measure("nanosleep", plain, 20);
+    measure("relative clock_nanosleep", relative, 20);
+    measure("longest short sleep", plain, 99);
+    measure("shortest exact sleep", plain, 100);
+    measure("one millisecond", plain, 1000);
+    measure("absolute clock_nanosleep", absolute, 20);
+    measure("with other calls", then_poll, 20);
+    interrupt_late_sleep();
+}
