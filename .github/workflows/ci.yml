@@ -17,13 +17,19 @@ concurrency:
 
 jobs:
   linux:
-    name: Linux on x86-64
+    name: Linux on x86-64 (${{ matrix.stage }})
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [lint, quick, slow, templates, reports]
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
-      - run: .ci/run
+        with:
+          cache-key: ${{ matrix.stage }}
+      - run: .ci/run ${{ matrix.stage }}
 
   minimum-rust:
     name: Minimum Rust version

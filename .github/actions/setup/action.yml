@@ -5,6 +5,9 @@ inputs:
   rust:
     description: The toolchain. It is pinned because warnings are denied, and each version adds some.
     default: "1.95.0"
+  cache-key:
+    description: A name that gives this job its own cache, if the jobs of a matrix build different things.
+    default: ""
 
 runs:
   using: composite
@@ -16,6 +19,8 @@ runs:
         rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt --no-self-update
         rustup default "$TOOLCHAIN"
     - uses: Swatinem/rust-cache@v2
+      with:
+        key: ${{ inputs.cache-key }}
     - uses: actions/setup-python@v6
       with:
         python-version: "3.11"

@@ -5,7 +5,6 @@ use std::time::Duration;
 use swelkie_checkers::{Anomaly, AnomalyKind, History, Outcome, Phase, Validity, Value};
 use swelkie_engine::EndReason;
 use swelkie_faults::FaultKind;
-use swelkie_testing::test_size;
 
 use super::mutations::{DEFECTS, Defect, guide_rows, simulate, spec};
 use crate::{Concurrency, RunSpec};
@@ -79,21 +78,29 @@ fn no_prefix_stops_a_correct_store_under_faults() {
     assert_correct_store_is_never_stopped(1, 10);
 }
 
+fn assert_only_invalid_runs_are_stopped(seed: u64) {
+    assert_correct_store_is_never_stopped(seed + 1, 1);
+    let mut stopped = 0;
+    for row in guide_rows() {
+        for defect in DEFECTS.map(Some) {
+            let spec = stopping_spec(&row.workload, &row.option, defect, seed);
+            stopped += usize::from(assert_prefixes_are_sound(&spec, defect, 7));
+        }
+    }
+    // Many defects show only in the final state, but the property must not hold vacuously.
+    assert!(stopped >= 20, "{stopped}");
+}
+
 #[test]
 #[ignore = "slow"]
 fn prefix_stops_only_runs_that_end_invalid() {
-    for seed in 1..=test_size(1, 2) {
-        assert_correct_store_is_never_stopped(seed + 1, 1);
-        let mut stopped = 0;
-        for row in guide_rows() {
-            for defect in DEFECTS.map(Some) {
-                let spec = stopping_spec(&row.workload, &row.option, defect, seed);
-                stopped += usize::from(assert_prefixes_are_sound(&spec, defect, 7));
-            }
-        }
-        // Many defects show only in the final state, but the property must not hold vacuously.
-        assert!(stopped >= 20, "{stopped}");
-    }
+    assert_only_invalid_runs_are_stopped(1);
+}
+
+#[test]
+#[ignore = "slow"]
+fn nightly_prefix_stops_only_runs_that_end_invalid_with_another_seed() {
+    assert_only_invalid_runs_are_stopped(2);
 }
 
 #[test]
