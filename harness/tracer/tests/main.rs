@@ -178,14 +178,15 @@ fn only_a_series_of_short_sleeps_ends_late() {
     let (chunks, _) = trace(&compile("sleeps.c", directory.path()), 0);
     let output: Vec<u8> = chunks.into_iter().flat_map(|(_, chunk)| chunk).collect();
 
+    // The series of 21 µs include the time of the program's additional calls.
     let expected = "\
 nanosleep: 20 80 320 1280 4000 4000 4000 4000 20 20
 relative clock_nanosleep: 20 80 320 1280 4000 4000 4000 4000 20 20
 longest short sleep: 99 396 1584 4000 4000 4000 4000 4000 99 99
 shortest exact sleep: 100 100 100 100 100 100 100 100 100 100
 one millisecond: 1000 1000 1000 1000 1000 1000 1000 1000 1000 1000
-absolute clock_nanosleep: 20 20 20 20 20 20 20 20 20 20
-with other calls: 20 20 20 20 20 20 20 20 20 20
+absolute clock_nanosleep: 21 21 21 21 21 21 21 21 21 21
+with other calls: 21 21 21 21 21 21 21 21 21 21
 remaining after a signal: 0
 ";
     assert_eq!(String::from_utf8_lossy(&output), expected);

@@ -62,8 +62,8 @@ pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {
     }
 
     let duration = stretch(sleep.time, tracer.threads[call.thread].short_sleeps);
-    let slack = duration - sleep.time;
-    CallAction::Wait(Wait::ShortSleep { slack }, clock.after(duration))
+    let extension = duration - sleep.time;
+    CallAction::Wait(Wait::ShortSleep { extension }, clock.after(duration))
 }
 
 /// Returns how many nanoseconds a short sleep lasts, if it asks for `requested` nanoseconds and
@@ -74,8 +74,8 @@ pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {
 /// and such threads can cause most stops of a run. Linux allows a sleep to end late, so the sleeps
 /// of a series grow, and the thread needs fewer of them to pass the same time.
 ///
-/// Only the first few sleeps grow, because a program may also count its sleeps to measure time. A
-/// series of any length ends less than 22 ms late.
+/// Only the first few sleeps grow, because a program may also count its sleeps to measure time. This
+/// adds less than 22 ms to a series of any length.
 fn stretch(requested: u64, earlier: u32) -> u64 {
     const GROWTH: u64 = 4;
     const MAX_DURATION: u64 = 4 * MILLISECOND;

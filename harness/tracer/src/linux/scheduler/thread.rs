@@ -370,9 +370,9 @@ impl Resume {
 /// The event for which a blocked thread waits.
 pub(crate) enum Wait {
     Time,
-    /// The end of a very short sleep, which is `slack` nanoseconds later than the thread asked for.
+    /// The end of a very short sleep, which is `extension` nanoseconds later than the thread asked for.
     ShortSleep {
-        slack: u64,
+        extension: u64,
     },
     Futex,
     Files(PolledFiles),

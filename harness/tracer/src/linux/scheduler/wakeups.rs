@@ -233,12 +233,13 @@ fn interrupt(thread: &mut Thread, clock: &Clock) -> Resume {
         // The kernel would compare an absolute deadline with the real clock, and report a timeout.
         Wait::Time | Wait::ShortSleep { .. } | Wait::Futex if deadline != NEVER => {
             // A program must not be told that more time remains than it asked for.
-            let slack = match wait {
-                Wait::ShortSleep { slack } => *slack,
+            let extension = match wait {
+                Wait::ShortSleep { extension } => *extension,
                 _ => 0,
             };
+            let remaining = clock.remaining(deadline).saturating_sub(extension);
             let call = thread.current_call();
-            calls::write_remaining_time(call, clock.remaining(deadline).saturating_sub(slack));
+            calls::write_remaining_time(call, remaining);
             Injector::new(call).skip_call();
             Resume::Interrupted(ERESTARTNOHAND)
         }
