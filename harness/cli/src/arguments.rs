@@ -26,7 +26,7 @@ pub(crate) fn default_store() -> String {
 pub(crate) struct TestArguments {
     #[command(flatten)]
     pub flags: TestFlags,
-    /// Run up to N seeds, and stop when a run is not valid [default: 1]
+    /// Run with up to N different seeds, and stop at the first run that is not valid [default: 1]
     #[arg(long, value_name = "N", help_heading = SWEEPS)]
     #[arg(allow_negative_numbers = true, value_parser = parse::count)]
     #[arg(conflicts_with_all = [STRESS_COUNT, STRESS_DURATION])]
@@ -76,10 +76,11 @@ pub(crate) struct RunnerArguments {
     #[arg(long, value_name = "N", help_heading = SWEEPS, hide_short_help = true)]
     #[arg(allow_negative_numbers = true, value_parser = parse::count)]
     pub jobs: Option<usize>,
-    /// Run only shard I of N disjoint shards, for a CI matrix or a Slurm array
+    /// Split the runs into N parts, called shards, and run only part I, so that several CI jobs can
+    /// share the work
     #[arg(long, value_name = "I/N", help_heading = SWEEPS, hide_short_help = true)]
     pub shard: Option<Shard>,
-    /// Minimize the first invalid run afterward, as `swelkie shrink` does
+    /// Afterward, reduce the first invalid run to a small example, as `swelkie shrink` does
     #[arg(long, conflicts_with_all = ["json", Key::NoStore.name()], help_heading = SWEEPS)]
     pub shrink: bool,
     /// Print the plan without running anything

@@ -42,7 +42,7 @@ pub(crate) struct CheckArguments {
     /// Check the history against this workload
     #[arg(short = 'w', long, value_name = "NAME", value_parser = workload_parser())]
     workload: Option<String>,
-    /// Check that the history is linearizable under this program's sequential specification
+    /// Check that the history is linearizable, using this program as the model of a correct system
     #[arg(long, value_name = "PROGRAM")]
     #[arg(conflicts_with_all = ["consistency_models", "duplicates", "negative_balances", "initial_value"])]
     model: Option<PathBuf>,
@@ -51,8 +51,9 @@ pub(crate) struct CheckArguments {
     checker_timeout: Option<Duration>,
     /// The history file, or - for stdin
     file: PathBuf,
-    /// Require serializable, snapshot-isolation, read-committed, … of transactions, or linearizable
-    /// reads of counters and sets [default: as in the stored run, or strict-serializable]
+    /// Check transactions against these models, such as serializable or read-committed. For
+    /// counters and sets, pass linearizable to forbid stale reads [default: as in the stored run,
+    /// or strict-serializable]
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = parse::model)]
     consistency_models: Vec<ModelName>,
     /// Forbid or allow a value that one read lists twice, or that is dequeued twice [default: as in
@@ -62,7 +63,8 @@ pub(crate) struct CheckArguments {
     /// Forbid or allow a balance below zero in bank [default: as in the stored run, or forbid]
     #[arg(long, value_name = "RULE")]
     negative_balances: Option<Rule>,
-    /// Start every register with this JSON or EDN value instead of null, or a bank with these balances
+    /// Assume that every key starts with this JSON or EDN value instead of null. For the bank
+    /// workload, give the starting balances
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
     initial_value: Option<InitialValue>,
     /// Write an HTML report with the counterexamples to this file

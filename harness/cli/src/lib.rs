@@ -106,11 +106,12 @@ const STYLES: Styles = Styles::styled()
     .literal(AnsiColor::Cyan.on_default().effects(Effects::BOLD))
     .placeholder(AnsiColor::Cyan.on_default());
 
-/// Test distributed systems whose nodes exchange JSON lines on stdin and stdout
+/// Find bugs in distributed systems, such as your solutions to the Gossip Glomers challenges
 #[derive(Parser, Debug)]
 #[command(name = "swelkie", version, styles = STYLES, max_term_width = 110, disable_help_subcommand = true)]
 #[command(
-    after_help = "Try it: swelkie test -w broadcast --builtin flood --sim --nemesis partition\n\
+    after_help = "Watch Swelkie find a bug: swelkie test -w broadcast --builtin flood --sim --nemesis partition\n\
+                  Start on the Gossip Glomers challenges: swelkie new glomers\n\
                   Shell completions, man pages and JSON Schemas: swelkie generate --help"
 )]
 struct Cli {
@@ -123,7 +124,7 @@ struct Cli {
         hide_possible_values = true
     )]
     color: Color,
-    /// Log what the harness does to stderr; -vv logs more (see also RUST_LOG)
+    /// Print Swelkie's own log on stderr; -vv prints more (see also RUST_LOG)
     #[arg(short, long, global = true, action = ArgAction::Count)]
     verbose: u8,
     #[command(subcommand)]
@@ -142,32 +143,32 @@ enum Command {
     /// Create a project with a working node and a suite of tests
     #[command(after_help = new::EXAMPLES)]
     New(NewArguments),
-    /// Run a workload against nodes and check the result
+    /// Start your nodes, send them requests, and check their replies
     #[command(after_help = test::EXAMPLES, args_override_self = true)]
     Test(Box<TestArguments>),
-    /// Run the tests in a suite file
+    /// Run the tests of a Gossip Glomers challenge, or those in a suite file
     #[command(after_help = suite::EXAMPLES)]
     Suite(Box<SuiteArguments>),
-    /// Search for failures and show a minimal run for each cause
+    /// Try many combinations of faults, and show a small example of each failure
     #[command(after_help = hunt::EXAMPLES, args_override_self = true)]
     Hunt(Box<HuntArguments>),
-    /// Minimize a failing run: fewer faults, nodes and operations
+    /// Reduce a failing run to fewer faults, nodes and operations
     #[command(after_help = shrink::EXAMPLES)]
     Shrink(ShrinkArguments),
-    /// Check a history recorded by Swelkie or another tool
+    /// Check a history of operations that Swelkie or another tool recorded
     #[command(after_help = check::EXAMPLES)]
     Check(CheckArguments),
     /// Run several nodes on the same workload and compare their metrics
     #[command(after_help = compare::examples())]
     #[command(mut_arg(Key::Builtin.name(), |flag| flag.action(ArgAction::Append)))]
     Compare(Box<CompareArguments>),
-    /// Run experiments on thousands of simulated clusters
+    /// Measure gossip strategies on thousands of simulated clusters
     #[command(after_help = lab::EXAMPLES)]
     Lab(Box<LabArguments>),
-    /// Combine the shards of a suite, sweep, hunt or experiment into one result
+    /// Combine the results of a command that you split into parts with --shard
     #[command(after_help = merge::EXAMPLES)]
     Merge(MergeArguments),
-    /// Show a stored run, its timeline or the path of one value, or list the stored runs
+    /// Show the details of an earlier run, or list the earlier runs
     #[command(after_help = show::EXAMPLES)]
     Show(Box<ShowArguments>),
     /// Write the HTML report of a run
@@ -176,13 +177,13 @@ enum Command {
     /// Browse stored and running tests on a local web server
     #[command(after_help = serve::EXAMPLES)]
     Serve(ServeArguments),
-    /// Repeat a stored run and compare it, or debug one of its nodes with gdb
+    /// Repeat an earlier run, or debug one of its nodes with gdb
     #[command(after_help = replay::EXAMPLES)]
     Replay(ReplayArguments),
     /// Run a built-in node on stdin and stdout
     #[command(after_help = node::NOTES)]
     Node {
-        /// The node's spec, such as flood or flood-retry:retry=50ms
+        /// The name of the node and any parameters, such as flood or flood-retry:retry=50ms
         spec: String,
     },
     /// List built-in nodes, strategies, workloads, services or fault kinds

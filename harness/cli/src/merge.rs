@@ -22,19 +22,21 @@ Examples:
   swelkie merge
   swelkie merge artifacts --junit junit.xml
 
-Prints what the command would have printed without --shard, and writes one page. The shards may
-have been copied from other machines. A shard that is missing, duplicated, interrupted or from
-another command is reported, and the result then cannot pass.
+You can split `test`, `suite`, `hunt` and `lab` with --shard, and run the shards on different
+machines. `merge` then prints what the command would have printed without --shard, and writes one
+report. If a shard is missing, duplicated, interrupted or from another command, `merge` says so,
+and the result cannot pass.
 
 Exit status: 0 passed, 1 failed, 2 unknown or incomplete, 254 no shards were found.";
 
 /// The arguments of `swelkie merge`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct MergeArguments {
-    /// The stores of the shards, or directories that contain them [default: the --store]
+    /// The results directories of the shards, or directories that contain them [default: the
+    /// directory of --store]
     #[arg(value_name = "DIR")]
     paths: Vec<PathBuf>,
-    /// Write the merged page and files to this store
+    /// Write the combined report and its files to this directory
     #[arg(long, value_name = "DIR", default_value = default_store())]
     store: PathBuf,
     /// Print the results as JSON instead of a summary

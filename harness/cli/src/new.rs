@@ -44,14 +44,16 @@ pub(crate) struct NewArguments {
     /// Write the node in this language
     #[arg(long, default_value = "python")]
     language: Language,
-    /// Test an existing server instead, with a start script and a client adapter in Python
+    /// Create a project that tests an existing server, with a start script and a client adapter in
+    /// Python
     #[arg(long, conflicts_with_all = ["language", "strategy", "source"])]
     server: bool,
-    /// Write a gossip strategy in Rust instead, as a crate that has all commands of Swelkie
+    /// Create a Rust crate for your own gossip strategy; the crate's program has all of Swelkie's
+    /// commands
     #[arg(long, conflicts_with = "language")]
     strategy: bool,
-    /// Make the strategy depend on this clone or Git URL of Swelkie [default: the clone that this
-    /// program was built from if it is here, or else this version on crates.io]
+    /// With --strategy, get Swelkie from this clone or Git URL [default: the clone that this
+    /// program was built from, or crates.io if that clone is missing]
     #[arg(
         long,
         value_name = "PATH|URL",

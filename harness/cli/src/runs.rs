@@ -21,8 +21,8 @@ const MAX_LISTED: usize = 5;
 /// The arguments that select a stored run.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct RunSelector {
-    /// The run: a directory, a name from `swelkie show --list`, or a unique prefix of a name
-    /// [default: the latest run]
+    /// The directory of a run, or its name from `swelkie show --list`; the start of the name is
+    /// enough if it is unique [default: the latest run]
     run: Option<String>,
     /// Look for runs in this directory
     #[arg(long, value_name = "DIR", default_value = super::arguments::default_store())]

@@ -37,8 +37,8 @@ pub(crate) struct ServeArguments {
     /// Listen on this port; 0 picks a free port
     #[arg(short, long, default_value_t = 8080, conflicts_with = "listen")]
     port: u16,
-    /// Listen on this address and port instead, such as 0.0.0.0:8000. A non-loopback address
-    /// exposes the entire store to anyone who has the token
+    /// Listen on this address and port instead, such as 0.0.0.0:8000. If other machines can reach
+    /// the address, anyone who has the printed URL can read the whole results directory
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<Listen>,
     /// Open the URL in a browser

@@ -24,9 +24,10 @@ Examples:
   swelkie shrink
   swelkie shrink broadcast/2026-11-22T12-18-54-1 --budget 5m
 
-Each candidate must fail with the same cause. A live run is first tried in simulation, which is
-faster and deterministic. The minimized run is written to regression.toml in the original run's
-directory, as a suite that you can commit.
+Swelkie tries smaller and smaller runs, and keeps the smallest that still fails for the same reason.
+If the run was live, Swelkie first tries to repeat the failure in simulation, which is faster. The
+result is saved as regression.toml in the original run's directory. You can commit that file, and
+run it with `swelkie suite`.
 
 Exit status: 1 the failure was reproduced, 254 it was not, 255 Swelkie failed, 130 or 143
 interrupted.";

@@ -449,7 +449,7 @@ fn short_help_is_short_and_lists_faults() {
     let help = help("-h");
     let is_option = |line: &&str| line.starts_with("      --") || line.starts_with("  -");
     assert!(help.lines().filter(is_option).count() <= 25, "{help}");
-    assert!(help.lines().count() <= 70, "{help}");
+    assert!(help.lines().count() <= 80, "{help}");
     let words: Vec<&str> = help.split([' ', '\n', ',', ']']).collect();
     for kind in names::known(Key::Nemesis).iter().map(|known| known.name) {
         assert!(words.contains(&kind), "{kind} is missing from\n{help}");
@@ -475,7 +475,7 @@ fn long_help_has_every_option_in_groups() {
             "Faults",
             "Verdict",
             "Output",
-            "Sweeps",
+            "Multiple runs",
             "Limits",
             "Examples"
         ]

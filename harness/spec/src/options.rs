@@ -164,17 +164,20 @@ options! {
     /// Run this workload
     Workload("workload") => workload: String = NAME;
 
-    /// With --sim, run this server on each node; --bin is then its adapter, on another host;
-    /// NODES=PATH is for some nodes or roles (repeatable)
+    /// With --sim, run this server on each node. --bin then names the adapter that passes requests
+    /// to the server from another host. To use a different server on some nodes or roles, add
+    /// --server n0=PATH
     Server("server") => server: Vec<NodePath> = List(NODE_PATH, Shorthand::Table);
 
-    /// Test this program; NODES=PATH is for some nodes or roles (repeatable)
+    /// Test this program. To run a different program on some nodes, repeat the flag, as in --bin
+    /// n0,n1=./other
     Bin("bin") => bin: Vec<NodePath> = List(NODE_PATH, Shorthand::Table);
 
     /// Test a built-in node, such as flood or flood-retry:retry=50ms (see `swelkie list nodes`)
     Builtin("builtin") => builtin: String = NAME;
 
-    /// Simulate in virtual time: usually faster, and deterministic for a given seed
+    /// Simulate the run on a virtual clock. This is usually faster, and the same seed repeats the
+    /// run exactly
     Sim("sim") => sim: bool = SWITCH;
 
     /// Arguments for the node program; put them after -- if they start with a dash
@@ -200,8 +203,8 @@ options! {
     /// Keep the last N nodes out of the cluster until an operator fault adds them
     Spares("spares") => spares: usize = NODE_COUNT;
 
-    /// Start each node's data directory as a copy of this directory; NODES=DIR is for some nodes or
-    /// roles (repeatable)
+    /// Start each node's data directory as a copy of this directory. To use a different one for
+    /// some nodes or roles, add --initial-data n0=DIR
     InitialData("initial-data") => initial_data: Vec<NodePath> = List(NODE_PATH, Shorthand::Table);
 
     /// Set a variable in the nodes' environment; a name alone passes on Swelkie's own value, which
@@ -232,15 +235,15 @@ options! {
     /// Delete a node's data directory when the node is killed
     Wipe("wipe") => wipe: bool = SWITCH;
 
-    /// Run clients for this long; a bare number means seconds
+    /// Send requests for this long; a bare number means seconds
     #[default = "1m"]
     TimeLimit("time-limit") => time_limit: Duration = SECONDS;
 
-    /// Set the total operations per second, or max
+    /// Send this many requests per second in total; max sends as many as possible
     #[default = "5; bank: 100"]
     Rate("rate") => rate: Rate = RATE;
 
-    /// Use this many clients: 10, or 2n for two per node
+    /// Use this many clients, such as 10, or 2n for two per node
     #[default = "1n; lin-kv: 2n; bank: 4n"]
     Concurrency("concurrency") => concurrency: Concurrency = CONCURRENCY;
 
@@ -254,7 +257,7 @@ options! {
     #[default = "5s, lin-kv: 1s, or ten latencies"]
     RpcTimeout("rpc-timeout") => rpc_timeout: Duration = POSITIVE_SECONDS;
 
-    /// Use this neighbor graph: line, grid, tree, tree3, tree4, total, ring, star,
+    /// Choose which nodes are neighbors: line, grid, tree, tree3, tree4, total, ring, star,
     /// random-regular(4), small-world(4,0.1), scale-free(2), or a .json file
     #[default = "grid"]
     Topology("topology") => topology: TopologyChoice = TOPOLOGY;
@@ -281,12 +284,12 @@ options! {
     /// Generate no dequeues before the final drain of queue, so that no timeout can excuse a lost item
     DrainOnly("drain-only") => drain_only: bool = SWITCH;
 
-    /// Draw each value's priority from urgent, normal and bulk; values then are objects such as
-    /// {"id":17,"priority":"urgent"}
+    /// Choose each value's priority at random from urgent, normal and bulk; values then are objects
+    /// such as {"id":17,"priority":"urgent"}
     Priorities("priorities") => priorities: Vec<Priority> = List(PRIORITY, Shorthand::Commas);
 
-    /// Draw each value's sensitivity from team, department, everyone, or a level number (1 is the
-    /// team); values then are objects that name the nodes allowed to see them, such as
+    /// Choose each value's sensitivity at random from team, department, everyone, or a level number
+    /// (1 is the team); values then are objects that name the nodes allowed to see them, such as
     /// {"id":17,"sensitivity":"team","audience":["n0","n1"]}
     Sensitivities("sensitivities") => sensitivities: Vec<Sensitivity> = List(SENSITIVITY, Shorthand::Commas);
 
@@ -298,7 +301,8 @@ options! {
     #[default = "3, or the built-in node's"]
     Branching("branching") => branching: u32 = GROUP_SIZE;
 
-    /// Set the latency between nodes: 2 (ms), 1s
+    /// Delay each message between nodes by this long, such as 100ms or 1s; a bare number means
+    /// milliseconds
     #[default = "0s, or 200us with --sim"]
     Latency("latency") => latency: Duration = MILLIS;
 
@@ -307,7 +311,8 @@ options! {
     #[default = "constant"]
     LatencyDist("latency-dist") => latency_dist: LatencyDistribution = DISTRIBUTION;
 
-    /// Set the latency between clients and nodes: 5ms, '5ms exponential'
+    /// Delay each message between a client and a node by this long, such as 5ms or '5ms
+    /// exponential'
     #[default = "0s"]
     ClientLatency("client-latency") => client_latency: Latency = LATENCY;
 
@@ -322,11 +327,12 @@ options! {
     /// Inject random faults of these kinds, separated by commas
     Nemesis("nemesis") => nemesis: Vec<FaultKind> = List(FAULT_KIND, Shorthand::Commas);
 
-    /// Set the mean time between the starts and ends of random faults; a bare number means seconds
+    /// Start or end a random fault this often, on average; a bare number means seconds
     #[default = "10s"]
     NemesisInterval("nemesis-interval") => nemesis_interval: Duration = POSITIVE_SECONDS;
 
-    /// Inject the faults of this schedule, such as an earlier run's faults.toml; - for stdin
+    /// Inject the faults that this schedule lists, such as the faults.toml of an earlier run; -
+    /// reads the schedule from stdin
     Faults("faults") => faults: Faults = FAULTS;
 
     /// With --sim, also preempt threads at random to find races
@@ -342,22 +348,23 @@ options! {
     #[default = "early in January 2035, depending on the seed"]
     StartDate("start-date") => start_date: SystemTime = DATE;
 
-    /// Set the seed of every random choice
-    #[default = "random, and printed"]
+    /// Base all random choices on this number, so that you can repeat them
+    #[default = "a new seed, which is printed"]
     Seed("seed") => seed: Seed = SEED;
 
     /// Require a success rate (total, 0.999 or 99.9%), or progress without any minority (majority)
     /// (repeatable)
     Availability("availability") => availability: Vec<Availability> = List(AVAILABILITY, Shorthand::None);
 
-    /// Require a condition on a metric: 'net.servers.msgs-per-op < 20'
+    /// Fail unless a metric meets this condition, such as 'net.servers.msgs-per-op < 20'
     Assert("assert") => assert: Vec<String> = List(TEXT, Shorthand::None);
 
     /// Also check the run with this program, which gets the run directory and exits with 0
     /// (valid), 1 (invalid) or 2 (unknown)
     Checker("checker") => checker: PathBuf = PATH;
 
-    /// Also check that the history is linearizable under this program's sequential specification
+    /// Also check that the history is linearizable, using this program as the model of a correct
+    /// system
     Model("model") => model: PathBuf = PATH;
 
     /// Wait this long for --checker, and for each answer of --model
@@ -375,23 +382,25 @@ options! {
     #[default = "forbid"]
     NegativeBalances("negative-balances") => negative_balances: NegativeBalances = NEGATIVE_BALANCES;
 
-    /// Require serializable, snapshot-isolation, read-committed, … of transactions, or linearizable
-    /// reads of counters and sets
+    /// Check transactions against these models, such as serializable or read-committed. For
+    /// counters and sets, pass linearizable to forbid stale reads
     #[default = "strict-serializable"]
     ConsistencyModels("consistency-models") => consistency_models: Vec<ModelName> = List(MODEL, Shorthand::Commas);
 
-    /// Allow this long for recovery after faults; at least ten latencies
+    /// Give the nodes this long to catch up at the end of the test; they always get at least ten
+    /// times the latency
     #[default = "10s"]
     Recovery("recovery") => recovery: Duration = SECONDS;
 
-    /// Require the nodes to keep agreeing for this long
+    /// End the recovery early once the nodes have agreed for this long
     #[default = "2s; --sim: all of --recovery"]
     Agreement("agreement") => agreement: Duration = SECONDS;
 
     /// Wait for all of --recovery, then read once, as Maelstrom does; errors are retried
     RecoveryFixed("recovery-fixed") => recovery_fixed: bool = SWITCH;
 
-    /// Finish the test even after a violation of safety, instead of stopping early
+    /// Finish the test even after a node has returned something impossible, instead of stopping
+    /// early
     RunToEnd("run-to-end") => run_to_end: bool = SWITCH;
 
     /// Store runs in this directory

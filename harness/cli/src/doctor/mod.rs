@@ -83,7 +83,7 @@ pub(crate) struct DoctorArguments {
 
 #[derive(Subcommand, Debug)]
 enum DoctorCommand {
-    /// Check determinism: run twice with one seed and report the first divergence
+    /// Run a test twice with the same seed, and report the first difference between the runs
     #[command(after_help = audit::EXAMPLES, args_override_self = true)]
     Audit(Box<TestArguments>),
 }

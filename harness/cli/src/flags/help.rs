@@ -11,7 +11,7 @@ const NETWORK: &str = "Network";
 const FAULTS: &str = "Faults";
 const VERDICT: &str = "Verdict";
 pub(crate) const OUTPUT: &str = "Output";
-pub(crate) const SWEEPS: &str = "Sweeps";
+pub(crate) const SWEEPS: &str = "Multiple runs";
 const LIMITS: &str = "Limits";
 
 /// The options that serve only hierarchical strategies. `swelkie list strategies` shows them, and

@@ -130,12 +130,14 @@ fn stress_flags() -> [Arg; 2] {
         .long(STRESS_COUNT)
         .value_name("N")
         .value_parser(parse::count)
-        .help("Run this many seeds, regardless of the verdicts");
+        .help("Run with N different seeds, and keep going if a run fails");
     let duration = Arg::new(STRESS_DURATION)
         .long(STRESS_DURATION)
         .value_name("TIME")
         .value_parser(parse::positive_seconds)
-        .help("Run seeds for this long, regardless of the verdicts; a bare number means seconds")
+        .help(
+            "Keep trying new seeds for this long, even if a run fails; a bare number means seconds",
+        )
         .hide_short_help(true);
     [count, duration].map(|flag| flag.help_heading(SWEEPS).allow_negative_numbers(true))
 }

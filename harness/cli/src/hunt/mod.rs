@@ -25,7 +25,7 @@ use swelkie_store::store::ensure_writable;
 
 use crate::arguments::RunnerArguments;
 use crate::error::usage_error;
-use crate::flags::{TestFlags, hide_defaults, list_only};
+use crate::flags::{STRESS_COUNT, TestFlags, hide_defaults, list_only};
 use crate::reporter::Reporter;
 use crate::runner::{Runner, Suite, warn_about_page};
 use crate::search::SearchProgress;
@@ -39,16 +39,17 @@ Examples:
   swelkie hunt -w broadcast --bin ./my-node --live
   swelkie hunt suite.toml
 
-Runs a few simple cases, and then draws the faults, load and latency of each run from its seed
-until the budget is exhausted. All options in `swelkie test --help` apply to every run. --nemesis
-limits the kinds of fault, and --stress-count the number of seeds. Each finding is saved as a suite
-file, which you can commit as a regression test.
+A hunt starts with a few simple runs. It then chooses the faults, load and latency of each run at
+random, until its time is up. It saves each cause of failure as a suite file, which you can commit
+as a regression test.
 
-From a suite file, a hunt takes the options of [defaults] or of the only test, except for their
-load, faults and times.
+You can also pass the options in `swelkie test --help`, and they apply to every run.
 
-Exit status: 0 no failure was found, 1 a failure was found, 2 most runs with faults had no
-verdict, a named kind had no effect, or the budget was too short, 130 or 143 interrupted.";
+If you name a suite file, the hunt uses the options under [defaults], or those of the test if the
+file has just one. It still chooses the load, faults and times itself.
+
+Exit status: 0 no failure was found, 1 a failure was found, 2 the hunt tested too little to say,
+130 or 143 interrupted.";
 
 const NO_TRACER: &str = "programs cannot be simulated on this platform, so this hunt runs them \
 live; that is slower, and a finding may not reproduce every time\n\
@@ -62,6 +63,9 @@ help: pass --sim to see the command that simulates them in a container";
     mut_arg("jobs", |argument| {
         argument.help("Execute N runs in parallel [default: one per core, or three if they are live]")
     }),
+    mut_arg(STRESS_COUNT, |argument| {
+        argument.help("End the search after N random runs, which follow a few simple ones")
+    }),
     mut_args(list_only(&[
         Key::Workload, Key::Server, Key::Bin, Key::Builtin,
         Key::Args, Key::NodeCount, Key::Nemesis, Key::Seed,
@@ -69,15 +73,15 @@ help: pass --sim to see the command that simulates them in a container";
     mut_arg("shrink", |argument| argument.hide(true)),
 )]
 pub(crate) struct HuntArguments {
-    /// Limit the total time of the hunt; a bare number means seconds [default:
-    /// search for 1m (5m if live) or 50 runs, up to 10m, and then shrink for up to 5m]
+    /// Limit the total time of the hunt; a bare number means seconds [default: 1m to search, or up
+    /// to 10m for slow or live nodes, and then up to 5m to shrink the failures]
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
     budget: Option<Duration>,
     /// Stop searching after the first run that fails, and shrink it
     #[arg(long)]
     fail_fast: bool,
-    /// Run the nodes in real time instead of simulating them; profiling and the reruns of findings
-    /// add to the budget
+    /// Run the nodes in real time instead of simulating them. The hunt can then take longer than
+    /// --budget, because it also measures the nodes and repeats each failure
     #[arg(long, conflicts_with = Key::Sim.name())]
     live: bool,
     #[command(flatten)]
@@ -151,6 +155,9 @@ fn run_and_report(
     if cfg!(unoptimized) && !arguments.runner.quiet {
         terminal::note_unoptimized();
         note_shim(&spec);
+    }
+    if arguments.flags.stress.count.is_some() && !arguments.runner.quiet {
+        terminal::note("a hunt starts with a few simple runs, which --stress-count does not count");
     }
     let report = search(&hunt, &spec, &mut runner, arguments.runner.quiet)?;
 

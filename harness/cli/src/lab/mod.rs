@@ -62,7 +62,7 @@ pub(crate) struct ExperimentFlags {
     /// Override the experiment's seed
     #[arg(long)]
     seed: Option<u64>,
-    /// Run more trials for narrower intervals, and include the experiment's slow cells
+    /// Run more trials for more precise results, and include the settings that are slow to simulate
     #[arg(long)]
     full: bool,
     /// Show these comma-separated metrics instead of the experiment's
@@ -84,8 +84,8 @@ pub(crate) struct RunFlags {
     /// Use N threads [default: one per core]
     #[arg(long, short = 'j', value_name = "N")]
     jobs: Option<usize>,
-    /// Run only shard I of N (counted from 1) into its own directory; combine the shards with
-    /// `swelkie merge`
+    /// Split the work into N parts, called shards, and run only part I (counted from 1); combine
+    /// the results with `swelkie merge`
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
 }

@@ -28,8 +28,9 @@ Examples:
   swelkie replay --node n3 -- valgrind ./my-node
   swelkie replay --node n3 --print > input
 
-A simulated run is executed again as a whole, with the current build of its program. A live run
-cannot be repeated, so one node is fed its recorded input instead, as with --print or a command.
+If the run was simulated, Swelkie repeats all of it with the current build of your program, and
+compares the two runs. A live run cannot be repeated exactly, so Swelkie starts just one node, and
+feeds it the input that it got in that run. Swelkie also does this if you give a command after --.
 
 In gdb, set a breakpoint and `continue`. For a Rust program, use `rust-gdb`. To keep the run the
 same, gdb cannot set variables or call functions.
@@ -45,7 +46,7 @@ const MAX_LISTED_NODES: usize = 10;
 pub(crate) struct ReplayArguments {
     #[command(flatten)]
     selection: RunSelector,
-    /// Show the output of this node, debug it, or feed it
+    /// Choose the node to show, to debug, or to feed its recorded input
     #[arg(long)]
     node: Option<String>,
     /// Wait for gdb to debug the node in the simulation, and print the gdb command
@@ -57,7 +58,7 @@ pub(crate) struct ReplayArguments {
     /// Print the node's input instead of feeding it to the node
     #[arg(long, requires = "node", help_heading = "Feeding one node")]
     print: bool,
-    /// Feed this incarnation: 0 is before the first kill, 1 is after the first restart, …
+    /// Use the input that the node got after its Nth restart; 0 means before it was first killed
     /// [default: 0]
     #[arg(
         long,
@@ -69,8 +70,8 @@ pub(crate) struct ReplayArguments {
     /// Preserve the delays between lines instead of writing as fast as the node reads
     #[arg(long, requires = "node", help_heading = "Feeding one node")]
     timing: bool,
-    /// Feed this command, in the current directory [default for a live run: the tested program, in
-    /// an empty data directory]
+    /// Run this command in the current directory, and feed it the node's recorded input [default
+    /// for a live run: the tested program, in an empty data directory]
     #[arg(last = true, value_name = "COMMAND", requires = "node")]
     command: Vec<OsString>,
 }

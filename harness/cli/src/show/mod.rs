@@ -39,17 +39,18 @@ Examples:
 pub(crate) struct ShowArguments {
     #[command(flatten)]
     selection: RunSelector,
-    /// Show every anomaly, fault, arrival or event, without abridging
+    /// Show everything, instead of shortening long lists
     #[arg(long)]
     all: bool,
-    /// Show every metric, or those that match a pattern: 'broadcast.*', latency
+    /// Show every metric, or those that match a pattern such as 'broadcast.*' or latency
     #[arg(long, value_name = "PATTERN", num_args = 0..=1, default_missing_value = "*")]
     #[arg(conflicts_with_all = ["follow_value", "node"])]
     metrics: Option<String>,
     /// Show the path of one value (JSON or a plain word) from node to node, and where it stopped
     #[arg(long, value_name = "VALUE", allow_hyphen_values = true)]
     follow_value: Option<String>,
-    /// Restrict --timeline to these comma-separated nodes, or --follow-value to the path to one
+    /// With --timeline, show only these comma-separated nodes. With --follow-value, show only the
+    /// path to this node
     #[arg(long, value_delimiter = ',', requires = "node_view")]
     node: Vec<String>,
     /// Print JSON

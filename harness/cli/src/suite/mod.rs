@@ -28,8 +28,14 @@ pub(crate) use assemble::override_with;
 
 /// The text at the end of `swelkie suite --help`.
 pub(crate) const EXAMPLES: &str = "\
-A suite is a TOML file. Its keys are the options in `swelkie test --help`, which also work as flags
-here and override the file:
+The Gossip Glomers challenges are built in:
+
+  swelkie suite glomers/3d --bin ./my-node     # glomers/3 runs 3a to 3e
+
+If you name no node, a challenge tests the one under [defaults] in ./suite.toml.
+
+You can also list your own tests in a TOML file. Its keys are the options in `swelkie test --help`.
+If you pass one of those options on the command line, it overrides the file.
 
   [suite]
   name = \"my node\"
@@ -47,7 +53,7 @@ here and override the file:
   name = \"faults\"
   needs = \"basics\"           # skipped unless that test passes
   nemesis = [\"partition\", \"kill\"]
-  seeds = \"1..=5\"            # or [1, 7], or a count such as 5, starting at the base seed
+  seeds = \"1..=5\"            # or [1, 7], or a count such as 5, starting at --seed
   assert = [\"broadcast.stable-latency.p99 < 2s\"]
 
   [[test]]
@@ -55,13 +61,9 @@ here and override the file:
   bin = \"./broken.py\"
   expect = { validity = \"invalid\", kind = \"lost\" }
 
-The seeds that a test sets always run. --seed sets only the base seed, which the other tests use.
+If a test lists its own seeds, --seed does not change them. The other tests start from --seed.
 
 `swelkie generate schema suite` prints a JSON Schema for editors.
-
-Built-in suites take the node from the command line, or else from the defaults in ./suite.toml:
-
-  swelkie suite glomers/3d --bin ./my-node     # Gossip Glomers 3d; glomers/3 runs 3a to 3e
 
 Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 254 invalid suite,
 255 internal error, 130 or 143 interrupted.";
@@ -70,13 +72,13 @@ Exit status: 0 all runs as expected, 1 a test failed, 2 unknown or incomplete, 2
 #[derive(Args, Clone, Debug)]
 #[command(mut_args(list_only(&[Key::Bin, Key::Builtin, Key::Sim, Key::Seed])))]
 pub(crate) struct SuiteArguments {
-    /// A TOML file, or the name of a built-in suite such as glomers/3d
+    /// A Gossip Glomers challenge such as glomers/3d, or your own TOML file
     #[arg(value_name = "SUITE")]
     file: PathBuf,
     /// Run only these tests
     #[arg(long, value_name = "TEST", num_args = 1.., value_delimiter = ',')]
     only: Vec<String>,
-    /// Stop after the first run that is not as expected
+    /// Stop after the first run that fails
     #[arg(long)]
     fail_fast: bool,
     // These options override those in the file.
