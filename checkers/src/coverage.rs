@@ -135,6 +135,8 @@ struct Tally {
     failed_count: usize,
     /// `true` if a request of the main phase completed.
     has_main_phase: bool,
+    /// `true` if a final read completed.
+    has_final_reads: bool,
 }
 
 impl Tally {
@@ -157,6 +159,7 @@ impl Tally {
     /// Counts `operation`, which is at `index` in the history.
     fn add(&mut self, index: usize, operation: &Operation, role: Role, requests: Requests) {
         self.has_main_phase |= operation.phase == Phase::Main;
+        self.has_final_reads |= operation.phase == Phase::Final;
 
         if is_answered(operation, role) {
             self.exercised.add(role);
@@ -179,6 +182,8 @@ impl Tally {
         // Operations outside the main phase, such as final reads, are not a test on their own.
         if self.has_main_phase {
             self.exercised.missing()
+        } else if self.has_final_reads {
+            Some("no operation completed apart from the final reads")
         } else {
             Some("no operation completed")
         }

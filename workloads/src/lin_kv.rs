@@ -431,9 +431,14 @@ impl Workload for LinKv {
         verdict: &Verdict,
         _reads: FinalReads,
     ) -> Option<String> {
-        let count = verdict.metrics.count_of("lin-kv.key-count");
-        let keys = all_counted(count, "key");
-        (count > 0).then(|| format!("the history is linearizable for {keys}"))
+        match verdict.metrics.count_of("lin-kv.key-count") {
+            0 => None,
+            1 => Some("the history is linearizable".to_owned()),
+            count => {
+                let keys = all_counted(count, "key");
+                Some(format!("the history is linearizable for {keys}"))
+            }
+        }
     }
 
     fn register_metrics(&self, catalog: &mut MetricCatalog) {

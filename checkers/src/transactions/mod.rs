@@ -361,9 +361,9 @@ fn summary(
 ) -> Option<String> {
     let requested = list_names(models);
     match validity {
-        Validity::Valid if open.incomplete.is_empty() => Some(format!(
-            "the history satisfies {requested} (complete check)"
-        )),
+        Validity::Valid if open.incomplete.is_empty() => {
+            Some(format!("the history satisfies {requested}"))
+        }
         Validity::Valid => Some(format!(
             "found no violation of {requested} (incomplete check)"
         )),

@@ -59,7 +59,8 @@ impl Observer for SearchProgress<'_> {
                 }
             }
             Event::Found { cause, after, directory } => {
-                line.info(&format!("{}: {}", short_duration(after), safe(cause)));
+                let after = short_duration(after);
+                line.info(&format!("found a failure after {after}: {}", safe(cause)));
                 if let Some(directory) = directory {
                     line.info(&format!("  stored in {}", safe(&directory.to_string_lossy())));
                 }

@@ -10,8 +10,8 @@ use swelkie_store::report::{Cause, Reason};
 pub fn for_cause(cause: &Cause) -> Option<&'static str> {
     Some(match cause.reason? {
         Reason::NotRetried => {
-            "gossip that was dropped is resent too late, or never. Resend each value until it \
-             is acknowledged, or add anti-entropy."
+            "dropped messages are resent too late, or never. Resend each value until it is \
+             acknowledged, or let the nodes regularly ask each other for missing values."
         }
         Reason::Overwritten => {
             "read-modify-write is not atomic, so a concurrent write is lost. Use `cas`, and \

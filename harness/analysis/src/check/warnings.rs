@@ -97,7 +97,7 @@ fn ineffective_link_faults(
 
     let hint = explain_link_faults(run, &link_faults, requirements)?;
     let text =
-        format!("this run's link faults affected no messages, so they tested nothing: {hint}");
+        format!("this run's network faults affected no messages, so they tested nothing: {hint}");
     Some(Warning::new(WarningKind::IneffectiveFaults, text))
 }
 

@@ -86,21 +86,22 @@ impl BusyWaitNote {
     }
 }
 
-/// Formats an opening line, such as `broadcast on 5 nodes of flood, 20s simulated, seed 7`.
+/// Formats an opening line, such as
+/// `broadcast on 5 nodes of flood, simulated, time limit 20s, seed 7`.
 fn opening_line(spec: &RunSpec) -> String {
     let nodes = match spec.nodes().len() {
         1 => "1 node".to_owned(),
         count => format!("{count} nodes"),
     };
     let limit = exact_duration(spec.time_limit());
-    let mode = if spec.sim() { " simulated" } else { "" };
+    let mode = if spec.sim() { ", simulated" } else { "" };
     let target = excerpt(spec.target(), MAX_NAME_LENGTH);
     let load = match &spec.client {
         Some(program) => excerpt(program.as_os_str().as_encoded_bytes(), MAX_NAME_LENGTH),
         None => excerpt(spec.workload(), MAX_NAME_LENGTH),
     };
     let seed = spec.seed().0;
-    format!("{load} on {nodes} of {target}, {limit}{mode}, seed {seed}")
+    format!("{load} on {nodes} of {target}{mode}, time limit {limit}, seed {seed}")
 }
 
 /// Formats a status line, such as
@@ -175,7 +176,7 @@ mod tests {
             .build();
         assert_eq!(
             opening_line(&spec),
-            "broadcast on 1 node of flood, 20s simulated, seed 7"
+            "broadcast on 1 node of flood, simulated, time limit 20s, seed 7"
         );
     }
 }

@@ -105,8 +105,8 @@ fn print_outcome(stored: &Archive, replayed: &Archive) -> Result<ExitStatus> {
     let verdicts = format_verdicts(&stored.report, &replayed.report);
     if stored.report.run.records_discarded {
         print(&format!(
-            "Not compared: the stored run has no records. Sweeps keep those of valid runs only \
-             with --keep all.\n\n{verdicts}"
+            "Not compared: the stored run has no records. When you run several seeds, pass \
+             --keep all to keep the records of the valid runs.\n\n{verdicts}"
         ))?;
         return Ok(ExitStatus::Inconclusive);
     }

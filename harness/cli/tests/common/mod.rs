@@ -313,7 +313,7 @@ pub(crate) fn redact(text: &str) -> String {
             "$1 [duration]",
         ),
         (
-            format!(r"(as expected[^(\n]*)\({DURATION}\)"),
+            format!(r"((?:as expected|(?:runs?|tests) failed)[^(\n]*)\({DURATION}\)"),
             "$1([duration])",
         ),
     ] {

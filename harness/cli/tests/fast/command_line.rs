@@ -387,6 +387,8 @@ fn zero_rate_runs_only_final_reads() {
         assert_eq!(status(&output), 2, "{results:#}");
         assert_eq!(results["headline"], "no-operations");
         assert_eq!(results["metrics"]["ops.count"], reads);
+        let mentions_final_reads = results.to_string().contains("apart from the final reads");
+        assert_eq!(mentions_final_reads, reads > 0, "{results:#}");
     }
 }
 

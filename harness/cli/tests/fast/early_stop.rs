@@ -28,7 +28,7 @@ fn stdout(directory: &tempfile::TempDir, line: &str, status: i32) -> String {
 fn stopped_run_says_so_and_can_be_replayed_and_shrunk() {
     let directory = tempfile::tempdir().unwrap();
     let summary = stdout(&directory, FAILING, 1);
-    assert!(summary.contains("--run-to-end continues"), "{summary}");
+    assert!(summary.contains("pass --run-to-end"), "{summary}");
     assert!(!summary.contains("interrupted"), "{summary}");
 
     assert!(stdout(&directory, "replay", 0).starts_with("Identical:"));

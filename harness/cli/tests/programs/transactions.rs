@@ -77,7 +77,11 @@ fn builtin_stores_satisfy_only_their_models() {
                 Some(i32::from(!valid)),
                 "{workload} {node}: {verdict}"
             );
-            assert_eq!(verdict.contains("(complete check)"), valid, "{verdict}");
+            assert_eq!(
+                verdict.contains("the history satisfies"),
+                valid,
+                "{verdict}"
+            );
         }
     }
 }

@@ -203,7 +203,7 @@ fn each_priority_has_a_latency_with_a_unit() {
     let test = run(&format!("test -w broadcast --sim --latency 100 {options}"));
     for out in [test, run("show")] {
         let bulk = out.lines().find(|line| line.starts_with("bulk"));
-        assert!(bulk.expect(&out).contains("s max"), "{out}");
+        assert!(bulk.expect(&out).contains("s (max)"), "{out}");
     }
 
     // Reads measure a latency only if they are frequent, and if the load lasts much longer.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use swelkie_protocol::text::grouped;
 use swelkie_protocol::units::short_duration;
+use swelkie_spec::RunSpec;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Cause, Report};
 
@@ -60,6 +61,9 @@ pub struct HuntFinding {
     /// The report of the minimized run.
     pub report: Report,
 }
+
+/// The remark below a command whose `--recovery` is longer than the default.
+const LONG_RECOVERY: &str = "(the long --recovery gives slow nodes time to catch up at the end)";
 
 const COLUMNS: [&str; 3] = ["cause", "found after", "runs"];
 
@@ -153,6 +157,9 @@ impl HuntFinding {
         }
 
         out.fact_unwrapped("reproduce", &safe(&self.report.run.command));
+        if self.report.spec.recovery > Some(RunSpec::default().recovery().timeout) {
+            out.fact("", LONG_RECOVERY);
+        }
         if let Some(frequency) = self.frequency() {
             out.fact("reproduced", &frequency);
         }

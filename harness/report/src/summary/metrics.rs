@@ -42,7 +42,10 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
     if has_pending {
         columns.push(PENDING);
     }
-    columns.extend([("p50", "latency.p50"), ("p99", "latency.p99")]);
+    columns.extend([
+        ("median latency", "latency.p50"),
+        ("p99 latency", "latency.p99"),
+    ]);
 
     let mut headings = vec!["operations".to_owned()];
     headings.extend(columns.iter().map(|(heading, _)| heading.to_string()));
@@ -111,7 +114,7 @@ fn early_stop(report: &Report) -> Option<Fact> {
     let text = if report.spec.run_to_end() {
         "early, because the run had failed"
     } else {
-        "early, because the run had failed (--run-to-end continues)"
+        "early, because the run had failed (pass --run-to-end to keep going)"
     };
     Some(("stopped", text.to_owned()))
 }
@@ -298,7 +301,9 @@ fn messages_per_operation(report: &Report) -> Option<String> {
     let ratio = format_metric(metrics.get(MESSAGES_PER_OPERATION)?);
     let text = format!("{ratio} messages between nodes per operation");
     if report.still_sending {
-        return Some(format!("at least {text} (--recovery-fixed counts all)"));
+        return Some(format!(
+            "at least {text} (pass --recovery-fixed to count all)"
+        ));
     }
     Some(text)
 }
@@ -332,7 +337,7 @@ fn stable_latency(metrics: &Metrics, name: &str) -> Option<String> {
     let max = format!("{name}.max");
     let longest = format_metric(metrics.get(&max)?);
     if is_measured(metrics, &max) {
-        Some(format!("{longest} max; no median, because {resolution}"))
+        Some(format!("{longest} (max); no median, because {resolution}"))
     } else {
         Some(format!("not measured, because {resolution}"))
     }
@@ -380,35 +385,39 @@ fn add_recovery(facts: &mut Vec<Fact>, report: &Report) {
         return;
     }
 
-    let rounds = counted(round_count, "read round", "read rounds");
-    let last_event = if report.faults.is_empty() {
-        "operation"
+    let start = if report.faults.is_empty() {
+        "the operations ended"
     } else {
-        "fault"
+        "the operations and faults ended"
     };
     let text = match report.metrics.get("time.recovery") {
-        Some(Metric::Duration(0)) => format!("immediate, {rounds}"),
-        Some(duration) => format!(
-            "{} after the last {last_event}, {rounds}",
-            format_metric(duration)
-        ),
+        Some(Metric::Duration(0)) => format!("as soon as {start}"),
+        Some(duration) => format!("{} after {start}", format_metric(duration)),
         // In a valid run, a replica was only behind or is excused, which a warning says.
         None if report.validity == Validity::Valid => return,
-        None => format!("no convergence after {rounds}"),
+        None => format!(
+            "not within {} of reads",
+            counted(round_count, "round", "rounds")
+        ),
     };
-    facts.push(("recovery", text));
+    facts.push(("caught up", text));
 }
 
-/// Formats the quantiles of a distribution, such as `81.2 ms p50, 402 ms p99, 1.40 s max`.
+/// Formats the quantiles of a distribution, such as
+/// `81.2 ms (median), 402 ms (99th percentile), 1.40 s (max)`.
 fn quantiles(metrics: &Metrics, name: &str) -> Option<String> {
     if metrics.get(&format!("{name}.max"))? == Metric::Duration(0) {
         return Some("0 s".to_owned());
     }
 
     let mut parts = Vec::new();
-    for quantile in ["p50", "p99", "max"] {
+    for (quantile, label) in [
+        ("p50", "median"),
+        ("p99", "99th percentile"),
+        ("max", "max"),
+    ] {
         let metric = metrics.get(&format!("{name}.{quantile}"))?;
-        parts.push(format!("{} {quantile}", format_metric(metric)));
+        parts.push(format!("{} ({label})", format_metric(metric)));
     }
     Some(parts.join(", "))
 }

@@ -145,15 +145,30 @@ fn write_operations(out: &mut SummaryWriter, metrics: &Metrics) {
     }
 }
 
-/// Returns how long a run took: `took 5.20 s`, or `10.0 s simulated in 12.0 ms`.
+/// Returns how long a run took: `took 5.20 s`, `5.00 s simulated in 12.0 ms`, or
+/// `15.0 s including 10.0 s of recovery, simulated in 12.0 ms`.
 pub(crate) fn describe_duration(report: &Report) -> String {
     let wall = short_duration(Duration::try_from_secs_f64(report.run.wall_s).unwrap_or_default());
     if report.spec.sim() && report.has_known_end() {
-        let simulated = Duration::from_nanos(report.milestones.end.nanos());
-        format!("{} simulated in {wall}", short_duration(simulated))
+        let simulated = short_duration(Duration::from_nanos(report.milestones.end.nanos()));
+        match recovery_length(report).map(short_duration) {
+            Some(recovery) => {
+                format!("{simulated} including {recovery} of recovery, simulated in {wall}")
+            }
+            None => format!("{simulated} simulated in {wall}"),
+        }
     } else {
         format!("took {wall}")
     }
+}
+
+/// Returns how long the run waited for its final reads, or `None` if it did not wait for any.
+fn recovery_length(report: &Report) -> Option<Duration> {
+    let milestones = &report.milestones;
+    let end = milestones.probed.unwrap_or(milestones.end);
+    let nanos = end.nanos().saturating_sub(milestones.healed?.nanos());
+    let has_final_reads = report.metrics.count_of("recovery.rounds") > 0;
+    (has_final_reads && nanos > 0).then(|| Duration::from_nanos(nanos))
 }
 
 /// Writes the seed, the command that reproduces the run, and the paths of its files.

@@ -157,14 +157,14 @@ fn valid_run_has_a_short_summary() {
     let expected = "\
 Valid: all 52 acknowledged values reached all 5 nodes
 
-operations  ok  fail  indeterminate     p50      p99
-broadcast   52     0              0  500 µs  1.00 ms
-read        52     0              0  500 µs  1.00 ms
+operations  ok  fail  indeterminate  median latency  p99 latency
+broadcast   52     0              0          500 µs      1.00 ms
+read        52     0              0          500 µs      1.00 ms
 
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
-stable after  81.0 ms p50, 402 ms p99, 402 ms max
-propagation   90.0 ms p50, 250 ms p99, 250 ms max, at most 3 hops, 1.25 redundant deliveries per value
-recovery      412 ms after the last operation, 1 read round
+stable after  81.0 ms (median), 402 ms (99th percentile), 402 ms (max)
+propagation   90.0 ms (median), 250 ms (99th percentile), 250 ms (max), at most 3 hops, 1.25 redundant deliveries per value
+caught up     412 ms after the operations ended
 lateness      80.0 µs p99 scheduling delay in Swelkie itself
 
 seed          7  (5 nodes, took 20.7 s)
@@ -193,17 +193,17 @@ Maelstrom may reject this: not-json
 
 warning: the partitions of this run affected no message
 
-operations  ok  fail  indeterminate  pending     p50      p99
-broadcast   52     0              0        0  500 µs  1.00 ms
-read        52     3              0        1  500 µs  1.00 ms
+operations  ok  fail  indeterminate  pending  median latency  p99 latency
+broadcast   52     0              0        0          500 µs      1.00 ms
+read        52     3              0        1          500 µs      1.00 ms
 
 errors        timeout 2, node-down 1
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
 dropped       node-down 1,234, partition 9
 duplicated    1 message
-stable after  81.0 ms p50, 402 ms p99, 402 ms max
-propagation   90.0 ms p50, 250 ms p99, 250 ms max, at most 3 hops, 1.25 redundant deliveries per value
-recovery      no convergence after 27 read rounds
+stable after  81.0 ms (median), 402 ms (99th percentile), 402 ms (max)
+propagation   90.0 ms (median), 250 ms (99th percentile), 250 ms (max), at most 3 hops, 1.25 redundant deliveries per value
+caught up     not within 27 rounds of reads
 lateness      80.0 µs p99 scheduling delay in Swelkie itself
 
 fault        description             start      end    affected
@@ -226,7 +226,7 @@ fn stable_latency_is_shown_only_as_far_as_reads_measured_it() {
     for (gap, expected) in [
         (
             100,
-            "stable after  402 ms max; no median, because reads were",
+            "stable after  402 ms (max); no median, because reads were",
         ),
         (500, "stable after  not measured, because reads were"),
     ] {
@@ -237,7 +237,7 @@ fn stable_latency_is_shown_only_as_far_as_reads_measured_it() {
         assert!(summary(&report, false).contains(expected), "{gap}");
 
         let text = brief(&report);
-        assert!(text.contains("propagation   90.0 ms p50"), "{text}");
+        assert!(text.contains("propagation   90.0 ms (median)"), "{text}");
         assert!(!text.contains("stable after"), "{text}");
 
         report
@@ -258,8 +258,8 @@ fn brief_summary_has_the_verdict_the_reason_and_the_next_command() {
 Valid: all 52 acknowledged values reached all 5 nodes
 
 operations    104 ok
-network       at least 13.6 messages between nodes per operation (--recovery-fixed counts all)
-stable after  81.0 ms p50, 402 ms p99, 402 ms max
+network       at least 13.6 messages between nodes per operation (pass --recovery-fixed to count all)
+stable after  81.0 ms (median), 402 ms (99th percentile), 402 ms (max)
 faults        1 kill, 1 partition (1 without effect)
 seed          7  (5 nodes, took 20.7 s)
 ";
@@ -323,6 +323,13 @@ fn simulation_reports_virtual_and_wall_time() {
         "{text}"
     );
     assert!(!text.contains("lateness"), "{text}");
+
+    // The requests that follow the final reads are not part of the recovery.
+    report.milestones.healed = Some(Time(10_000 * MS));
+    report.milestones.probed = Some(Time(20_000 * MS));
+    let text = summary(&report, false);
+    let expected = "(5 nodes, 20.5 s including 10.0 s of recovery, simulated in 21.1 ms)";
+    assert!(text.contains(expected), "{text}");
 }
 
 #[test]
@@ -386,7 +393,7 @@ fn valid_run_is_not_said_to_lack_convergence() {
     for (mut report, expected) in [(valid(), false), (invalid(), true)] {
         report.metrics.0.remove("time.recovery");
         let text = summary(&report, false);
-        assert_eq!(text.contains("no convergence"), expected, "{text}");
+        assert_eq!(text.contains("not within"), expected, "{text}");
     }
 }
 

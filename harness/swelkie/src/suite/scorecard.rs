@@ -106,7 +106,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
     }
     if has_lower_bound {
         table.notes.push(
-            "at least: the run ended while nodes were still sending; --recovery-fixed counts all",
+            "at least: the run ended while nodes were still sending; pass --recovery-fixed to count all",
         );
     }
     Some(table)

@@ -72,7 +72,7 @@ pub(super) fn write_seeds(out: &mut SummaryWriter, results: &Results) {
     out.fact(label, &format_seeds_briefly(seeds));
 }
 
-/// Writes a line such as `FAILED: ci: 1 of 3 tests failed, 41 of 63 runs as expected (12.3s)`.
+/// Writes a line such as `FAILED: ci: 1 of 3 tests failed, 22 of 63 runs failed (12.3s)`.
 pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
     let runs = Counts::from_runs(results.runs());
     let verdict = if results.exit_status == ExitStatus::Success {
@@ -125,13 +125,20 @@ fn only_additions_failed(results: &Results) -> bool {
     passed > 0 && passed == planned && added.iter().any(|test| test.counts().failed > 0)
 }
 
-/// Returns a sentence such as `1 of 3 tests failed, 41 of 63 runs as expected`.
+/// Returns a sentence such as `1 of 3 tests failed, 22 of 63 runs failed`.
 pub(super) fn headline(results: &Results) -> String {
-    let runs = format_run_counts(Counts::from_runs(results.runs()));
-    if results.tests.len() > 1 {
-        format!("{}, {runs}", format_test_counts(&results.tests))
+    let counts = Counts::from_runs(results.runs());
+    let runs = format_run_counts(counts);
+    if results.tests.len() <= 1 {
+        return runs;
+    }
+
+    let tests = format_test_counts(&results.tests);
+    let has_one_run_each = results.tests.iter().all(|test| test.counts().total() == 1);
+    if counts.failed > 0 && has_one_run_each {
+        tests
     } else {
-        runs
+        format!("{tests}, {runs}")
     }
 }
 
@@ -167,7 +174,15 @@ fn format_run_counts(counts: Counts) -> String {
         return "no runs".to_owned();
     }
     let total = counted(counts.total(), "run", "runs");
-    format!("{} of {total} as expected", grouped(counts.passed))
+    let failed = grouped(counts.failed);
+    match (counts.failed, counts.skipped) {
+        (0, _) => format!("{} of {total} as expected", grouped(counts.passed)),
+        (_, 0) => format!("{failed} of {total} failed"),
+        (_, skipped) => format!(
+            "{failed} of {total} failed and {} skipped",
+            grouped(skipped)
+        ),
+    }
 }
 
 /// Writes the results of a suite.
