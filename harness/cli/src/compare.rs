@@ -45,15 +45,16 @@ pub(crate) fn examples() -> String {
         "\
 Examples:
   swelkie compare --all --sort median
-  swelkie compare --builtin flood --builtin sample:fanout=2 --bin ./my-node
-  swelkie compare --sim --contender 'p63=./node.py 0.63' --contender 'p90=./node.py 0.9' --stress-count 5
+  swelkie compare --sim --topology total --builtin sample:fanout=7 --bin ./my-node
+  swelkie compare --sim --contender 'low=./node.py 0.63' --contender 'high=./node.py 0.9'
   swelkie compare --builtin flood-retry --builtin sample --nemesis partition,kill --stress-count 20
 
-The workload is defined by this suite. All options in `swelkie test --help` override it:
+By default, every contender gets the workload below. To change it, pass any option that
+`swelkie test --help` lists, such as --time-limit 5.
 
 {scoreboard}
-Exit status: 0 every run is valid, 1 a run is invalid, 2 unknown or incomplete, 254 usage error,
-255 internal error, 130 or 143 interrupted."
+Exit status: 0 every run is valid, 1 a contender lost a value or failed, 2 unknown or incomplete,
+254 usage error, 255 internal error, 130 or 143 interrupted."
     )
 }
 
@@ -78,17 +79,18 @@ fn overridden_keys() -> Vec<Key> {
 #[command(
     mut_args(hide_defaults(overridden_keys())),
     mut_args(list_only(&[
-        Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Latency, Key::Nemesis, Key::Seed,
+        Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Topology, Key::Latency,
+        Key::Nemesis, Key::Seed,
     ])),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
-    mut_arg("test_count", |argument| argument.help("Run N seeds for each node [default: 3; with a live node: 1]")),
+    mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if a contender is not simulated]")),
 )]
 pub(crate) struct CompareArguments {
     /// Compare every gossip strategy, and show what each is good for
     #[arg(long, help_heading = TARGET)]
     all: bool,
-    /// Compare a program with arguments of its own, as in 'p63=./node.py 0.63'; the name is
-    /// optional (repeatable)
+    /// Add a program and its arguments to the comparison, optionally under a name, as in
+    /// 'mine=./node.py 0.63' (repeatable)
     #[arg(long, help_heading = TARGET, value_name = "[NAME=]COMMAND", value_parser = parse_contender)]
     contender: Vec<NamedCommand>,
     /// Run built-in nodes as real processes instead of simulating them
@@ -96,7 +98,7 @@ pub(crate) struct CompareArguments {
     live: bool,
     #[command(flatten)]
     test: TestArguments,
-    /// Sort the table by msgs, median, max, bytes or lost
+    /// Sort the table by msgs (messages), median or max (latency), bytes, or lost (lost values)
     #[arg(long, help_heading = OUTPUT, value_name = "METRIC", default_value = "msgs")]
     #[arg(value_parser = metric_parser(), hide_possible_values = true)]
     sort: RankingMetric,
@@ -170,7 +172,7 @@ fn run_and_report(
     } else {
         RankingKind::Comparison
     };
-    let progress = SuiteProgress::suite(&suite.title, &suite.tests, flags.quiet);
+    let progress = SuiteProgress::comparison(&suite.title, &suite.tests, flags.quiet);
     let runs = runner.run(SuiteKind::Comparison(arguments.sort, kind), progress)?;
     let ranking = Ranking::new(runner.results(&runs), arguments.sort, kind);
 
@@ -232,7 +234,7 @@ impl CompareArguments {
             // The records of many valid runs would fill the disk.
             let mut test_spec = spec.clone();
             test_spec.keep.get_or_insert(Keep::Failed);
-            let (test, plan) = match plan_test(name, test_spec, seeds.clone(), harness) {
+            let (mut test, plan) = match plan_test(name, test_spec, seeds.clone(), harness) {
                 Err(UsageError::InvalidValue {
                     key: Key::Bin,
                     error,
@@ -242,6 +244,10 @@ impl CompareArguments {
                 }
                 result => result?,
             };
+            // The name must show a parameter that was added, such as `among=neighbors`.
+            if let Some(node) = &plan.spec().builtin {
+                test.name.clone_from(node);
+            }
             tests.push(test);
             plans.push(plan);
         }

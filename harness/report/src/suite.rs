@@ -34,7 +34,8 @@ pub struct SuiteSummary<'a> {
     pub specs: Vec<&'a RunSpec>,
     /// The reasons why results that were merged from shards are incomplete.
     pub shard_problems: Vec<String>,
-    /// The results table: a row of titles, followed by the rows of the tests.
+    /// The results table: a row of titles, followed by the rows of the tests. A second line in a cell
+    /// is the range of the figure in its first line.
     pub rows: Vec<Vec<String>>,
     /// The number of columns at the left of the table that contain text instead of numbers.
     pub text_columns: usize,
@@ -94,6 +95,18 @@ pub struct FailedRun<'a> {
     pub report: Option<&'a Report>,
 }
 
+/// What the page of a comparison has in addition to a [`SuiteSummary`].
+pub struct ComparisonParts<'a> {
+    /// The verdict, if something went wrong.
+    pub badge: Option<Badge>,
+    /// The sentences that follow the headline.
+    pub remarks: Vec<String>,
+    /// The charts, each of which is a `<figure>`.
+    pub charts: Vec<Markup>,
+    /// The contenders whose runs are invalid only because they lost values.
+    pub lossy: Vec<FailedTest<'a>>,
+}
+
 impl SuiteSummary<'_> {
     /// Returns the page. Its links are relative, so it must be saved two levels below `store`.
     #[must_use]
@@ -111,23 +124,30 @@ impl SuiteSummary<'_> {
         self.frame(PageKind::Suite, body)
     }
 
-    /// Returns the page of a comparison, which begins with `charts` and has one line for each node
-    /// that failed. Like [`page`](Self::page), it must be saved two levels below `store`.
+    /// Returns the page of a comparison, which has one line for each node that failed or lost
+    /// values. Like [`page`](Self::page), it must be saved two levels below `store`.
     #[must_use]
-    pub fn comparison_page(&self, charts: &[Markup], store: &Path) -> Page {
-        let figures = html! { div.figures { @for chart in charts { (chart) } } };
-        let failures = html! {
-            ul { @for test in &self.failed { li { (test.line(store)) } } }
+    pub fn comparison_page(&self, parts: &ComparisonParts, store: &Path) -> Page {
+        let figures = html! { div.figures { @for chart in &parts.charts { (chart) } } };
+        let lines = |tests: &[FailedTest]| {
+            html! { ul { @for test in tests { li { (test.line(store)) } } } }
         };
         let body = html! {
+            @for remark in &parts.remarks { p.prose { (safe_line(remark)) } }
             (list_section("shards", "Incomplete shards", &self.shard_problems))
-            @if !charts.is_empty() { (page::section("charts", "Trade-offs", figures)) }
+            @if !parts.charts.is_empty() { (page::section("charts", "Trade-offs", figures)) }
             @if !self.specs.is_empty() { (page::section("contenders", "Contenders", self.table())) }
-            @if !self.failed.is_empty() { (page::section("failed", "Failed", failures)) }
+            @if !self.failed.is_empty() { (page::section("failed", "Failed", lines(&self.failed))) }
+            @if !parts.lossy.is_empty() {
+                (page::section("lossy", "Runs that lost values", lines(&parts.lossy)))
+            }
             (list_section("skipped", "Skipped", &self.skipped))
             (page::warnings(&self.warnings))
         };
-        self.frame(PageKind::Comparison, body)
+        Page {
+            badge: parts.badge,
+            ..self.frame(PageKind::Comparison, body)
+        }
     }
 
     fn passed_section(&self, store: &Path) -> Markup {
@@ -194,7 +214,14 @@ impl SuiteSummary<'_> {
                 } }
                 tbody { @for row in rows { tr {
                     @for (column, cell) in row.iter().enumerate() {
-                        td.number[column >= self.text_columns] { (safe_line(cell)) }
+                        td.number[column >= self.text_columns] {
+                            @match cell.split_once('\n') {
+                                Some((figure, range)) => {
+                                    (safe_line(figure)) " " small.range { (safe_line(range)) }
+                                }
+                                None => { (safe_line(cell)) }
+                            }
+                        }
                     }
                 } } }
             } }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::node_assertions::NodeAssertion;
-use swelkie_checkers::{Anomaly, Metric, Metrics, Validity};
+use swelkie_checkers::set::ACKNOWLEDGED_LOST;
+use swelkie_checkers::{Anomaly, AnomalyKind, Metric, Metrics, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
 use swelkie_spec::RunSpec;
@@ -329,6 +330,9 @@ pub struct RunInfo {
     /// `true` if `builtin` names a node that ignores the topology of the run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ignores_topology: bool,
+    /// `true` if a node sent a message to another node that is not its neighbor in the topology.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub left_topology: bool,
     /// The start time, in UTC.
     pub started: String,
     /// The wall-clock duration in seconds, including the checks and the writing of files.
@@ -392,6 +396,19 @@ impl Report {
             Metric::Duration(nanos) => Some(Duration::from_nanos(nanos)),
             _ => None,
         }
+    }
+
+    /// Returns `true` if the run is invalid only because some values did not reach all nodes, which
+    /// a probabilistic gossip rule accepts by design.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn only_lost_values(&self) -> bool {
+        // Other workloads also report `lost`, but there it means that a database lost a write.
+        let count = format!("{}.{ACKNOWLEDGED_LOST}", self.spec.workload());
+        let mut kinds = self.anomalies.iter().map(|anomaly| &anomaly.kind);
+        self.validity == Validity::Invalid
+            && self.metrics.get(&count).is_some()
+            && kinds.all(|kind| matches!(kind, AnomalyKind::Lost | AnomalyKind::Partial))
     }
 
     /// Creates the placeholder report of a run that has just started. Its verdict is unknown.

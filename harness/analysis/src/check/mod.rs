@@ -239,3 +239,20 @@ pub fn links(run: &FinishedRun) -> Vec<LinkReport> {
         })
         .collect()
 }
+
+/// Returns `true` if a node sent a message to another node that is not its neighbor in the topology.
+///
+/// A link counts in both directions, so that a reply over a one-way link keeps to the topology.
+#[must_use]
+pub fn left_topology(run: &FinishedRun) -> bool {
+    let Some(topology) = &run.topology else {
+        return false;
+    };
+    let is_linked = |from, to| topology.neighbors(from).binary_search(&to).is_ok();
+    run.traffic.links().any(|(src, dest, _)| {
+        let (src, dest) = (src.index(), dest.index());
+        // The endpoints of services follow those of the nodes.
+        let is_between_nodes = src != dest && src.max(dest) < topology.len();
+        is_between_nodes && !is_linked(src, dest) && !is_linked(dest, src)
+    })
+}

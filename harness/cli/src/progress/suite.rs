@@ -29,6 +29,8 @@ enum ListedRuns {
 pub(crate) struct SuiteProgress {
     line: ProgressLine,
     listed: ListedRuns,
+    /// `true` in a comparison, where a lost value is a measurement and not a failure.
+    is_comparison: bool,
     /// The total number of runs, or `None` if it is limited only by time.
     total: Option<u64>,
     tests: Vec<TestCase>,
@@ -45,6 +47,7 @@ impl SuiteProgress {
         SuiteProgress {
             line,
             listed,
+            is_comparison: false,
             total: tests.iter().map(TestCase::len).sum(),
             tests: tests.to_vec(),
             completion,
@@ -65,6 +68,13 @@ impl SuiteProgress {
             ListedRuns::All
         };
         SuiteProgress::new(line, listed, tests)
+    }
+
+    /// Creates the display of a comparison, and prints its opening line.
+    pub(crate) fn comparison(name: &str, tests: &[TestCase], quiet: bool) -> SuiteProgress {
+        let mut progress = SuiteProgress::suite(name, tests, quiet);
+        progress.is_comparison = true;
+        progress
     }
 
     /// Creates the display of a sweep, and prints its opening line.
@@ -92,7 +102,7 @@ impl SuiteProgress {
             Some(total) => vec![format!("{} of {total} runs", state.done)],
             None => vec![format!("{} runs", state.done)],
         };
-        if state.failed > 0 {
+        if state.failed > 0 && !self.is_comparison {
             parts.push(format!("{} failed", state.failed));
         }
 
@@ -117,8 +127,14 @@ impl SuiteProgress {
 
 impl Watcher for SuiteProgress {
     fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
-        if run.failed() || self.listed == ListedRuns::All {
-            self.line.info(&format_run_line(test, run));
+        let is_measurement = self.is_comparison && (run.passed() || run.only_lost_values());
+        let label = if is_measurement {
+            "done"
+        } else {
+            run.status().name()
+        };
+        if (run.failed() && !is_measurement) || self.listed == ListedRuns::All {
+            self.line.info(&format_run_line(label, test, run));
         }
     }
 

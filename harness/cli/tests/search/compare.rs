@@ -68,9 +68,7 @@ fn lossy_strategy_ranks_last_and_is_reproducible() {
     );
     insta::assert_snapshot!(redact(&out));
 
-    let show = out
-        .lines()
-        .find_map(|line| line.strip_prefix("first failure"));
+    let show = out.lines().find_map(|line| line.strip_prefix("first loss"));
     let words = shlex::split(show.expect(&out)).unwrap();
     let shown = program()
         .args(&words[1..])
@@ -81,7 +79,7 @@ fn lossy_strategy_ranks_last_and_is_reproducible() {
 }
 
 #[test]
-fn conclusion_names_the_best_of_the_nodes_that_passed() {
+fn conclusion_states_what_each_contender_achieved() {
     let directory = tempfile::tempdir().unwrap();
     let mut conclusions = String::new();
     for nodes in [
@@ -93,7 +91,7 @@ fn conclusion_names_the_best_of_the_nodes_that_passed() {
         "--builtin flood --builtin hub --stress-count 3",
         "--builtin hop-limit:hops=1 --builtin broken-never-gossip",
         "--builtin hop-limit:hops=6 --builtin broken-never-gossip --stress-count 5",
-        "--builtin hop-limit:hops=6 --builtin hop-limit:hops=7",
+        "--builtin flood --builtin hub --topology total --node-count 5",
         "--builtin hop-limit:hops=7 --builtin flood",
         "--builtin unique-ids -w unique-ids",
     ] {
@@ -111,6 +109,49 @@ fn conclusion_names_the_best_of_the_nodes_that_passed() {
 }
 
 #[test]
+fn program_that_leaves_the_topology_is_marked_like_a_builtin() {
+    let project = Project::new();
+    project.write_node("central", "hub");
+    project.write_node("local", "flood");
+    let line = "compare --sim --bin ./central --bin ./local --node-count 4 --time-limit 1 --rate 10 \
+                --recovery 1 --seed 1 --stress-count 1 --no-store";
+
+    let on_grid = project.run(line);
+    let is_marked = |name: &str| {
+        on_grid
+            .stdout
+            .contains(&format!("{name} (ignores topology)"))
+    };
+    assert!(is_marked("./central") && !is_marked("./local"), "{on_grid}");
+    assert!(on_grid.stdout.contains("different rules"), "{on_grid}");
+
+    let on_equal_terms = project.run(&format!("{line} --topology total"));
+    for text in ["ignores topology", "different rules"] {
+        assert!(!on_equal_terms.stdout.contains(text), "{on_equal_terms}");
+    }
+}
+
+#[test]
+fn crash_is_a_failure_but_a_lost_value_is_not() {
+    let project = Project::new();
+    let line = format!("compare --builtin broken-never-gossip {SHORT}");
+    let lossy = project.run(&line);
+    assert_eq!(lossy.status, 1, "{lossy}");
+    assert!(
+        !lossy.to_string().to_lowercase().contains("fail"),
+        "{lossy}"
+    );
+
+    let crashed = project.run(&format!("{line} --contender 'dead=sh -c \"exit 3\"'"));
+    assert!(
+        crashed.fact("FAILED").starts_with("dead in 1 of 1 run"),
+        "{crashed}"
+    );
+    let page = project.read(crashed.fact("report"));
+    assert!(page.contains("<title>Failed: "), "{page}");
+}
+
+#[test]
 fn node_that_refuses_values_is_not_the_cheapest() {
     let project = Project::new();
     project.write("picky.py", include_str!("../nodes/picky.py"));
@@ -120,7 +161,7 @@ fn node_that_refuses_values_is_not_the_cheapest() {
     );
 
     assert!(
-        comparison.stdout.contains("picky is not ranked"),
+        comparison.stdout.contains("picky (live) is not ranked"),
         "{comparison}"
     );
     assert!(!comparison.stdout.contains("fewest"), "{comparison}");
@@ -135,8 +176,13 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
     let page = std::fs::read_to_string(directory.path().join(path.expect(&out).trim())).unwrap();
 
     let (_, mut rest) = page.split_once("<h1>").unwrap();
+    assert!(
+        !rest.contains("Failed") && !rest.contains("FAILED"),
+        "{rest}"
+    );
     for part in [
         out.lines().next().unwrap(),
+        "The contenders played by different rules",
         "% of values that reached all nodes",
         "\nflood\n</text>",
         ">flood</li>",
@@ -151,9 +197,9 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
 }
 
 #[test]
-fn columns_give_way_to_long_names_but_not_the_one_that_is_sorted_by() {
+fn long_name_is_wrapped_and_displaces_only_the_bytes() {
     let directory = tempfile::tempdir().unwrap();
-    let long = "sample:fanout=1,among=others";
+    let long = "sample:back=no,probability=0.2930000000001,among=others";
     for (sort, has_bytes) in [("msgs", false), ("bytes", true)] {
         let line = format!("--builtin {long} --builtin flood --sort {sort} {SHORT}");
         let out = text(&compare(directory.path(), &line).stdout);
@@ -162,7 +208,12 @@ fn columns_give_way_to_long_names_but_not_the_one_that_is_sorted_by() {
             table.lines().all(|line| line.chars().count() <= 100),
             "{out}"
         );
-        assert_eq!(table.contains("bytes"), has_bytes, "{out}");
+        let titles: String = table.lines().take(2).collect();
+        assert_eq!(titles.contains("bytes"), has_bytes, "{out}");
+        assert!(
+            titles.contains("per value") && titles.contains("max"),
+            "{out}"
+        );
     }
 }
 
@@ -186,6 +237,10 @@ fn sample_follows_the_default_topology() {
     let [default, named] = ["", "--topology grid"]
         .map(|flag| text(&compare(directory.path(), &format!("{line} {flag}")).stdout));
     assert!(default.contains("grid topology"), "{default}");
+    assert!(
+        default.starts_with("sample:fanout=4,among=neighbors "),
+        "{default}"
+    );
     assert!(default.contains("`fanout` has no effect"), "{default}");
     assert_eq!(default, named);
 }
@@ -245,9 +300,10 @@ fn all_strategies_run_the_scoreboard_workload() {
     let names = strategies.lines().filter_map(|line| line.split_once("  ["));
     let names: Vec<&str> = names.map(|(name, _)| name).collect();
     assert!(names.len() > 20, "{strategies}");
+    let planned = out.replace(":among=neighbors: ", ": ");
     for name in &names {
         assert!(
-            out.contains(&format!("{name}: expected valid, seeds 1…3\n")),
+            planned.contains(&format!("{name}: expected valid, seeds 1…3\n")),
             "{name}\n{out}"
         );
     }
@@ -267,11 +323,13 @@ fn all_strategies_are_sorted_by_fault_tolerance() {
         .lines()
         .skip_while(|line| !line.starts_with("contender "))
         .take_while(|line| !line.starts_with('('))
+        // An indented line continues a long name.
+        .filter(|line| !line.starts_with(' '))
         .collect();
     assert!(rows[0].contains("good for"), "{out}");
 
     // The recommendations come first, and each names a strategy that tolerates loss.
-    for line in out.lines().take(3) {
+    for line in out.lines().filter(|line| !line.starts_with(' ')).take(3) {
         let (_, advice) = line.split_once(": try ").expect(&out);
         let name = advice.split(' ').next();
         let row = rows.iter().find(|row| row.split(' ').next() == name);

@@ -24,7 +24,7 @@ impl From<&Page> for PageEntry {
             kind: page.kind,
             badge: page.badge,
             subject: page.subject.clone(),
-            headline: page.headline.clone(),
+            headline: page.headline.replace('\n', " "),
         }
     }
 }

@@ -124,7 +124,7 @@ pub struct Page {
     pub badge: Option<Badge>,
     /// A short name for what was tested, such as `broadcast on ./my-node`.
     pub subject: String,
-    /// The result in one sentence.
+    /// The result in one sentence. A comparison has one sentence per line.
     pub headline: String,
     /// The parameters that the header lists.
     pub facts: Vec<Fact>,
@@ -212,7 +212,11 @@ impl Page {
             }
             h1 {
                 @if let Some(badge) = self.badge { (badge.render()) " " }
-                span.headline { (safe_line(&self.headline)) }
+                @if self.kind == PageKind::Comparison {
+                    @for line in self.headline.lines() { span.headline { (safe_line(line)) } }
+                } @else {
+                    span.headline { (safe_line(&self.headline)) }
+                }
             }
             (facts(&self.facts))
         }

@@ -226,6 +226,7 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
 
     report.assertions = outcome.assertions.outcomes().cloned().collect();
     report.links = check::links(&outcome);
+    report.run.left_topology = check::left_topology(&outcome);
     report.ineffective_kinds = check::ineffective_kinds(&outcome, &resolved.requirements);
     report.milestones = outcome.milestones;
     report.faults = outcome.faults;

@@ -162,6 +162,12 @@ impl RunResult {
         self.status() == RunStatus::Failed
     }
 
+    /// Returns `true` if the run failed only because some values did not reach all nodes.
+    #[must_use]
+    pub fn only_lost_values(&self) -> bool {
+        self.failed() && self.report().is_some_and(Report::only_lost_values)
+    }
+
     /// Returns whether the run passed, failed or was skipped.
     #[must_use]
     pub fn status(&self) -> RunStatus {

@@ -273,9 +273,9 @@ fn write_maelstrom_rejections(out: &mut SummaryWriter, test: &TestResults) {
 }
 
 /// Formats a finished run as a log line, such as
-/// `passed  basics, seed 7: 51 of 51 operations ok, 10.9 s`.
+/// `passed  basics, seed 7: 51 of 51 operations ok, 10.9 s`, in which `passed` is the `label`.
 #[must_use]
-pub fn format_run_line(test: &TestCase, run: &RunResult) -> String {
+pub fn format_run_line(label: &str, test: &TestCase, run: &RunResult) -> String {
     let description = match run.summary() {
         Some(summary) if run.passed() && summary.exit_status == ExitStatus::Success => {
             let operations = summary.operations;
@@ -294,8 +294,7 @@ pub fn format_run_line(test: &TestCase, run: &RunResult) -> String {
     };
 
     format!(
-        "{:<7} {}, {}: {}{elapsed}",
-        run.status().name(),
+        "{label:<7} {}, {}: {}{elapsed}",
         short_name(test),
         run.name(),
         safe(&description)

@@ -2,6 +2,9 @@
 
 use std::ops::Range;
 
+use plotters::coord::ranged1d::{DefaultFormatting, KeyPointHint, Ranged};
+use plotters::coord::types::RangedCoordf64;
+
 /// Magnitudes outside this range are ignored, because computing ticks for them would overflow.
 const PLOTTABLE: Range<f64> = 1e-100..1e100;
 
@@ -70,6 +73,58 @@ impl Axis {
     pub(super) fn clamp(&self, value: f64) -> f64 {
         value.max(self.range.start).min(self.range.end)
     }
+}
+
+impl Ranged for Axis {
+    type FormatOption = DefaultFormatting;
+    type ValueType = f64;
+
+    fn map(&self, value: &f64, limit: (i32, i32)) -> i32 {
+        let scale = |value| {
+            if self.logarithmic {
+                libm::log(value)
+            } else {
+                value
+            }
+        };
+        let range = scale(self.range.start)..scale(self.range.end);
+        RangedCoordf64::from(range).map(&scale(*value), limit)
+    }
+
+    fn key_points<Hint: KeyPointHint>(&self, hint: Hint) -> Vec<f64> {
+        if self.logarithmic {
+            logarithmic_ticks(&self.range, hint.max_num_points())
+        } else {
+            RangedCoordf64::from(self.range.clone()).key_points(hint)
+        }
+    }
+
+    fn range(&self) -> Range<f64> {
+        self.range.clone()
+    }
+}
+
+/// Returns up to `limit` round numbers in `range`, which is positive.
+///
+/// Powers of ten alone are not enough: a range from 12 to 700 contains only one of them.
+fn logarithmic_ticks(range: &Range<f64>, limit: usize) -> Vec<f64> {
+    let exponents = libm::log10(range.start).floor() as i32..=libm::log10(range.end).floor() as i32;
+
+    let mut ticks = Vec::new();
+    for multiples in [&[1.0, 2.0, 5.0][..], &[1.0, 3.0], &[1.0]] {
+        ticks.clear();
+        for exponent in exponents.clone() {
+            let power = libm::pow(10.0, exponent.into());
+            ticks.extend(multiples.iter().map(|multiple| multiple * power));
+        }
+        ticks.retain(|tick| range.contains(tick));
+        if ticks.len() <= limit {
+            return ticks;
+        }
+    }
+
+    let stride = ticks.len().div_ceil(limit.max(1));
+    ticks.into_iter().step_by(stride).collect()
 }
 
 /// Returns the range from `min` to `max`, with a `margin` on both sides.

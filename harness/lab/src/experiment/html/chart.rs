@@ -1,10 +1,10 @@
 //! Line charts with error bars, as inline SVG.
 
 use std::io;
+use std::ops::Range;
 
 use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
-use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
 use plotters::prelude::*;
 
 use super::axis::{Axis, tick_label};
@@ -28,10 +28,13 @@ pub(crate) const PALETTE: [RGBColor; 12] = [
     RGBColor(0x88, 0x88, 0x88),
 ];
 
+/// The index of the gray in the [`PALETTE`].
+pub(super) const GRAY: usize = PALETTE.len() - 1;
+
 /// The font of all labels. The browser renders it.
 pub(crate) const FONT: (&str, u32) = ("sans-serif", 15);
 
-/// With more ticks, a logarithmic axis gets overlapping labels between the powers of ten.
+/// With more ticks, the labels of an axis would overlap.
 const MAX_TICKS: usize = 9;
 
 /// The width and height of a chart in pixels.
@@ -47,7 +50,7 @@ const DOT_RADIUS: i32 = 3;
 const RING_RADIUS: i32 = 5;
 
 pub(crate) type Canvas<'a> = DrawingArea<SVGBackend<'a>, Shift>;
-type Plot<'a, 'b, X, Y> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<X, Y>>;
+type Plot<'a, 'b> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<Axis, Axis>>;
 pub(crate) type DrawResult = Result<(), DrawingAreaErrorKind<io::Error>>;
 
 /// Returns an `<svg>` element of `size` pixels with the contents that `draw` adds.
@@ -73,7 +76,25 @@ pub(crate) struct Chart {
     y: Axis,
     series: Vec<Series>,
     /// The texts beside points, the most important first.
-    labels: Vec<(String, Point)>,
+    labels: Vec<Label>,
+    bands: Vec<Band>,
+}
+
+/// The text beside a point.
+#[derive(Clone, Debug)]
+pub(super) struct Label {
+    pub text: String,
+    pub point: Point,
+    /// The index of the point's color in the [`PALETTE`].
+    pub color: usize,
+}
+
+/// A shaded part of the x axis.
+#[derive(Clone, Debug)]
+pub(super) struct Band {
+    /// The text in the legend.
+    pub name: String,
+    pub x: Range<f64>,
 }
 
 /// A named sequence of points.
@@ -82,6 +103,8 @@ pub(crate) struct Series {
     name: String,
     points: Vec<Point>,
     kind: Kind,
+    /// An index in the [`PALETTE`]. By default, it is the position of the series in its chart.
+    color: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,7 +149,13 @@ impl Series {
             name: name.to_owned(),
             points,
             kind: Kind::Measured,
+            color: None,
         }
+    }
+
+    pub(super) fn with_color(mut self, color: usize) -> Series {
+        self.color = Some(color);
+        self
     }
 
     pub(super) fn scattered(name: &str, points: Vec<Point>) -> Series {
@@ -176,12 +205,27 @@ impl Chart {
             y: Axis::fit(points.map(|point| point.y)),
             series,
             labels: Vec::new(),
+            bands: Vec::new(),
         }
     }
 
     /// Writes a text beside each point. Where there is no room for all, the first ones are kept.
-    pub(super) fn with_labels(mut self, labels: Vec<(String, Point)>) -> Chart {
+    pub(super) fn with_labels(mut self, labels: Vec<Label>) -> Chart {
         self.labels = labels;
+        self
+    }
+
+    /// Shades those of the `bands` that overlap the x axis. Call this after the axes are final.
+    pub(super) fn with_bands(mut self, mut bands: Vec<Band>) -> Chart {
+        bands.retain(|band| band.x.start < self.x.range.end && self.x.range.start < band.x.end);
+        self.bands = bands;
+        self
+    }
+
+    /// Fits the y axis to the error bars too. They must be finite.
+    pub(super) fn with_whole_error_bars(mut self) -> Chart {
+        let points = self.series.iter().flat_map(|series| &series.points);
+        self.y = Axis::fit(points.flat_map(|point| [point.low, point.high]));
         self
     }
 
@@ -195,18 +239,7 @@ impl Chart {
 
     /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
     pub(super) fn render(&self) -> Markup {
-        let x = self.x.range.clone();
-        let y = self.y.range.clone();
-        // A logarithmic range has its own type, so each combination needs its own call.
-        let svg = svg(SIZE, |canvas| {
-            match (self.x.logarithmic, self.y.logarithmic) {
-                (false, false) => self.draw(canvas, x, y),
-                (false, true) => self.draw(canvas, x, y.log_scale()),
-                (true, false) => self.draw(canvas, x.log_scale(), y),
-                (true, true) => self.draw(canvas, x.log_scale(), y.log_scale()),
-            }
-        });
-
+        let svg = svg(SIZE, |canvas| self.draw(canvas));
         html! {
             figure {
                 figcaption { (self.title) }
@@ -220,27 +253,27 @@ impl Chart {
                             li.reference { (series.name) }
                         }
                     }
+                    @for band in &self.bands { li.band { (band.name) } }
                 }
             }
         }
     }
 
     fn colored_series(&self) -> impl Iterator<Item = (&Series, RGBColor)> {
-        self.series.iter().zip(PALETTE.into_iter().cycle())
+        self.series.iter().enumerate().map(|(position, series)| {
+            let index = series.color.unwrap_or(position % PALETTE.len());
+            (series, PALETTE[index])
+        })
     }
 
-    /// Draws the axes and all series. `x` and `y` are the linear or logarithmic ranges of the axes.
-    fn draw<X, Y>(&self, canvas: &Canvas, x: X, y: Y) -> DrawResult
-    where
-        X: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
-        Y: AsRangedCoord<Value = f64, CoordDescType: ValueFormatter<f64>>,
-    {
+    /// Draws the axes, the bands, the series and the labels.
+    fn draw(&self, canvas: &Canvas) -> DrawResult {
         let mut chart = ChartBuilder::on(canvas)
             .margin(10)
             .margin_right(20)
             .x_label_area_size(40)
             .y_label_area_size(70)
-            .build_cartesian_2d(x, y)?;
+            .build_cartesian_2d(self.x.clone(), self.y.clone())?;
         chart
             .configure_mesh()
             .x_desc(&self.x_label)
@@ -254,32 +287,37 @@ impl Chart {
             .light_line_style(TRANSPARENT)
             .draw()?;
 
+        chart.draw_series(self.bands.iter().map(|band| {
+            let corners = [
+                (self.x.clamp(band.x.start), self.y.range.end),
+                (self.x.clamp(band.x.end), self.y.range.start),
+            ];
+            Rectangle::new(corners, BLACK.mix(0.12).filled())
+        }))?;
         for (series, color) in self.colored_series() {
             self.draw_series(&mut chart, series, color)?;
         }
 
         let mut anchors = Vec::new();
-        for (text, point) in &self.labels {
-            let Point { x, y, .. } = self.clamp(point);
-            anchors.push((text.as_str(), chart.backend_coord(&(x, y))));
+        for label in &self.labels {
+            let Point { x, y, .. } = self.clamp(&label.point);
+            anchors.push((label.text.as_str(), chart.backend_coord(&(x, y))));
         }
-        for (text, corner) in labels::place(&anchors, &chart.plotting_area().get_pixel_range()) {
-            canvas.draw(&Text::new(text, corner, FONT))?;
+        let places = labels::place(&anchors, &chart.plotting_area().get_pixel_range());
+        for (label, place) in self.labels.iter().zip(places) {
+            let Some(place) = place else { continue };
+            let color = PALETTE[label.color];
+            if let Some(line) = place.line {
+                canvas.draw(&PathElement::new(line, color))?;
+            }
+            let font = FONT.into_font().color(&color);
+            canvas.draw(&Text::new(label.text.as_str(), place.corner, font))?;
         }
         Ok(())
     }
 
     /// Draws the lines of a series, if it has any, and then its markers.
-    fn draw_series<X, Y>(
-        &self,
-        chart: &mut Plot<X, Y>,
-        series: &Series,
-        color: RGBColor,
-    ) -> DrawResult
-    where
-        X: Ranged<ValueType = f64>,
-        Y: Ranged<ValueType = f64>,
-    {
+    fn draw_series(&self, chart: &mut Plot, series: &Series, color: RGBColor) -> DrawResult {
         let points: Vec<Point> = series
             .points
             .iter()

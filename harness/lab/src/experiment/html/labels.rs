@@ -1,12 +1,17 @@
-//! Places the labels of a chart's points so that they cover neither each other nor a point.
+//! Places the labels of a chart's points so that each can belong to only one point.
 
 use std::ops::Range;
 
 // Lengths in pixels. The browser chooses the font, so the width of a character is an estimate.
 const CHARACTER_WIDTH: i32 = 7;
 const LINE_HEIGHT: i32 = 14;
-/// Half the side of the square that is kept free around a point.
-const CLEARANCE: i32 = 7;
+/// The distance between a point and its own label.
+const GAP: i32 = 8;
+/// The least distance between a label and any other point.
+const CLEARANCE: i32 = 2 * GAP;
+
+/// The most lines by which a label is moved up or down to find room.
+const MAX_SHIFT: i32 = 5;
 
 /// A position in pixels, from the left and from the top.
 type Pixel = (i32, i32);
@@ -14,35 +19,56 @@ type Pixel = (i32, i32);
 /// The horizontal and the vertical extent of a rectangle.
 type Area = (Range<i32>, Range<i32>);
 
-/// Returns the top left corner of each text that finds room beside its point, within `bounds`.
-pub(super) fn place<'a>(anchors: &[(&'a str, Pixel)], bounds: &Area) -> Vec<(&'a str, Pixel)> {
-    let mut taken: Vec<Area> = anchors
-        .iter()
-        .map(|&(_, (x, y))| (x - CLEARANCE..x + CLEARANCE, y - CLEARANCE..y + CLEARANCE))
-        .collect();
+/// The position of a label.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Place {
+    /// The top left corner of the text.
+    pub corner: Pixel,
+    /// The ends of a line from the point to the text, if the text is not level with the point.
+    pub line: Option<[Pixel; 2]>,
+}
 
-    let mut placed = Vec::new();
-    for &(text, (x, y)) in anchors {
-        let width = CHARACTER_WIDTH * text.chars().count() as i32;
-        let lefts = [x + CLEARANCE, x - CLEARANCE - width];
-        let tops = [
-            y - LINE_HEIGHT / 2,
-            y - CLEARANCE - LINE_HEIGHT,
-            y + CLEARANCE,
-        ];
-
-        let free = tops
-            .into_iter()
-            .flat_map(|top| lefts.map(|left| (left..left + width, top..top + LINE_HEIGHT)))
-            .find(|area| {
-                contains(bounds, area) && !taken.iter().any(|other| overlaps(area, other))
+/// Returns the place of each text within `bounds`, or `None` if there is no room for it.
+pub(super) fn place(anchors: &[(&str, Pixel)], bounds: &Area) -> Vec<Option<Place>> {
+    let mut taken: Vec<Area> = Vec::new();
+    let mut places = Vec::new();
+    for (index, &(text, point)) in anchors.iter().enumerate() {
+        let is_free = |area: &Area| {
+            let is_near_other = anchors.iter().enumerate().any(|(other, &(_, (x, y)))| {
+                let around = (x - CLEARANCE..x + CLEARANCE, y - CLEARANCE..y + CLEARANCE);
+                other != index && overlaps(area, &around)
             });
-        if let Some(area) = free {
-            placed.push((text, (area.0.start, area.1.start)));
+            contains(bounds, area)
+                && !is_near_other
+                && !taken.iter().any(|other| overlaps(area, other))
+        };
+
+        let width = CHARACTER_WIDTH * text.chars().count() as i32;
+        let found = options(point, width)
+            .into_iter()
+            .find(|(area, _)| is_free(area));
+        places.push(found.map(|(area, line)| {
+            let corner = (area.0.start, area.1.start);
             taken.push(area);
+            Place { corner, line }
+        }));
+    }
+    places
+}
+
+/// Returns the areas that a text of this `width` could take, the nearest first, each with its line.
+fn options((x, y): Pixel, width: i32) -> Vec<(Area, Option<[Pixel; 2]>)> {
+    let mut options = Vec::new();
+    let shifts = (1..=MAX_SHIFT).flat_map(|lines| [lines, -lines]);
+    for shift in [0].into_iter().chain(shifts) {
+        let middle = y + shift * LINE_HEIGHT;
+        let rows = middle - LINE_HEIGHT / 2..middle + LINE_HEIGHT / 2;
+        for (edge, left) in [(x + GAP, x + GAP), (x - GAP, x - GAP - width)] {
+            let line = (shift != 0).then_some([(x, y), (edge, middle)]);
+            options.push(((left..left + width, rows.clone()), line));
         }
     }
-    placed
+    options
 }
 
 fn contains((x, y): &Area, (inner_x, inner_y): &Area) -> bool {
@@ -60,12 +86,33 @@ fn overlaps((x, y): &Area, (other_x, other_y): &Area) -> bool {
 mod tests {
     use super::*;
 
+    fn corners(anchors: &[(&str, Pixel)]) -> Vec<Option<Pixel>> {
+        let places = place(anchors, &(0..100, 0..100));
+        places
+            .iter()
+            .map(|place| Some(place.as_ref()?.corner))
+            .collect()
+    }
+
     #[test]
-    fn labels_avoid_each_other_and_the_edge() {
-        let placed = place(&[("ab", (95, 50)); 4], &(0..100, 0..100));
+    fn label_avoids_the_edge_and_other_points() {
+        assert_eq!(corners(&[("ab", (40, 50))]), [Some((48, 43))]);
+        assert_eq!(corners(&[("ab", (95, 50))]), [Some((73, 43))]);
+        // On the right, the first label would end just before the second point.
         assert_eq!(
-            placed,
-            [("ab", (74, 43)), ("ab", (74, 29)), ("ab", (74, 57))]
+            corners(&[("ab", (40, 50)), ("cd", (70, 50))]),
+            [Some((18, 43)), Some((78, 43))]
         );
+        assert_eq!(corners(&[("much too long for it", (50, 50))]), [None]);
+    }
+
+    #[test]
+    fn labels_of_crowded_points_move_away_and_get_a_line() {
+        let places = place(&[("ab", (95, 50)); 2], &(0..100, 0..100));
+        let lines: Vec<[Pixel; 2]> = places
+            .iter()
+            .filter_map(|place| place.as_ref()?.line)
+            .collect();
+        assert_eq!(lines, [[(95, 50), (87, 78)], [(95, 50), (87, 22)]]);
     }
 }

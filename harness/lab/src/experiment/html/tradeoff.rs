@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use itertools::Itertools as _;
 use maud::Markup;
 
-use super::chart::{Chart, PALETTE, Point, Series};
+use super::chart::{Chart, GRAY, Label, Point, Series};
 use super::dimensions::differing_conditions;
 use crate::Milestone;
 use crate::cell::STRATEGY;
@@ -143,7 +144,7 @@ fn dominates(better: &Point, worse: &Point) -> bool {
     (better.x <= worse.x && better.y > worse.y) || (better.x < worse.x && better.y >= worse.y)
 }
 
-/// The direction in which the values of a [`figure`] improve.
+/// The direction in which the values of a [`Tradeoff`] improve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Better {
     /// Higher is better, as for reliability.
@@ -152,7 +153,7 @@ pub enum Better {
     Lower,
 }
 
-/// A named point of a [`figure`].
+/// A named point of a [`Tradeoff`].
 #[derive(Clone, Debug)]
 pub struct Contender {
     /// The name beside the point and in the legend. It must have no control characters.
@@ -167,59 +168,102 @@ pub struct Contender {
     pub high: f64,
 }
 
-/// Renders the trade-off chart of results from outside the lab, with the labels of the x and y axes
-/// in `axes`. Colors follow the order of `contenders`, so charts of the same ones agree.
-///
-/// Returns `None` if there are no `contenders`.
+/// The contents of a chart of results from outside the lab.
+#[derive(Clone, Debug)]
+pub struct Tradeoff {
+    /// The caption.
+    pub title: &'static str,
+    /// The labels of the x axis and the y axis.
+    pub axes: [&'static str; 2],
+    /// The direction in which the values on the y axis improve.
+    pub better: Better,
+    /// The points.
+    pub contenders: Vec<Contender>,
+}
+
+/// Renders each of `tradeoffs` that has contenders. A name has the same color in all the charts.
 #[must_use]
-pub fn figure(
-    title: &str,
-    axes: [&str; 2],
-    better: Better,
-    contenders: &[Contender],
-) -> Option<Markup> {
-    if contenders.is_empty() {
-        return None;
+pub fn figures(tradeoffs: &[Tradeoff]) -> Vec<Markup> {
+    let all = tradeoffs.iter().flat_map(|tradeoff| &tradeoff.contenders);
+    let mut colored: Vec<&str> = all.map(|each| each.name.as_str()).unique().collect();
+    // With more contenders than colors, only the best ones get a color, and the others are gray.
+    if colored.len() > GRAY {
+        colored.retain(|&name| {
+            let mut fronts = tradeoffs.iter().flat_map(Tradeoff::front);
+            fronts.any(|contender| contender.name == name)
+        });
+        colored.truncate(GRAY);
     }
 
-    let merit = |contender: &Contender| match better {
-        Better::Higher => Point::new(contender.cost, contender.value),
-        Better::Lower => Point::new(contender.cost, -contender.value),
-    };
-    // With more contenders than colors, the legend could not tell them apart.
-    let names_all = contenders.len() <= PALETTE.len();
+    tradeoffs
+        .iter()
+        .filter(|tradeoff| !tradeoff.contenders.is_empty())
+        .map(|tradeoff| tradeoff.chart(&colored).render())
+        .collect()
+}
 
-    let mut series = Vec::new();
-    let mut front = Vec::new();
-    let mut others = Vec::new();
-    let mut labels = Vec::new();
-    for contender in contenders {
-        let point = Point {
-            x: contender.cost,
-            y: contender.value,
-            low: contender.low,
-            high: contender.high,
+impl Contender {
+    fn point(&self) -> Point {
+        Point {
+            x: self.cost,
+            y: self.value,
+            low: self.low,
+            high: self.high,
+        }
+    }
+}
+
+impl Tradeoff {
+    /// Returns `true` if another contender is better on one axis, and no worse on the other.
+    fn is_beaten(&self, contender: &Contender) -> bool {
+        let merit = |contender: &Contender| match self.better {
+            Better::Higher => Point::new(contender.cost, contender.value),
+            Better::Lower => Point::new(contender.cost, -contender.value),
         };
-        let is_beaten = contenders
-            .iter()
-            .any(|other| dominates(&merit(other), &merit(contender)));
-        // The labels of the front are placed first, in case there is no room for all.
-        let label_index = if is_beaten { labels.len() } else { front.len() };
-        labels.insert(label_index, (contender.name.clone(), point));
-        if !is_beaten {
-            front.push(point);
-        }
-        if names_all || !is_beaten {
-            series.push(Series::scattered(&contender.name, vec![point]));
-        } else {
-            others.push(point);
-        }
+        let mut others = self.contenders.iter();
+        others.any(|other| dominates(&merit(other), &merit(contender)))
     }
-    front.sort_by(|left, right| left.x.total_cmp(&right.x));
-    series.push(Series::scattered("others", others));
-    series.push(Series::reference("not beaten on both axes", front));
 
-    let [x_label, y_label] = axes;
-    let chart = Chart::new(title.to_owned(), x_label, y_label, series);
-    Some(chart.with_labels(labels).render())
+    /// Returns the contenders that are not beaten.
+    fn front(&self) -> impl Iterator<Item = &Contender> {
+        self.contenders.iter().filter(|each| !self.is_beaten(each))
+    }
+
+    /// Returns the chart, in which each of the `colored` names has the color with the same index.
+    fn chart(&self, colored: &[&str]) -> Chart {
+        let color = |contender: &Contender| colored.iter().position(|&name| name == contender.name);
+
+        let mut series = Vec::new();
+        let mut others = Vec::new();
+        for contender in &self.contenders {
+            let point = contender.point();
+            match color(contender) {
+                Some(color) => {
+                    series.push(Series::scattered(&contender.name, vec![point]).with_color(color));
+                }
+                None => others.push(point),
+            }
+        }
+        series.push(Series::scattered("others", others).with_color(GRAY));
+
+        let mut front: Vec<Point> = self.front().map(Contender::point).collect();
+        front.sort_by(|left, right| left.x.total_cmp(&right.x));
+        series.push(Series::reference("not beaten on both axes", front));
+
+        // The labels of the front are placed first, in case there is no room for all.
+        let by_merit = self
+            .contenders
+            .iter()
+            .sorted_by_key(|each| self.is_beaten(each));
+        let labels = by_merit.map(|contender| Label {
+            text: contender.name.clone(),
+            point: contender.point(),
+            color: color(contender).unwrap_or(GRAY),
+        });
+
+        let [x_label, y_label] = self.axes;
+        Chart::new(self.title.to_owned(), x_label, y_label, series)
+            .with_whole_error_bars()
+            .with_labels(labels.collect())
+    }
 }

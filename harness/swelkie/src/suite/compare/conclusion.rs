@@ -1,19 +1,29 @@
-//! The sentences at the top of a ranking. They name a winner only where the
-//! [evidence](super::evidence) tells it from all its rivals.
+//! The sentences at the top of a ranking.
+//!
+//! They state what each contender achieved and what it cost, and rank nobody by reliability. They
+//! call a contender the cheapest or the fastest only if the [evidence](super::evidence) tells it from
+//! all its rivals.
 
 use swelkie_lab::interval::Proportion;
-use swelkie_protocol::text::{counted, list};
+use swelkie_protocol::text::{counted, list, three_digits};
 use swelkie_protocol::units::percent;
 
-use super::evidence::{is_lower, is_more_reliable};
+use super::evidence::is_lower;
 use super::{
-    LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, measure, reached_all, reports,
+    LatencySource, Ranking, RankingKind, RankingMetric, Standing, Tolerance, left_topology,
+    measure, messages_per_value, reached_all, reports,
 };
 use crate::suite::TestResults;
-use crate::suite::table::short_name;
 
 /// The maximum number of contenders that a sentence names.
 const MAX_NAMED: usize = 3;
+
+/// The maximum number of contenders that get a sentence each. With more, the table is easier to read.
+const MAX_DESCRIBED: usize = 6;
+
+/// The share of its values that a contender must take to all nodes to be called the cheapest or the
+/// fastest. Sending nothing would otherwise win. This is the lowest share that is shown as 99.0%.
+const RELIABLE: f64 = 0.9895;
 
 /// The smallest number of runs that is suggested.
 const SUGGESTED_RUNS: u64 = 10;
@@ -44,48 +54,52 @@ const NEEDS: [(&str, RankingMetric, &[Tolerance]); 3] = [
     ),
 ];
 
-impl Ranking<'_> {
-    /// Returns a few sentences on which nodes were correct, and which of those was the best.
-    pub(super) fn conclusion(&self) -> Vec<String> {
-        let nodes = &self.results.tests;
-        let (passed, failed): (Vec<&TestResults>, Vec<&TestResults>) = nodes
-            .iter()
-            .filter(|node| node.counts().completed() > 0)
-            .partition(|node| node.counts().failed == 0);
+/// The answer of a comparison, in sentences.
+#[derive(Default)]
+pub(super) struct Conclusion {
+    /// What the contenders achieved, or the recommendations of a survey.
+    pub results: Vec<String>,
+    /// Differences in the conditions, the cheapest and the fastest contender, and advice.
+    pub remarks: Vec<String>,
+}
 
-        let mut conclusion = Conclusion {
+impl Ranking<'_> {
+    /// Returns the sentences that summarize the table. There are none if no run was completed.
+    pub(super) fn conclusion(&self) -> Conclusion {
+        let nodes = &self.results.tests;
+        let (finished, missing): (Vec<&TestResults>, Vec<&TestResults>) = nodes
+            .iter()
+            .partition(|node| Standing::of(node) != Standing::Skipped);
+        if finished.is_empty() {
+            return Conclusion::default();
+        }
+
+        let mut writer = Writer {
             ranking: self,
-            sentences: Vec::new(),
+            conclusion: Conclusion::default(),
             has_ties: false,
         };
-        let missing: Vec<&TestResults> = nodes
-            .iter()
-            .filter(|node| node.counts().completed() == 0)
-            .collect();
+        if self.kind == RankingKind::Survey {
+            writer.recommend(&finished);
+        }
+        if self.kind == RankingKind::Survey || finished.len() > MAX_DESCRIBED {
+            writer.conclusion.results.push(tally(&finished));
+        } else {
+            writer.describe_each(&finished);
+        }
+
         if !missing.is_empty() {
-            conclusion.sentences.push(format!(
-                "This leaves out {}, of which no run finished.",
-                names(&missing)
-            ));
+            let names = writer.names(&missing);
+            writer.remark(format!("No run of {names} has finished."));
         }
-        match (passed.as_slice(), failed.as_slice()) {
-            ([], []) => return Vec::new(),
-            ([only], []) => {
-                return vec![format!(
-                    "{} passed{}.",
-                    self.name(only),
-                    cost(only, self.source)
-                )];
+        if finished.len() > 1 {
+            writer.compare_rules(&finished);
+            if self.kind == RankingKind::Comparison {
+                writer.compare_costs(&finished);
             }
-            ([], [only]) => {
-                let failure = format!("{} failed.", short_name(only.test));
-                return [failure].into_iter().chain(describe_losses(only)).collect();
-            }
-            ([], _) => conclusion.compare_failures(&failed),
-            _ if self.kind == RankingKind::Survey => conclusion.recommend(&passed, failed.len()),
-            _ => conclusion.compare(&passed, &failed),
+            writer.suggest_more_runs();
         }
-        conclusion.finish()
+        writer.conclusion
     }
 
     /// Returns the number of runs that every contender with any has completed.
@@ -96,107 +110,121 @@ impl Ranking<'_> {
     }
 }
 
-/// The conclusion about several contenders, while it is being written.
-struct Conclusion<'a> {
+/// A [`Conclusion`] while it is being written.
+struct Writer<'a> {
     ranking: &'a Ranking<'a>,
-    sentences: Vec<String>,
+    conclusion: Conclusion,
     /// `true` if some contenders were too close to tell apart.
     has_ties: bool,
 }
 
-impl Conclusion<'_> {
-    /// Compares contenders of which at least one passed.
-    fn compare(&mut self, passed: &[&TestResults], failed: &[&TestResults]) {
-        // A rule that rarely loses a value passes or fails by chance.
-        let mut unlucky = failed.to_vec();
-        unlucky.retain(|node| {
-            let has_losses = reached_all(node).is_some_and(|reach| reach.value < 1.0);
-            has_losses && !passed.iter().all(|other| is_more_reliable(other, node))
-        });
-
-        if let [only] = passed
-            && unlucky.is_empty()
-        {
-            let name = self.ranking.name(only);
-            self.sentences.push(format!(
-                "Only {name} passed{}.",
-                cost(only, self.ranking.source)
-            ));
-            return;
-        }
-
-        self.sentences.push(tally(passed.len(), failed.len()));
-        let among = if failed.is_empty() { "" } else { "Of those, " };
-        self.compare_costs(passed, among);
-        if !unlucky.is_empty() {
-            let rivals = match passed {
-                [only] => short_name(only.test),
-                _ => "those that passed".to_owned(),
-            };
-            self.has_ties = true;
-            self.sentences.push(format!(
-                "{} lost values, but {} cannot show that {rivals} would lose fewer.",
-                names(&unlucky),
-                self.runs()
-            ));
-        }
+impl Writer<'_> {
+    fn remark(&mut self, sentence: String) {
+        self.conclusion.remarks.push(sentence);
     }
 
-    /// Compares contenders that all failed, by the share of values that reached all nodes.
-    fn compare_failures(&mut self, nodes: &[&TestResults]) {
-        self.sentences.push("No contender passed.".to_owned());
+    fn names(&self, nodes: &[&TestResults]) -> String {
+        let names: Vec<String> = nodes.iter().map(|node| self.ranking.name(node)).collect();
+        list(&names, MAX_NAMED)
+    }
 
-        let mut measured = nodes.to_vec();
-        measured.retain(|node| reached_all(node).is_some());
-        let most_reliable = measured
-            .iter()
-            .filter_map(|&node| Some((node, reached_all(node)?)))
-            .max_by(|(_, a), (_, b)| a.value.total_cmp(&b.value));
-        let Some((best, reach)) = most_reliable else {
-            return;
+    /// Adds a sentence for each of `nodes`, with what it achieved and what that cost.
+    fn describe_each(&mut self, nodes: &[&TestResults]) {
+        let source = self.ranking.source;
+        let median = |node, metric: RankingMetric| {
+            Some(metric.format(measure(node, metric, source)?.median))
         };
-        if reach.value == 0.0 || reach.value == 1.0 {
-            self.sentences.extend(describe_losses(best));
-            return;
-        }
 
-        measured.retain(|node| !is_more_reliable(best, node));
-        if measured.len() == 1 {
-            self.sentences.push(format!(
-                "{} came closest: {} of its values reached all nodes.",
-                short_name(best.test),
-                percent(reach.value)
-            ));
-        } else {
-            self.add_tie("", &measured, "reliability");
-            self.compare_costs(&measured, "Of those, ");
+        for &node in nodes {
+            let standing = Standing::of(node);
+            let outcome = match (standing, reached_all(node)) {
+                (Standing::Failed, _) => "failed".to_owned(),
+                (Standing::Unknown, _) => "has a run without a verdict".to_owned(),
+                (_, Some(share)) => describe_reach(node, share),
+                (Standing::LostValues, None) => "lost values".to_owned(),
+                (_, None) => "passed".to_owned(),
+            };
+
+            let mut costs = Vec::new();
+            if standing.is_measured() {
+                let cost = match messages_per_value(node) {
+                    Some(messages) => Some((three_digits(messages.median), "value")),
+                    None => median(node, RankingMetric::Messages).map(|count| (count, "operation")),
+                };
+                if let Some((count, unit)) = cost {
+                    let noun = if count == "1" { "message" } else { "messages" };
+                    costs.push(format!("{count} {noun} per {unit}"));
+                }
+                // With several contenders, a later sentence names the fastest.
+                if nodes.len() == 1 {
+                    let latency = median(node, RankingMetric::MedianLatency);
+                    costs.extend(latency.map(|time| format!("a median latency of {time}")));
+                }
+            }
+
+            let mut sentence = format!("{} {outcome}", self.ranking.name(node));
+            if !costs.is_empty() {
+                sentence += &format!(", at {}", costs.join(" and "));
+            }
+            self.conclusion.results.push(sentence + ".");
         }
     }
 
-    /// Adds a sentence that starts with `among` for each side of the trade-off between `nodes`.
-    fn compare_costs(&mut self, nodes: &[&TestResults], among: &str) {
+    /// Says so if only some of `nodes` kept to the topology.
+    fn compare_rules(&mut self, nodes: &[&TestResults]) {
+        let (free, mut confined): (Vec<&TestResults>, Vec<&TestResults>) =
+            nodes.iter().partition(|node| left_topology(node));
+        // The topology cannot have held back a contender that sent nothing.
+        confined.retain(|node| {
+            reports(node).any(|report| report.metrics.count_of("net.servers.msgs") > 0)
+        });
+        if free.is_empty() || confined.is_empty() {
+            return;
+        }
+
+        self.remark(format!(
+            "The contenders played by different rules: {} also sent messages to nodes that are not \
+             neighbors, while {} kept to the topology.",
+            self.names(&free),
+            self.names(&confined)
+        ));
+        self.remark(
+            "To put them on equal terms, pass --topology total, which makes all nodes neighbors."
+                .to_owned(),
+        );
+    }
+
+    /// Names the cheapest and the fastest of those `nodes` that did their job.
+    fn compare_costs(&mut self, nodes: &[&TestResults]) {
+        let mut measured = nodes.to_vec();
+        measured.retain(|node| Standing::of(node).is_measured());
+
         // A node that refuses values has nothing to spread, and would look cheap.
-        let most = nodes
+        let most = measured
             .iter()
             .filter_map(|node| acknowledged(node))
             .fold(0.0, f64::max);
         let mut ranked = Vec::new();
-        for &node in nodes {
+        let mut has_unreliable = false;
+        for &node in &measured {
             match acknowledged(node) {
-                Some(share) if share < MIN_RELATIVE_AVAILABILITY * most => {
-                    self.sentences.push(format!(
-                        "{} is not ranked, because it acknowledged only {:.0}% of the values.",
-                        short_name(node.test),
-                        share * 100.0
-                    ));
+                Some(share) if share < MIN_RELATIVE_AVAILABILITY * most => self.remark(format!(
+                    "{} is not ranked, because it acknowledged only {:.0}% of the values.",
+                    self.ranking.name(node),
+                    share * 100.0
+                )),
+                _ if reached_all(node).is_some_and(|share| share < RELIABLE) => {
+                    has_unreliable = true;
                 }
                 _ => ranked.push(node),
             }
         }
-        let among = if ranked.len() < nodes.len() {
-            "Of the others, "
+        let mut among = if has_unreliable {
+            "Of the contenders that reached all nodes with at least 99% of the values, "
+        } else if ranked.len() < nodes.len() {
+            "Of the contenders that can be ranked, "
         } else {
-            among
+            ""
         };
 
         // The trade-off is between the metric that the user sorts by and the messages.
@@ -214,69 +242,64 @@ impl Conclusion<'_> {
             if measured.count() < 2 {
                 continue;
             }
-            match leaders(&ranked, metric, self.ranking.source) {
-                Some((value, leaders)) if leaders.len() == 1 => {
-                    let name = self.ranking.name(leaders[0]);
-                    self.sentences
-                        .push(format!("{among}{name} {}.", metric.describe_best(value)));
-                }
-                Some((_, leaders)) => self.add_tie(among, &leaders, metric.noun()),
-                None => {}
+            let Some((value, leaders)) = leaders(&ranked, metric, self.ranking.source) else {
+                continue;
+            };
+
+            let names = self.names(&leaders);
+            if leaders.len() == 1 {
+                self.remark(format!("{among}{names} {}.", metric.describe_best(value)));
+            } else {
+                self.has_ties = true;
+                self.remark(format!(
+                    "{among}{names} are too close to rank by {} after {}.",
+                    metric.noun(),
+                    counted(self.ranking.run_count(), "run", "runs")
+                ));
+            }
+            if !among.is_empty() {
+                among = "Of the same contenders, ";
             }
         }
     }
 
-    /// Recommends one of the strategies that `passed` for each of the [`NEEDS`].
-    fn recommend(&mut self, passed: &[&TestResults], failed: usize) {
+    /// Recommends one of the `strategies` that passed for each of the [`NEEDS`].
+    fn recommend(&mut self, strategies: &[&TestResults]) {
         for (need, metric, tolerances) in NEEDS {
-            let mut candidates = passed.to_vec();
+            let mut candidates = strategies.to_vec();
+            candidates.retain(|node| Standing::of(node) == Standing::Passed);
             candidates.retain(|node| tolerances.contains(&Tolerance::from_test(node.test)));
             let Some((value, leaders)) = leaders(&candidates, metric, self.ranking.source) else {
                 continue;
             };
 
             let unit = if metric.is_latency() {
-                "median"
+                "median latency"
             } else {
-                "per op"
+                "messages per operation"
             };
-            let name = short_name(leaders[0].test);
+            let name = self.ranking.name(leaders[0]);
             let mut sentence = format!("{need}: try {name} ({} {unit}", metric.format(value));
             if leaders.len() > 1 {
                 self.has_ties = true;
                 let others = counted(leaders.len() as u64 - 1, "other", "others");
                 sentence += &format!("; {others} too close to call");
             }
-            self.sentences.push(sentence + ").");
+            self.conclusion.results.push(sentence + ").");
         }
-        self.sentences.push(tally(passed.len(), failed));
     }
 
-    fn add_tie(&mut self, among: &str, nodes: &[&TestResults], noun: &str) {
-        self.has_ties = true;
-        self.sentences.push(format!(
-            "{among}{} cannot be ranked by {noun} after {}.",
-            names(nodes),
-            self.runs()
-        ));
-    }
-
-    fn runs(&self) -> String {
-        counted(self.ranking.run_count(), "run", "runs")
-    }
-
-    /// Returns the sentences, followed by the way to get more runs if they are needed.
-    fn finish(mut self) -> Vec<String> {
+    /// Says how to get more runs, if they are needed.
+    fn suggest_more_runs(&mut self) {
         let runs = self.ranking.run_count();
         let more = format!("--stress-count {}", SUGGESTED_RUNS.max(runs * MORE_RUNS));
         if runs == 1 {
-            self.sentences.push(format!(
-                "One run does not show how much the results vary. For more, use {more}."
+            self.remark(format!(
+                "One run does not show how much the results vary. For more runs, pass {more}."
             ));
         } else if self.has_ties {
-            self.sentences.push(format!("For more runs, use {more}."));
+            self.remark(format!("For more runs, pass {more}."));
         }
-        self.sentences
     }
 }
 
@@ -296,9 +319,9 @@ impl RankingMetric {
         let noun = self.noun();
         let value = self.format(value);
         match self {
-            RankingMetric::Messages | RankingMetric::Bytes => {
-                format!("sent the fewest {noun}, {value} per operation")
-            }
+            // An earlier sentence has given the number of messages, per value instead of per operation.
+            RankingMetric::Messages => format!("sent the fewest {noun}"),
+            RankingMetric::Bytes => format!("sent the fewest {noun}, {value} per operation"),
             RankingMetric::MedianLatency | RankingMetric::MaxLatency => {
                 format!("had the lowest {noun}, {value}")
             }
@@ -352,43 +375,43 @@ fn acknowledged(node: &TestResults) -> Option<f64> {
     share.estimate()
 }
 
-fn names(nodes: &[&TestResults]) -> String {
-    let names: Vec<String> = nodes.iter().map(|node| short_name(node.test)).collect();
-    list(&names, MAX_NAMED)
-}
-
-fn tally(passed: usize, failed: usize) -> String {
-    match (passed, failed) {
-        (2, 0) => "Both contenders passed.".to_owned(),
-        (_, 0) => format!("All {passed} contenders passed."),
-        _ => format!("{passed} of {} contenders passed.", passed + failed),
-    }
-}
-
-/// Returns a sentence about the values of `node` that reached all nodes, unless it lost none.
-fn describe_losses(node: &TestResults) -> Option<String> {
-    let reach = reached_all(node)?;
-    if reach.value == 1.0 {
-        None
-    } else if reach.value == 0.0 {
-        Some("No value reached all nodes.".to_owned())
-    } else {
-        Some(format!(
-            "{} of its values reached all nodes.",
-            percent(reach.value)
-        ))
-    }
-}
-
-/// Returns a clause such as `, with 1.66 messages per operation and a median latency of 281 ms`.
-fn cost(node: &TestResults, source: LatencySource) -> String {
-    let median = |metric: RankingMetric| Some(metric.format(measure(node, metric, source)?.median));
-    let Some(messages) = median(RankingMetric::Messages) else {
-        return String::new();
+/// Returns a sentence such as `20 of 25 contenders passed without losing a value.`
+fn tally(nodes: &[&TestResults]) -> String {
+    let count = |standing| {
+        let matching = nodes.iter().filter(|node| Standing::of(node) == standing);
+        matching.count()
     };
-    let mut text = format!(", with {messages} messages per operation");
-    if let Some(latency) = median(RankingMetric::MedianLatency) {
-        text += &format!(" and a median latency of {latency}");
+    let achievement = if nodes.iter().any(|node| reached_all(node).is_some()) {
+        "passed without losing a value"
+    } else {
+        "passed"
+    };
+
+    let mut sentence = format!(
+        "{} of {} contenders {achievement}",
+        count(Standing::Passed),
+        nodes.len()
+    );
+    let failed = count(Standing::Failed);
+    if failed > 0 {
+        sentence += &format!(", and {failed} failed");
     }
-    text
+    sentence + "."
+}
+
+/// Describes the `share` of the values of `node` that reached all nodes, as the predicate of a sentence.
+fn describe_reach(node: &TestResults, share: f64) -> String {
+    // The share says nothing about values that the node refused, or that a fault kept from it.
+    let value = if acknowledged(node).is_some_and(|share| share < 1.0) {
+        "acknowledged value"
+    } else {
+        "value"
+    };
+    if share == 1.0 {
+        format!("reached all nodes with every {value}")
+    } else if share == 0.0 {
+        format!("did not reach all nodes with any {value}")
+    } else {
+        format!("reached all nodes with {} of the {value}s", percent(share))
+    }
 }

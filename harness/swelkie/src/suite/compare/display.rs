@@ -3,28 +3,39 @@
 use std::path::Path;
 
 use itertools::Itertools as _;
-use swelkie_checkers::Validity;
-use swelkie_lab::experiment::html::tradeoff::{self, Better, Contender};
+use swelkie_lab::experiment::html::tradeoff::{self, Better, Contender, Tradeoff};
 use swelkie_protocol::Priority;
-use swelkie_protocol::text::{counted, grouped, list, table, three_digits};
+use swelkie_protocol::text::{counted, excerpt, grouped, list, table, three_digits};
 use swelkie_protocol::units::percent;
-use swelkie_report::page::Page;
+use swelkie_report::page::{Badge, Page};
 use swelkie_report::shell;
-use swelkie_report::summary::{self, BAD, SummaryWriter, safe};
+use swelkie_report::suite::ComparisonParts;
+use swelkie_report::summary::{self, BAD, SummaryWriter, UNDECIDED, safe};
 use swelkie_spec::Key;
+use swelkie_store::ExitStatus;
 
+use super::conclusion::Conclusion;
 use super::latency::{LatencySource, MEDIAN, Obstacle, obstacles};
 use super::{
-    Ranking, RankingKind, RankingMetric, Spread, Tolerance, measure, messages_per_value,
-    reach_with_range, reached_all, registry_entry, reports, spread, validity,
+    Ranking, RankingKind, RankingMetric, Spread, Standing, Tolerance, left_topology, measure,
+    messages_per_value, reach_with_range, reached_all, registry_entry, reports, spread,
 };
-use crate::plan::{describe_saturated_sample, ignored_options, ignores_topology};
+use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::failures::write_skipped;
-use crate::suite::table::{Table, describe_ignored, short_name, write_seeds, write_verdict};
+use crate::suite::table::{Table, describe_ignored, write_seeds, write_verdict};
 use crate::suite::{Counts, RunResult, TestResults, group_anomalies, page};
 
-/// The width into which the table for the terminal is fitted, by leaving out columns.
+/// The width into which the table for the terminal is fitted.
 const MAX_WIDTH: usize = 100;
+
+/// The narrowest column into which names are wrapped. Beyond that, other columns are left out.
+const MIN_NAME_WIDTH: usize = 20;
+
+/// The length at which a name is truncated. The parameters of a strategy should stay within it.
+const MAX_NAME_LENGTH: usize = 100;
+
+/// The caveat before the results if runs are missing.
+const INCOMPLETE: &str = "Some runs are missing, so these results may change.";
 
 /// The maximum number of kinds of anomaly that a line names.
 const MAX_NAMED: usize = 2;
@@ -34,7 +45,7 @@ const MAX_NAMED: usize = 2;
 enum Medium {
     /// Shows only the median of the runs.
     Terminal,
-    /// Also shows the range of the runs.
+    /// Also shows the range of the runs, in a second line of the cell.
     Page,
 }
 
@@ -53,15 +64,15 @@ enum Figure {
 impl Figure {
     /// The columns in their order. The number of lost values appears as the reach.
     const ALL: [Figure; 9] = [
-        Figure::Metric(RankingMetric::Messages),
+        Figure::Reach,
         Figure::MessagesPerValue,
+        Figure::Metric(RankingMetric::Messages),
         Figure::Metric(RankingMetric::MedianLatency),
         Figure::Metric(RankingMetric::MaxLatency),
         Figure::Priority(Priority::Urgent),
         Figure::Priority(Priority::Normal),
         Figure::Priority(Priority::Bulk),
         Figure::Metric(RankingMetric::Bytes),
-        Figure::Reach,
     ];
 
     fn of(metric: RankingMetric) -> Figure {
@@ -101,7 +112,7 @@ impl Figure {
         };
         let mut text = metric.format(median);
         if medium == Medium::Page && min < max {
-            text += &format!(" ({} to {})", three_digits(min), three_digits(max));
+            text += &format!("\n{} to {}", three_digits(min), three_digits(max));
         }
         Some(text)
     }
@@ -117,25 +128,47 @@ impl RankingMetric {
 impl Ranking<'_> {
     /// Writes the conclusion, the table, a line for each node that failed, and the warnings.
     pub fn write(&self, out: &mut SummaryWriter) {
-        // The conclusion holds only for the runs that took place.
-        if !self.is_complete() {
-            write_verdict(out, &self.results);
-        }
         if self.results.tests.is_empty() {
+            write_verdict(out, &self.results);
             return;
         }
-        for sentence in self.conclusion() {
-            out.wrapped(&sentence, 0);
+        // The conclusion holds only for the runs that took place.
+        if !self.is_complete() {
+            out.line(&format!(
+                "{}: {INCOMPLETE}",
+                out.paint("INCOMPLETE", UNDECIDED)
+            ));
+            for problem in self.results.shard_problems {
+                out.wrapped(&format!("  {}", safe(&problem.to_string())), 4);
+            }
+        }
+        let Conclusion { results, remarks } = self.conclusion();
+        for sentence in results.iter().chain(&remarks) {
+            out.wrapped(sentence, 2);
         }
         self.terminal_table().write(out);
 
         out.blank_line();
-        for node in self.guaranteed().filter(|node| node.counts().failed > 0) {
-            let label = out.paint("FAILED", BAD);
+        for node in self.guaranteed() {
+            let label = match Standing::of(node) {
+                Standing::Failed => out.paint("FAILED", BAD),
+                Standing::Unknown => out.paint("UNKNOWN", UNDECIDED),
+                _ => continue,
+            };
             out.line(&format!("{label}  {}", describe_failure(node)));
         }
-        if let Some(run) = self.guaranteed().find_map(TestResults::first_failure) {
-            write_next_command(out, run);
+        let mut examples = [
+            ("first failure", Standing::Failed),
+            ("no verdict", Standing::Unknown),
+            ("first loss", Standing::LostValues),
+        ]
+        .into_iter()
+        .filter_map(|(label, standing)| {
+            let mut runs = self.guaranteed().flat_map(|node| node.runs);
+            Some((label, runs.find(|run| Standing::of_run(run) == standing)?))
+        });
+        if let Some((label, run)) = examples.next() {
+            write_next_command(out, label, run);
         }
         out.fact("conditions", &self.conditions());
         write_seeds(out, &self.results);
@@ -154,39 +187,93 @@ impl Ranking<'_> {
     pub fn page(&self, store: &Path) -> Page {
         let table = self.table(&Figure::ALL, Medium::Page);
         let mut summary = page::summarize(&self.results, Some(table));
-        let conclusion = self.conclusion().join(" ");
-        summary.headline = if self.is_complete() {
-            conclusion
-        } else {
-            format!("{}. {conclusion}", summary.headline)
-        };
+        let Conclusion { results, remarks } = self.conclusion();
+        summary.headline = results.join("\n");
+        if !self.is_complete() {
+            summary.headline = format!("{INCOMPLETE}\n{}", summary.headline);
+        }
         summary
             .notes
             .insert(0, format!("Conditions: {}.", self.conditions()));
         summary.notes.extend(self.saturated_samples());
 
-        let mut charts = Vec::new();
-        if self.has_losses() {
-            charts.extend(tradeoff::figure(
-                "Reliability against cost",
-                [
-                    "messages per operation",
-                    "% of values that reached all nodes",
-                ],
-                Better::Higher,
-                &self.contenders(|node| Some(reach_with_range(node)?.map(|share| share * 100.0))),
-            ));
+        // `summarize` lists the contenders with a failed run, in the order of the ranking.
+        let nodes = self.results.tests.iter();
+        let standings = nodes
+            .filter(|node| node.first_failure().is_some())
+            .map(Standing::of);
+        let mut lossy = Vec::new();
+        for (test, standing) in std::mem::take(&mut summary.failed)
+            .into_iter()
+            .zip(standings)
+        {
+            match standing {
+                Standing::LostValues => lossy.push(test),
+                _ => summary.failed.push(test),
+            }
         }
-        charts.extend(tradeoff::figure(
-            "Latency against cost, for the values that reached all nodes",
-            ["messages per operation", "median latency in ms"],
-            Better::Lower,
-            &self.contenders(|node| {
+
+        let parts = ComparisonParts {
+            badge: self.badge(),
+            remarks,
+            charts: tradeoff::figures(&self.tradeoffs()),
+            lossy,
+        };
+        summary.comparison_page(&parts, store)
+    }
+
+    /// Returns the badge of the page. Only a problem gets one, and lost values are no problem.
+    fn badge(&self) -> Option<Badge> {
+        let mut standings = self.guaranteed().map(Standing::of);
+        if standings.any(|standing| standing == Standing::Failed) {
+            return Some(Badge::Failed);
+        }
+
+        let is_decided = matches!(
+            self.results.exit_status,
+            ExitStatus::Success | ExitStatus::Failure
+        );
+        let is_measured = self
+            .guaranteed()
+            .all(|node| Standing::of(node).is_measured());
+        (!(self.is_complete() && is_decided && is_measured)).then_some(Badge::Incomplete)
+    }
+
+    /// Returns the charts of the page.
+    fn tradeoffs(&self) -> Vec<Tradeoff> {
+        let mut tradeoffs = Vec::new();
+        if self.has_losses() {
+            tradeoffs.push(Tradeoff {
+                title: "Reliability against cost",
+                axes: [self.cost_unit(), "% of values that reached all nodes"],
+                better: Better::Higher,
+                contenders: self
+                    .contenders(|node| Some(reach_with_range(node)?.map(|share| share * 100.0))),
+            });
+        }
+        tradeoffs.push(Tradeoff {
+            title: "Latency against cost, for the values that reached all nodes",
+            axes: [self.cost_unit(), "median latency in ms"],
+            better: Better::Lower,
+            contenders: self.contenders(|node| {
                 measure(node, RankingMetric::MedianLatency, self.source).map(Spread::to_array)
             }),
-        ));
+        });
+        tradeoffs
+    }
 
-        summary.comparison_page(&charts, store)
+    /// Returns `true` if the workload spreads values, so that a cost is given per value.
+    fn spreads_values(&self) -> bool {
+        let mut nodes = self.results.tests.iter();
+        nodes.any(|node| messages_per_value(node).is_some())
+    }
+
+    fn cost_unit(&self) -> &'static str {
+        if self.spreads_values() {
+            "messages per value"
+        } else {
+            "messages per operation"
+        }
     }
 
     /// Returns `true` if there are runs, and none is missing.
@@ -196,8 +283,8 @@ impl Ranking<'_> {
     }
 
     fn has_losses(&self) -> bool {
-        let mut estimates = self.results.tests.iter().filter_map(reached_all);
-        estimates.any(|estimate| estimate.value < 1.0)
+        let mut shares = self.results.tests.iter().filter_map(reached_all);
+        shares.any(|share| share < 1.0)
     }
 
     /// Returns a line such as `25 nodes, grid topology, 100ms latency, 1,003 values in 1 run each`.
@@ -211,12 +298,9 @@ impl Ranking<'_> {
         if let Some(topology) = spec.topology() {
             let mut part = format!("{} topology", safe(&topology.to_string()));
             // The rows of a survey have no room for this remark.
-            let ignoring = nodes
-                .iter()
-                .filter(|node| ignores_topology(&node.test.spec, &node.test.harness.registry))
-                .count();
+            let ignoring = nodes.iter().filter(|node| left_topology(node)).count();
             if self.kind == RankingKind::Survey && ignoring > 0 {
-                part += &format!(" (ignored by {ignoring})");
+                part += &format!(" (ignored by {ignoring} of the contenders)");
             }
             parts.push(part);
         }
@@ -244,32 +328,40 @@ impl Ranking<'_> {
         parts.join(", ")
     }
 
-    /// Returns the table with as many figures as fit [`MAX_WIDTH`].
+    /// Returns the table for the terminal, which fits [`MAX_WIDTH`] unless it has too many columns.
     fn terminal_table(&self) -> Table {
-        let sorted_by = Figure::of(self.metric);
         let mut figures = Figure::ALL.to_vec();
-        if !self.has_losses() {
-            figures.retain(|&figure| figure != Figure::Reach);
-        }
-
         let mut expendable = vec![
             Figure::Metric(RankingMetric::Bytes),
-            Figure::MessagesPerValue,
             Figure::Metric(RankingMetric::MaxLatency),
         ];
         if self.kind == RankingKind::Survey {
-            // A survey says which strategies may miss nodes.
-            expendable.push(Figure::Reach);
+            // A survey recommends by the messages per operation, and says which strategies may miss
+            // nodes.
+            expendable.extend([Figure::MessagesPerValue, Figure::Reach]);
         }
         expendable.push(Figure::Metric(RankingMetric::MedianLatency));
+        expendable.retain(|&figure| figure != Figure::of(self.metric));
 
         let mut table = self.table(&figures, Medium::Terminal);
-        for dropped in expendable.into_iter().filter(|&figure| figure != sorted_by) {
-            if table::total_width(&table::widths(&table.rows)) <= MAX_WIDTH {
+        for dropped in expendable {
+            let mut widths = table::widths(&table.rows);
+            // Only the bytes give way to a long name. Otherwise it is better to wrap the name.
+            if dropped != Figure::Metric(RankingMetric::Bytes) {
+                widths[0] = widths[0].min(MIN_NAME_WIDTH);
+            }
+            if table::total_width(&widths) <= MAX_WIDTH {
                 break;
             }
             figures.retain(|&figure| figure != dropped);
             table = self.table(&figures, Medium::Terminal);
+        }
+
+        let widths = table::widths(&table.rows);
+        let others = table::total_width(&widths) - widths[0];
+        let name_width = MAX_WIDTH.saturating_sub(others).max(MIN_NAME_WIDTH);
+        for row in &mut table.rows[1..] {
+            row[0] = wrap_name(&row[0], name_width);
         }
         table
     }
@@ -289,7 +381,7 @@ impl Ranking<'_> {
 
         let mut rows = Vec::new();
         for node in nodes {
-            let mut row = vec![self.name(node)];
+            let mut row = vec![self.label(node)];
             match self.kind {
                 RankingKind::Comparison => row.push(result(node).to_owned()),
                 RankingKind::Survey => {
@@ -312,44 +404,57 @@ impl Ranking<'_> {
         };
         let titles: Vec<&str> = figures.iter().map(|figure| figure.title()).collect();
         let mut table = Table::new(labels, &titles, &rows);
+        if figures.contains(&Figure::Reach) && self.has_losses() {
+            table.notes.push(
+                "values that reached all: counted over all runs; other runs may lose more or fewer",
+            );
+        }
         if nodes.iter().any(|node| node.counts().completed() > 1) {
             table.notes.push(match medium {
                 Medium::Terminal => {
-                    "each cost and latency, even a maximum, is the median of a contender's runs"
+                    "messages, bytes and latencies are measured per run; the table shows the median of the runs"
                 }
                 Medium::Page => {
-                    "A figure is the median of a contender's runs, followed by their range."
+                    "messages, bytes and latencies are the median of the runs; below a figure is its range"
                 }
             });
         }
         if figures.contains(&Figure::MessagesPerValue) {
             table.notes.push(
-                "messages per value: includes all that nodes send in the wait after the load",
+                "messages per value: all messages between nodes, including those after the last broadcast",
             );
+        }
+        if figures.contains(&Figure::Metric(RankingMetric::Messages)) && self.spreads_values() {
+            table
+                .notes
+                .push("per op: per client operation, reads included, as the challenges count it");
         }
         if figures
             .iter()
             .any(|figure| matches!(figure, Figure::Metric(metric) if metric.is_latency()))
         {
             table.notes.push(match self.source {
-                LatencySource::Reads => "latency: the time until all reads return a value, for the values that reached all",
-                LatencySource::Messages => "latency: the time until messages took a value to all nodes, if they did",
+                LatencySource::Reads => "latency: the time from a broadcast until every read returns the value; lost values are left out",
+                LatencySource::Messages => "latency: the time until messages had taken a value to all nodes; lost values are left out",
             });
         }
-        for obstacle in obstacles(nodes) {
-            table.notes.push(match obstacle {
-                Obstacle::RareReads => {
-                    "reads were too rare or slow to measure every latency; see --rate"
-                }
-                Obstacle::ShortLoad => {
-                    "the load was too short for reads to measure every latency; see --time-limit"
-                }
-            });
+        // If the latencies come from messages, then nothing is missing.
+        if self.source == LatencySource::Reads {
+            for obstacle in obstacles(nodes) {
+                table.notes.push(match obstacle {
+                    Obstacle::RareReads => {
+                        "some latencies are missing, because clients read too rarely to measure them; raise --rate"
+                    }
+                    Obstacle::ShortLoad => {
+                        "some latencies are missing, because the runs were too short to measure them; raise --time-limit"
+                    }
+                });
+            }
         }
-        if figures.contains(&Figure::Reach) {
-            table
-                .notes
-                .push("reached all: of all values in these runs; other runs may lose more");
+        if self.kind == RankingKind::Comparison && nodes.iter().any(left_topology) {
+            table.notes.push(
+                "ignores topology: its nodes sent messages to nodes that are not their neighbors",
+            );
         }
         table
     }
@@ -363,35 +468,39 @@ impl Ranking<'_> {
                 .map(|report| describe_saturated_sample(&report.spec, &node.test.harness.registry))
                 .collect();
             if let Some(text) = texts.unwrap_or_default().first() {
-                lines.push(format!("{}: {text}", short_name(node.test)));
+                lines.push(format!("{}: {text}", full_name(node)));
             }
         }
         lines
     }
 
-    /// Returns the name of `node`, followed by the ways in which its conditions differ from those
-    /// that the user named for all nodes.
+    /// Returns the name of `node` for a sentence. The topology gets a sentence of its own.
     pub(super) fn name(&self, node: &TestResults) -> String {
+        self.name_with_remarks(node, Vec::new())
+    }
+
+    /// Returns the name of `node` for the table and the charts.
+    fn label(&self, node: &TestResults) -> String {
+        // The rows of a survey have no room for this remark.
+        let is_marked = self.kind == RankingKind::Comparison && left_topology(node);
+        self.name_with_remarks(node, Vec::from_iter(is_marked.then_some(Key::Topology)))
+    }
+
+    /// Returns the name of `node`, followed by the ways in which its conditions differ from those
+    /// that the user named for all nodes. These include the options that it has `ignored`.
+    fn name_with_remarks(&self, node: &TestResults, mut ignored: Vec<Key>) -> String {
         let test = node.test;
         let mut remarks = Vec::new();
         let has_simulations = self.results.tests.iter().any(|node| node.test.spec.sim());
         if has_simulations && !test.spec.sim() {
             remarks.push("live".to_owned());
         }
-        // Beside a node that follows the default topology, a node that does not would look better
-        // than it is. A survey has no room for that remark, and is not about any topology.
-        let registry = &test.harness.registry;
-        let mut ignored = ignored_options(&test.spec, registry);
-        let is_comparison = self.kind == RankingKind::Comparison;
-        if is_comparison
-            && !ignored.contains(&Key::Topology)
-            && ignores_topology(&test.spec, registry)
-        {
-            ignored.insert(0, Key::Topology);
-        }
+        // The messages of a run show the use of the topology, for programs and built-in nodes alike.
+        let declared = ignored_options(&test.spec, &test.harness.registry);
+        ignored.extend(declared.into_iter().filter(|&key| key != Key::Topology));
         remarks.extend(describe_ignored(&ignored));
 
-        let name = short_name(test);
+        let name = full_name(node);
         if remarks.is_empty() {
             name
         } else {
@@ -403,9 +512,14 @@ impl Ranking<'_> {
     fn contenders(&self, benefit: impl Fn(&TestResults) -> Option<[f64; 3]>) -> Vec<Contender> {
         let point = |node: &TestResults| {
             let [value, low, high] = benefit(node)?;
+            let cost = if self.spreads_values() {
+                messages_per_value(node)
+            } else {
+                measure(node, RankingMetric::Messages, self.source)
+            };
             Some(Contender {
-                name: self.name(node),
-                cost: measure(node, RankingMetric::Messages, self.source)?.median,
+                name: self.label(node),
+                cost: cost?.median,
                 value,
                 low,
                 high,
@@ -413,6 +527,34 @@ impl Ranking<'_> {
         };
         self.results.tests.iter().filter_map(point).collect()
     }
+}
+
+fn full_name(node: &TestResults) -> String {
+    excerpt(&node.test.name, MAX_NAME_LENGTH)
+}
+
+/// Breaks `name` into lines of at most `width` characters, preferably between parameters or words.
+/// The lines after the first are indented, so that they do not look like other contenders.
+fn wrap_name(name: &str, width: usize) -> String {
+    const INDENT: &str = "  ";
+
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    // A remark in parentheses is one piece.
+    let (spec, remark) = name.split_at(name.rfind(" (").unwrap_or(name.len()));
+    for piece in spec.split_inclusive([',', ':', '/', ' ']).chain([remark]) {
+        for (index, character) in piece.chars().enumerate() {
+            let needed = if index == 0 { piece.chars().count() } else { 1 };
+            if line.chars().count() + needed > width && !line.trim().is_empty() {
+                lines.push(std::mem::replace(&mut line, INDENT.to_owned()));
+            }
+            if character != ' ' || line != INDENT {
+                line.push(character);
+            }
+        }
+    }
+    lines.push(line);
+    lines.join("\n")
 }
 
 /// Formats the range of `counts`, such as `1 run` or `98 to 103 values`.
@@ -430,19 +572,18 @@ fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
     let [share, min, max] = reach_with_range(node)?;
     let mut text = percent(share);
     if medium == Medium::Page && min < max {
-        text += &format!(" ({} to {})", percent(min), percent(max));
+        text += &format!("\n{} to {}", percent(min), percent(max));
     }
     Some(text)
 }
 
+/// Returns the cell that says what went wrong. If all cells are empty, the table has no such column.
 fn result(node: &TestResults) -> &'static str {
-    let counts = node.counts();
-    if counts.failed > 0 {
-        "FAILED"
-    } else if counts.passed > 0 {
-        "passed"
-    } else {
-        "skipped"
+    match Standing::of(node) {
+        Standing::Passed | Standing::LostValues => "",
+        Standing::Unknown => "UNKNOWN",
+        Standing::Failed => "FAILED",
+        Standing::Skipped => "skipped",
     }
 }
 
@@ -454,7 +595,8 @@ fn use_case(node: &TestResults) -> &'static str {
 fn tolerance(node: &TestResults) -> &'static str {
     match Tolerance::from_test(node.test) {
         Tolerance::Probabilistic => "may miss nodes",
-        _ if validity(node) == Validity::Invalid => "INVALID",
+        _ if Standing::of(node) == Standing::Failed => "FAILED",
+        _ if Standing::of(node) == Standing::LostValues => "lost values",
         Tolerance::Unknown => "?",
         Tolerance::LossAndKills => "loss and kills",
         Tolerance::Kills => "kills",
@@ -463,29 +605,57 @@ fn tolerance(node: &TestResults) -> &'static str {
     }
 }
 
-/// Returns a text such as `p63 in 3 of 5 runs: lost`.
+/// Returns a text such as `mine in 3 of 5 runs: crash`, about the runs that decide the standing of `node`.
 fn describe_failure(node: &TestResults) -> String {
-    let counts = node.counts();
-    let groups = group_anomalies(node.runs);
+    let standing = Standing::of(node);
+    let runs = node.runs.iter();
+    let worst = runs.filter(|run| Standing::of_run(run) == standing);
+    let groups = group_anomalies(worst.clone());
     let kinds: Vec<&str> = groups.iter().map(|group| group.kind.as_str()).collect();
     format!(
         "{} in {} of {}: {}",
-        short_name(node.test),
-        grouped(counts.failed),
-        counted(counts.completed(), "run", "runs"),
+        full_name(node),
+        grouped(worst.count() as u64),
+        counted(node.counts().completed(), "run", "runs"),
         safe(&list(&kinds, MAX_NAMED))
     )
 }
 
-/// Writes the command that explains the failure of `run`.
-fn write_next_command(out: &mut SummaryWriter, run: &RunResult) {
+/// Writes the command that explains what went wrong in `run`.
+fn write_next_command(out: &mut SummaryWriter, label: &str, run: &RunResult) {
     if let Some(report) = run.report()
         && let Some(directory) = &report.run.directory
     {
         let show = shell::for_run(&report.run, "show", directory);
-        out.fact_unwrapped("first failure", &safe(&show));
+        out.fact_unwrapped(label, &safe(&show));
     } else {
-        out.fact("first failure", &safe(run.description()));
+        out.fact(label, &safe(run.description()));
         out.fact_unwrapped("reproduce", &safe(&run.command));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_name_is_wrapped_between_its_parts() {
+        for (name, wrapped) in [
+            ("flood", "flood"),
+            (
+                "sample:fanout=7,among=neighbors",
+                "sample:fanout=7,\n  among=neighbors",
+            ),
+            (
+                "./my-node 3 (ignores topology)",
+                "./my-node 3\n  (ignores topology)",
+            ),
+            (
+                "abcdefghijklmnopqrstuvwxyz",
+                "abcdefghijklmnopqrst\n  uvwxyz",
+            ),
+        ] {
+            assert_eq!(wrap_name(name, 20), wrapped);
+        }
     }
 }

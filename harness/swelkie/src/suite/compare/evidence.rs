@@ -5,10 +5,9 @@
 //! across runs. One run has no variance to test against, so it shows only differences of a large
 //! factor. That is a rule of thumb, and the conclusion says when it rests on one run.
 
-use swelkie_lab::estimate::Estimate;
 use swelkie_lab::interval::{Confidence, Moments};
 
-use super::{LatencySource, RankingMetric, finished_report, reached_all, reports};
+use super::{LatencySource, RankingMetric, finished_report};
 use crate::suite::{FaultActivity, RunSummary, TestResults};
 
 /// The factor between two figures that counts as a difference without a test.
@@ -71,27 +70,9 @@ fn first_is_lower(pairs: &[Pair]) -> bool {
     differences.interval(Confidence::P95).low > 0.0
 }
 
-/// Returns `true` if the runs show that more of the values of `first` reach all nodes.
-pub(super) fn is_more_reliable(first: &TestResults, second: &TestResults) -> bool {
-    let runs = reports(first).count().min(reports(second).count());
-    match (reached_all(first), reached_all(second)) {
-        (Some(first), Some(second)) => reach_is_higher(&first, &second, runs),
-        _ => false,
-    }
-}
-
-fn reach_is_higher(first: &Estimate, second: &Estimate, runs: usize) -> bool {
-    // The intervals allow for dependent values only if there are several runs.
-    let is_clear = runs > 1 || first.value > second.value * CLEAR_FACTOR;
-    is_clear && first.interval.low > second.interval.high
-}
-
 #[cfg(test)]
 mod tests {
-    use swelkie_lab::interval::Proportion;
-
     use super::*;
-    use crate::suite::compare::pool;
 
     #[test]
     fn small_difference_counts_only_if_runs_agree_on_it() {
@@ -109,23 +90,5 @@ mod tests {
         assert!(is_lower(&[(10.0, 30.0)]));
         assert!(is_lower(&[(10.0, 12.0), (20.0, 22.1), (15.0, 16.9)]));
         assert!(!is_lower(&[(10.0, 30.0), (20.0, 18.0), (15.0, 16.0)]));
-    }
-
-    #[test]
-    fn many_values_do_not_make_up_for_few_runs() {
-        let is_higher = |first: &[u64], second: &[u64]| {
-            let [first_reach, second_reach] = [first, second].map(|runs| {
-                let runs = runs.iter().map(|&successes| Proportion {
-                    successes,
-                    trials: 1000,
-                });
-                pool(&runs.collect::<Vec<Proportion>>()).unwrap()
-            });
-            reach_is_higher(&first_reach, &second_reach, first.len())
-        };
-        assert!(!is_higher(&[1000], &[900]));
-        assert!(is_higher(&[1000], &[150]));
-        assert!(is_higher(&[1000; 3], &[900, 905, 895]));
-        assert!(!is_higher(&[1000; 3], &[1000, 0, 1000]));
     }
 }

@@ -62,12 +62,19 @@ impl LatencySource {
         priority: Option<Priority>,
         quantile: &str,
     ) -> Result<Option<f64>, Obstacle> {
-        let Some(by_reads) = stable(report, priority, quantile) else {
-            return Ok(None);
-        };
+        // Reads measure nothing if they end before the faults do, but messages still have a latency.
+        let by_messages = report
+            .time_to_all(quantile)
+            .filter(|_| priority.is_none() && report.metrics.get(MESSAGES_PER_OPERATION).is_some());
         if self == LatencySource::Messages {
-            return Ok(report.time_to_all(quantile).map(millis));
+            return Ok(by_messages.map(millis));
         }
+        let Some(by_reads) = stable(report, priority, quantile) else {
+            return match by_messages {
+                Some(_) if report.milestones.operations_until.is_some() => Err(Obstacle::ShortLoad),
+                _ => Ok(None),
+            };
+        };
 
         let load = report.spec.time_limit();
         if stable(report, priority, MEDIAN) > Some(load.mul_f64(LONGEST_MEDIAN))

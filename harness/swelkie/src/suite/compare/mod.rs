@@ -15,14 +15,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_checkers::{Metric, Validity};
-use swelkie_lab::estimate::Estimate;
-use swelkie_lab::interval::{Confidence, Interval, Moments, Proportion};
+use swelkie_lab::interval::Proportion;
 use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
 use self::latency::{LatencySource, MAX, MEDIAN, Obstacle};
-use super::{Counts, Results, RunResult, TestCase, TestResults};
+use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
 
 /// A metric by which nodes are compared. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,7 +93,7 @@ impl RankingMetric {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RankingKind {
-    /// A comparison of chosen nodes, all of which must be valid.
+    /// A comparison of chosen nodes. Its exit status is 0 only if all of them are valid.
     Comparison,
     /// A survey of all strategies. It is sorted by fault tolerance first, and its exit status
     /// ignores invalid runs of probabilistic strategies, which do not guarantee delivery.
@@ -247,6 +246,52 @@ fn validity(node: &TestResults) -> Validity {
         .unwrap_or(Validity::Unknown)
 }
 
+/// How the runs of a contender ended, from the best case to the worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Standing {
+    /// Every run was valid.
+    Passed,
+    /// Some values did not reach all nodes. That is a measurement, and not a failure.
+    LostValues,
+    /// A run has no verdict.
+    Unknown,
+    /// A run went wrong in another way, such as a crash or wrong data.
+    Failed,
+    /// No run was completed.
+    Skipped,
+}
+
+impl Standing {
+    /// Returns the worst standing among the completed runs of `node`.
+    fn of(node: &TestResults) -> Standing {
+        let standings = node.runs.iter().map(Standing::of_run);
+        let completed = standings.filter(|&standing| standing != Standing::Skipped);
+        completed.max().unwrap_or(Standing::Skipped)
+    }
+
+    fn of_run(run: &RunResult) -> Standing {
+        let status = run.summary().map(|summary| summary.exit_status);
+        match run.status() {
+            RunStatus::Skipped => Standing::Skipped,
+            RunStatus::Passed => Standing::Passed,
+            RunStatus::Failed if run.only_lost_values() => Standing::LostValues,
+            RunStatus::Failed if status == Some(ExitStatus::Inconclusive) => Standing::Unknown,
+            RunStatus::Failed => Standing::Failed,
+        }
+    }
+
+    /// Returns `true` if nothing went wrong, apart from lost values.
+    fn is_measured(self) -> bool {
+        self <= Standing::LostValues
+    }
+}
+
+/// Returns `true` if, in some run, a node of this contender sent a message to a node that is not
+/// its neighbor.
+fn left_topology(node: &TestResults) -> bool {
+    reports(node).any(|report| report.run.left_topology)
+}
+
 /// The distribution of a metric over the runs of a node.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Spread {
@@ -318,12 +363,15 @@ fn messages_per_value(node: &TestResults) -> Option<Spread> {
     })
 }
 
-/// Estimates the probability that an acknowledged value is in the final reads of all nodes.
+/// Returns the share of the acknowledged values of all runs that are in the final reads of all nodes.
 ///
-/// The interval only keeps the conclusion from naming a winner by chance, and is never shown: lucky
-/// runs do not reveal that a whole run can fail.
-fn reached_all(node: &TestResults) -> Option<Estimate> {
-    pool(&reach_by_run(node)?)
+/// The share has no confidence interval, because lucky runs do not reveal that a whole run can fail.
+fn reached_all(node: &TestResults) -> Option<f64> {
+    let mut total = Proportion::default();
+    for run in reach_by_run(node)? {
+        total += run;
+    }
+    total.estimate()
 }
 
 /// Returns the share of all values that reached all nodes, and the lowest and highest share of a run.
@@ -331,7 +379,7 @@ fn reach_with_range(node: &TestResults) -> Option<[f64; 3]> {
     let runs = reach_by_run(node)?;
     let Spread { min, max, .. } =
         Spread::of(runs.iter().filter_map(|run| run.estimate()).collect())?;
-    Some([pool(&runs)?.value, min, max])
+    Some([reached_all(node)?, min, max])
 }
 
 /// Returns the acknowledged values of each run that are in the final reads of all nodes. Returns
@@ -357,45 +405,15 @@ fn reach_by_run(node: &TestResults) -> Option<Vec<Proportion>> {
     Some(runs)
 }
 
-/// Combines the proportions of several runs, or returns `None` if there are none.
-///
-/// The exact interval of their sum assumes independent values, but a fault or a fixed choice of
-/// peers decides about many values at once. The interval therefore also covers that of the mean of
-/// the runs, which are independent.
-fn pool(runs: &[Proportion]) -> Option<Estimate> {
-    const MILLION: f64 = 1e6;
-
-    let mut total = Proportion::default();
-    let mut fractions = Moments::default();
-    for &run in runs {
-        total += run;
-        fractions.record((run.estimate()? * MILLION).round() as i64);
-    }
-    total.estimate()?;
-
-    let mut estimate = Estimate::proportion(total, Confidence::P95);
-    if runs.len() > 1 {
-        let between_runs = Estimate::mean(fractions, 1.0 / MILLION, Confidence::P95).interval;
-        let both = Interval {
-            low: between_runs.low.min(estimate.interval.low),
-            high: between_runs.high.max(estimate.interval.high),
-        };
-        estimate.interval = both.of_fraction();
-    }
-    Some(estimate)
-}
-
-/// Orders valid nodes first, then by the median of `metric`, by messages, and by name.
+/// Orders nodes by their [`Standing`], then by the median of `metric`, by messages, and by name.
 fn rank(
     a: &TestResults,
     b: &TestResults,
     metric: RankingMetric,
     source: LatencySource,
 ) -> Ordering {
-    let a_is_valid = validity(a) == Validity::Valid;
-    let b_is_valid = validity(b) == Validity::Valid;
-    b_is_valid
-        .cmp(&a_is_valid)
+    Standing::of(a)
+        .cmp(&Standing::of(b))
         .then_with(|| compare_medians(a, b, metric, source))
         .then_with(|| compare_medians(a, b, RankingMetric::Messages, source))
         .then_with(|| a.test.name.cmp(&b.test.name))
@@ -448,26 +466,13 @@ fn fields(node: &TestResults, source: LatencySource) -> Vec<(String, Value)> {
         LatencySource::Messages => "messages",
     };
     fields.push(("latency_source".to_owned(), json!(source)));
+    fields.push(("ignores_topology".to_owned(), json!(left_topology(node))));
     fields
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn runs_that_disagree_widen_the_interval() {
-        let interval = |successes: [u64; 4]| {
-            let runs = successes.map(|successes| Proportion {
-                successes,
-                trials: 1000,
-            });
-            pool(&runs).unwrap().to_string()
-        };
-        assert_eq!(interval([750; 4]), "0.750 [0.736, 0.764]");
-        assert_eq!(interval([1000, 1000, 1000, 0]), "0.75 [0, 1.00]");
-        assert_eq!(pool(&[]), None);
-    }
 
     #[test]
     fn median_min_max_of_samples() {
