@@ -299,6 +299,12 @@ impl Cell {
         }
     }
 
+    /// Adds a fault schedule to a cell that has none, without checking that trials can run it.
+    pub fn set_faults(&mut self, file: ScheduleFile) {
+        self.written.push(("faults".to_owned(), file.name.clone()));
+        self.faults = Some(file);
+    }
+
     /// Returns the strategy and its parameters. The cell must have passed [`Cell::check`].
     pub(crate) fn parsed_strategy(&self) -> ParsedSpec {
         let parsed = self.registry.parse(&self.strategy);

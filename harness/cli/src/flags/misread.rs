@@ -16,13 +16,12 @@ const COMMON_SUBCOMMANDS: [Key; 2] = [Key::Server, Key::Store];
 
 /// The options that the lab and the commands that run tests spell differently: the name that was
 /// typed, the option that a command may have instead, and an example of its value.
-const COUNTERPARTS: [(&str, &str, &str); 11] = [
+const COUNTERPARTS: [(&str, &str, &str); 10] = [
     ("n", "node-count", "25"),
     ("loss", "nemesis", "loss"),
     ("trials", "stress-count", "10"),
     ("out", "store", "DIR"),
-    ("node-count", "n", "25"),
-    ("nodes", "n", "25"),
+    ("nodes", "node-count", "25"),
     ("nemesis", "loss", "5%"),
     ("stress-count", "trials", "1000"),
     ("test-count", "trials", "1000"),
@@ -356,7 +355,7 @@ mod tests {
             ("test --loss=5%", "`--nemesis loss`"),
             ("compare --n 25", "`--node-count 25`"),
             ("compare --vary fanout", "of `swelkie lab threshold`"),
-            ("lab threshold --node-count 25", "`--n 25`"),
+            ("lab threshold --nodes 25", "`--node-count 25`"),
             ("lab threshold --nemesis loss", "`--loss 5%`"),
             ("lab threshold --sort median", "of `swelkie compare`"),
             ("compare --topolgy grid", "'--topology'"),

@@ -19,6 +19,9 @@ use super::{RunFlags, execute, results};
 use crate::error::usage_error;
 use crate::{cores, print};
 
+/// The file in the directory of the results that has the schedule for `swelkie compare`.
+const SCHEDULE_FILE: &str = "faults.toml";
+
 /// Measures `curves` in sequence, and stores them in `directory`. Whatever ends the search, the
 /// finished runs are reported. Returns the exit status.
 pub(super) fn run(
@@ -45,15 +48,24 @@ pub(super) fn run(
 
     let mut reported = Ok(());
     if !curves.is_empty() {
+        // If the schedule cannot be stored, then neither could the results, which is reported below.
+        let commands = compare_commands(&curves, program, directory).unwrap_or_default();
         if !flags.common.quiet {
-            print(&format_summary(&curves, directory))?;
+            print(&format_summary(&curves, &commands, directory))?;
         }
+
+        let mut facts = vec![Fact::new("seed", seed.0)];
+        facts.extend(
+            commands
+                .iter()
+                .map(|(_, command)| Fact::command("compare", command)),
+        );
         let page = Page {
             kind: PageKind::Experiment,
             badge: (!is_finished).then_some(Badge::Incomplete),
             subject: format!("The settings of {program} that reach all nodes"),
             headline: curves.iter().map(Curve::answer).join(" "),
-            facts: vec![Fact::new("seed", seed.0)],
+            facts,
             body: html::render_curves(&curves),
         };
         reported = page.save(directory).map(drop);
@@ -82,7 +94,7 @@ fn measure(
     for index in 0..curves.len() {
         progress.start_task(index);
         if curves.len() > 1 && !control.stop.load(Ordering::Relaxed) {
-            progress.print(&curves[index].heading());
+            progress.print(&format!("{}:", curves[index].heading()));
         }
         while !curves[index].is_finished() && !control.stop.load(Ordering::Relaxed) {
             if let Some(runs) = curves[index].next_runs() {
@@ -123,21 +135,57 @@ fn store(curves: &[Curve], directory: &Path) -> Result<()> {
         .map_err(usage_error)
 }
 
-fn format_summary(curves: &[Curve], directory: &Path) -> String {
+/// Returns the commands that compare the program with its baselines, each after a sentence that
+/// introduces it. Stores the schedule that the commands need in `directory`.
+fn compare_commands(
+    curves: &[Curve],
+    program: &NodeProgram,
+    directory: &Path,
+) -> Result<Vec<(String, String)>> {
+    let mut commands = Vec::new();
+    for curve in curves {
+        let Some(rematch) = curve.rematch() else {
+            continue;
+        };
+        // All curves have the same faults, so they share the file.
+        let mut file = None;
+        if let Some(schedule) = program.comparison_schedule(curve.cell())? {
+            let path = file.insert(directory.join(SCHEDULE_FILE));
+            fs::write(path, schedule.text().as_bytes())?;
+        }
+
+        let mut sentence =
+            "To see your node beside its baseline under the same conditions".to_owned();
+        if curves.len() > 1 {
+            sentence += &format!(" ({})", curve.heading());
+        }
+        let command = program.compare_command(&rematch, curve.cell(), file.as_deref())?;
+        commands.push((sentence + ", run:", command));
+    }
+    Ok(commands)
+}
+
+fn format_summary(curves: &[Curve], commands: &[(String, String)], directory: &Path) -> String {
     let mut out = results::summary_writer();
     for (index, curve) in curves.iter().enumerate() {
         if index > 0 {
             out.blank_line();
         }
         for sentence in curve.conclusion() {
-            out.wrapped(&safe(&sentence), 0);
+            out.wrapped(&safe(&sentence), 2);
         }
         results::write_table(&mut out, &curve.table());
         out.blank_line();
         for note in curve.notes() {
-            out.wrapped(&note, 2);
+            out.wrapped(&safe(&note), 2);
         }
     }
     results::write_page_path(&mut out, directory);
+
+    for (sentence, command) in commands {
+        out.blank_line();
+        out.wrapped(sentence, 2);
+        out.line(&safe(command));
+    }
     out.into_text()
 }

@@ -5,6 +5,7 @@
 
 mod curves;
 mod execute;
+mod faults;
 mod program;
 mod progress;
 mod results;
@@ -33,7 +34,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   swelkie lab list
   swelkie lab run sparse
-  swelkie lab threshold --builtin sample --vary share --n 25 --topology grid
+  swelkie lab threshold --builtin sample --vary share --node-count 25 --topology grid
   swelkie lab my-experiment.toml
   swelkie lab my-experiment.toml --shard 3/8 --out /shared/results
   swelkie merge /shared/results
@@ -56,7 +57,7 @@ pub(crate) struct LabArguments {
 /// The flags that select the trials of an experiment and its output.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct ExperimentFlags {
-    /// Store results in this directory; rerunning an interrupted command resumes it
+    /// Store results in this directory. If you interrupt an experiment, the same command resumes it
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
     out: PathBuf,
     /// Override the experiment's seed
@@ -65,7 +66,7 @@ pub(crate) struct ExperimentFlags {
     /// Run more trials for more precise results, and include the settings that are slow to simulate
     #[arg(long)]
     full: bool,
-    /// Show these comma-separated metrics instead of the experiment's
+    /// Choose the columns of the table, for example coverage,hops
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
     metrics: Vec<Metric>,
     /// Hide progress and tables, and print only problems
@@ -100,7 +101,7 @@ enum LabCommand {
         #[command(flatten)]
         flags: RunFlags,
     },
-    /// Find the values of a parameter that are enough to reach all nodes, and what they cost
+    /// Find out which settings of a parameter get values to all nodes, and how many messages they cost
     #[command(after_help = threshold::EXAMPLES)]
     Threshold(Box<threshold::ThresholdArguments>),
     /// List the built-in experiments

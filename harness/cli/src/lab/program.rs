@@ -2,29 +2,32 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fmt;
+use std::path::Path;
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
 use itertools::Itertools as _;
-use rand::RngExt as _;
 use swelkie::internal::Plan;
 use swelkie::{
-    ExitStatus, Harness, InputFile, Keep, Report, RunError, RunSpec, Seed, TopologyChoice, Validity,
+    Concurrency, ExitStatus, Harness, InputFile, Keep, LatencyDistribution, LatencyShape, Rate,
+    Report, RunError, RunSpec, Seed, TopologyChoice, UsageError, Validity,
 };
 use swelkie_analysis::warnings::Warnings;
-use swelkie_checkers::AnomalyKind;
 use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_faults::ScheduleSpec;
-use swelkie_faults::format::{Document, NetworkTable, OperationTable};
+use swelkie_faults::format::{Document, OperationTable};
 use swelkie_lab::cell::{Cell, CellTopology};
-use swelkie_lab::curve::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
+use swelkie_lab::curve::{Program, ProgramError, ProgramRun, Rematch, VALUES_PER_RUN};
 use swelkie_lab::threshold::placeholder;
-use swelkie_protocol::units::{HumanDuration, Percentage};
+use swelkie_protocol::units::HumanDuration;
+use swelkie_report::shell::quote;
 use swelkie_report::summary::{Detail, safe, wrapped_summary};
 use swelkie_store::Watcher;
+use swelkie_store::report::WarningKind;
 
+use super::faults::{self, StoppedNodes};
 use crate::error::bail_usage;
 use crate::{environment, print, terminal, test};
 
@@ -34,11 +37,20 @@ const WORKLOAD: &str = "broadcast";
 /// at a low rate.
 const LOAD_SLACK: Duration = Duration::from_millis(10);
 
+/// The least number of clients per node in a run with faults. Small clusters get enough for twice the
+/// mean number of values per node.
+const CLIENTS_PER_NODE: usize = 16;
+
+/// The runs per contender in the suggested comparison. A loss of 1% then shows as about ten values.
+const COMPARISON_RUNS: u64 = 10;
+
 /// A program whose arguments or variables contain the placeholder of a parameter.
 #[derive(Debug)]
 pub(super) struct NodeProgram {
     /// The program, its arguments and variables, and the wait.
     template: RunSpec,
+    /// The number of broadcasts per second.
+    rate: f64,
     /// The time between two broadcasts.
     interval: Duration,
     parameter: String,
@@ -60,6 +72,7 @@ impl NodeProgram {
     ) -> Result<Self> {
         let program = NodeProgram {
             template,
+            rate,
             interval: Duration::from_secs_f64(1.0 / rate),
             parameter: parameter.to_owned(),
             harness: harness.clone(),
@@ -89,8 +102,13 @@ impl NodeProgram {
         spec
     }
 
-    /// Returns the specification of one run, as a user could pass it to `swelkie test`.
-    fn spec(&self, value: &str, cell: &Cell, seed: Seed) -> RunSpec {
+    /// Returns the time from the first broadcast to the end of the load.
+    fn load(&self) -> Duration {
+        self.interval * (VALUES_PER_RUN as u32 - 1) + LOAD_SLACK
+    }
+
+    /// Returns the specification of a run under the conditions of `cell`, without its broadcasts.
+    fn conditions(&self, value: &str, cell: &Cell) -> Result<RunSpec, UsageError> {
         let topology = match &cell.topology {
             CellTopology::Shape(shape) => TopologyChoice::Shape(*shape),
             CellTopology::File { name, .. } => TopologyChoice::File(InputFile::new(name)),
@@ -100,42 +118,115 @@ impl NodeProgram {
             sim: Some(true),
             node_count: Some(cell.nodes as usize),
             topology: Some(topology),
-            time_limit: Some(self.interval * (VALUES_PER_RUN as u32 - 1) + LOAD_SLACK),
+            time_limit: Some(self.load()),
             // Most runs lose values, and would be read again and again.
             recovery_fixed: Some(true),
             run_to_end: Some(true),
-            seed: Some(seed),
             ..self.with_value(value)
         };
         spec.set_latency(cell.latency);
-        spec.faults = Some(schedule(&spec, self.interval, cell.loss, seed).into());
-        spec
+
+        // The time limit heals all faults, but they must also hinder a node that repairs losses
+        // later. The wait therefore moves before that limit, apart from the least that a run allows.
+        if let Some(file) = &cell.faults
+            && faults::has_faults(file.spec.document())
+        {
+            let wait = spec.recovery().timeout;
+            spec.recovery = Some(Duration::ZERO);
+            spec.faults = Some(ScheduleSpec::clone(&file.spec).into());
+            let after_heal = Plan::with_harness(&spec, &self.harness)?.recovery();
+            spec.time_limit = Some(self.load() + wait.saturating_sub(after_heal));
+        }
+        Ok(spec)
+    }
+
+    /// Checks that the schedule of `cell` fits its cluster. Returns the warnings about the schedule.
+    pub(super) fn check_schedule(&self, cell: &Cell) -> Result<Vec<String>, UsageError> {
+        let Some(file) = &cell.faults else {
+            return Ok(Vec::new());
+        };
+        // Unlike the schedule of a run, this one has a file that errors can point into.
+        let spec = RunSpec {
+            faults: Some(ScheduleSpec::clone(&file.spec).into()),
+            ..self.conditions("", cell)?
+        };
+        let plan = Plan::with_harness(&spec, &self.harness)?;
+        let warnings = plan.warnings().iter();
+        let about_schedule = warnings.filter(|warning| warning.kind == WarningKind::Schedule);
+        Ok(about_schedule.map(ToString::to_string).collect())
+    }
+
+    /// Returns the schedule that [`NodeProgram::compare_command`] needs, if it needs one.
+    pub(super) fn comparison_schedule(
+        &self,
+        cell: &Cell,
+    ) -> Result<Option<ScheduleSpec>, UsageError> {
+        let mut document = faults::document(cell);
+        if document == Document::default() {
+            return Ok(None);
+        }
+        if faults::has_faults(&document) {
+            document.operations_until = Some(HumanDuration(self.load()).into());
+        }
+        ScheduleSpec::new(document)
+            .map(Some)
+            .map_err(UsageError::Schedule)
+    }
+
+    /// Returns the `compare` command that runs both sides of `rematch` under the conditions of `cell`.
+    /// `schedule` is the file that has the [`NodeProgram::comparison_schedule`].
+    pub(super) fn compare_command(
+        &self,
+        rematch: &Rematch,
+        cell: &Cell,
+        schedule: Option<&Path>,
+    ) -> Result<String, UsageError> {
+        let run = self.conditions(&rematch.setting, cell)?;
+        let program = run.bin().iter().map(|bin| quote(bin.to_argument()));
+        let contender = program.chain(run.args().iter().map(quote)).join(" ");
+
+        let shape = cell.latency.shape;
+        let options = RunSpec {
+            sim: Some(true),
+            env: run.env,
+            node_count: run.node_count,
+            topology: run.topology,
+            latency: run.latency,
+            latency_dist: (shape != LatencyShape::Constant)
+                .then_some(LatencyDistribution::Exact(shape)),
+            // Half of the operations in a comparison are reads.
+            rate: Some(Rate::PerSecond(2.0 * self.rate)),
+            time_limit: run.time_limit,
+            recovery: run.recovery,
+            faults: schedule.map(|path| InputFile::new(path).into()),
+            ..RunSpec::default()
+        };
+        Ok(format!(
+            "{} compare --contender {} --builtin {} {} --stress-count {COMPARISON_RUNS}",
+            self.harness.program_name(),
+            quote(format!("mine={contender}")),
+            quote(&rematch.baseline),
+            options.to_arguments().iter().map(quote).join(" ")
+        ))
     }
 }
 
-/// Returns a schedule that broadcasts each value at a random node. The only reads are the final ones.
-fn schedule(spec: &RunSpec, interval: Duration, loss: f64, seed: Seed) -> ScheduleSpec {
-    let nodes = spec.nodes();
-    let mut origins = seed.fork("origins");
-    let operation = (0..VALUES_PER_RUN as u32)
-        .map(|value| OperationTable {
-            at: HumanDuration(interval * value).into(),
-            node: nodes[origins.random_range(0..nodes.len())].clone().into(),
-            f: "broadcast".to_owned(),
-            value: Some(value.to_string()),
-        })
-        .collect();
-    let network = (loss > 0.0).then(|| NetworkTable {
-        loss: Some(Percentage(loss)),
-        ..NetworkTable::default()
-    });
-
+/// Gives `spec` the faults of `cell`, and these `broadcasts`. The only reads are then the final ones.
+fn set_schedule(
+    spec: &mut RunSpec,
+    cell: &Cell,
+    broadcasts: Vec<OperationTable>,
+) -> Result<(), UsageError> {
     let document = Document {
-        network,
-        operation,
-        ..Document::default()
+        operation: broadcasts,
+        ..faults::document(cell)
     };
-    ScheduleSpec::new(document).expect("the schedule is valid")
+    spec.faults = Some(
+        ScheduleSpec::new(document)
+            .map_err(UsageError::Schedule)?
+            .into(),
+    );
+    Ok(())
 }
 
 /// Formats the command as in a shell, such as `FANOUT={k} ./node.py --quiet`.
@@ -161,23 +252,55 @@ impl Program for NodeProgram {
         seed: Seed,
         stop: &AtomicBool,
     ) -> Result<Option<ProgramRun>, ProgramError> {
-        let spec = self.spec(value, cell, seed);
-        // The times of values are read from the journal, which needs a store.
-        let scratch = swelkie_drivers::scratch::create_in_memory()?;
-        let discarded = RunSpec {
-            store: Some(scratch.path().to_owned()),
-            keep: Some(Keep::None),
-            ..spec.clone()
-        };
-        let plan = Plan::with_harness(&discarded, &self.harness).map_err(RunError::from)?;
-        environment::warn_about_dropped([&spec], &self.harness);
+        let mut spec = self.conditions(value, cell).map_err(RunError::from)?;
+        spec.seed = Some(seed);
+        let nodes = spec.nodes();
 
-        let wait = plan.recovery();
-        let report = plan.run(&mut StopFlag(stop))?;
-        if report.exit_status.is_interrupted() {
-            return Ok(None);
+        let mut stopped = StoppedNodes::default();
+        if cell.faults.is_some() {
+            // A broadcast to a paused node keeps its client busy, and must not delay the others.
+            spec.concurrency = Some(Concurrency::PerNode(
+                CLIENTS_PER_NODE.max(2 * VALUES_PER_RUN as usize / nodes.len()),
+            ));
+            set_schedule(&mut spec, cell, Vec::new()).map_err(RunError::from)?;
+            let plan = Plan::with_harness(&spec, &self.harness).map_err(RunError::from)?;
+            stopped = StoppedNodes::planned(plan.schedule());
         }
-        let Some(run) = measure(&report, wait) else {
+
+        // A run may stop a node that nobody could foresee. If that node was to get later values, the
+        // run is repeated with other origins for them. Up to the stop, the repetition is the same run.
+        let (report, after_heal) = loop {
+            let broadcasts = stopped.broadcasts(&nodes, self.interval, seed);
+            set_schedule(&mut spec, cell, broadcasts.clone()).map_err(RunError::from)?;
+
+            // The times of values are read from the journal, which needs a store.
+            let scratch = swelkie_drivers::scratch::create_in_memory()?;
+            let discarded = RunSpec {
+                store: Some(scratch.path().to_owned()),
+                keep: Some(Keep::None),
+                ..spec.clone()
+            };
+            let plan = Plan::with_harness(&discarded, &self.harness).map_err(RunError::from)?;
+            environment::warn_about_dropped([&spec], &self.harness);
+
+            let after_heal = plan.recovery();
+            let schedule = plan.schedule().clone();
+            let report = plan.run(&mut StopFlag(stop))?;
+            if report.exit_status.is_interrupted() {
+                return Ok(None);
+            }
+
+            stopped.add_observed(&schedule, &report);
+            if stopped.broadcasts(&nodes, self.interval, seed) == broadcasts {
+                break (report, after_heal);
+            }
+        };
+
+        let wait = Wait {
+            before_heal: spec.time_limit() - self.load(),
+            after_heal,
+        };
+        let Some(run) = measure(&report, wait, cell, &stopped) else {
             let assignment = format!("{}={value}", self.parameter);
             return Err(Box::new(FailedRun { assignment, spec }));
         };
@@ -190,13 +313,17 @@ impl Program for NodeProgram {
     }
 }
 
+/// The time from the end of the load to the final reads.
+#[derive(Clone, Copy)]
+struct Wait {
+    /// The part in which the faults continue.
+    before_heal: Duration,
+    after_heal: Duration,
+}
+
 /// Returns the measurements of a run, or `None` if anything went wrong apart from lost values.
-fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
-    let only_loses_values = report
-        .anomalies
-        .iter()
-        .all(|anomaly| matches!(anomaly.kind, AnomalyKind::Lost | AnomalyKind::Partial));
-    if !only_loses_values || report.validity == Validity::Unknown {
+fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> Option<ProgramRun> {
+    if report.validity != Validity::Valid && !report.only_lost_values() {
         return None;
     }
 
@@ -208,10 +335,15 @@ fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
     let reached_all = acknowledged - lost.as_f64() as u64;
 
     // A node with a slow timer is silent at most instants, so the whole second half of the wait counts.
-    let midpoint = report.milestones.settled? + wait / 2;
-    let is_late = |nanos: Option<u64>| nanos.is_some_and(|nanos| nanos > midpoint.0);
+    let total_wait = wait.before_heal + wait.after_heal;
+    let end = report.milestones.settled? + wait.after_heal;
+    let midpoint = end.0.saturating_sub(total_wait.as_nanos() as u64 / 2);
+    let is_late = |nanos: Option<u64>| nanos.is_some_and(|nanos| nanos > midpoint);
     let is_sending =
         is_late(report.last_gossip.sent) || metrics.count_of("net.in-flight-at-end") > 0;
+
+    let schedule = cell.faults.as_ref().map(|file| file.spec.document());
+    let sets_network = schedule.is_some_and(|document| document.network.is_some());
 
     (acknowledged > 0).then(|| ProgramRun {
         acknowledged,
@@ -219,7 +351,10 @@ fn measure(report: &Report, wait: Duration) -> Option<ProgramRun> {
         messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
         median_time: report.time_to_all("p50"),
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
-        wait,
+        left_topology: report.run.left_topology,
+        met_fault: sets_network || report.faults.iter().any(|fault| fault.affected > 0),
+        stopped_nodes: stopped.count(),
+        wait: total_wait,
         work: report.run.events.total,
     })
 }

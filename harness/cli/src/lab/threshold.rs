@@ -1,13 +1,16 @@
-//! `swelkie lab threshold`: finds the values of a parameter that are enough to reach all nodes.
+//! `swelkie lab threshold`: finds the settings of a parameter that are enough to reach all nodes.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Result, anyhow};
 use clap::Args;
+use itertools::Itertools as _;
 use swelkie::nodes::registry::{SpecError, assignments, with_parameter};
-use swelkie::{ExitStatus, Harness, InputFile, NodePath, Registry, RunSpec, Seed};
+use swelkie::{ExitStatus, Harness, InputFile, NodePath, Registry, RunSpec, Seed, Shape};
 use swelkie_lab::PROGRAM_HELP;
+use swelkie_lab::cell::{CellTopology, ScheduleFile};
 use swelkie_lab::curve::{Curve, Question, SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
 use swelkie_lab::experiment::{Block, Experiment, SearchBlock, Values};
 use swelkie_lab::threshold::{Candidates, CandidatesError, placeholder};
@@ -16,30 +19,33 @@ use swelkie_spec::Key;
 use super::program::{FailedRun, NodeProgram};
 use super::{ExperimentFlags, RunFlags, curves, execute};
 use crate::error::{bail_usage, usage_error};
+use crate::terminal;
 
 /// The text at the end of `swelkie lab threshold --help`.
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  swelkie lab threshold --bin ./my-node --vary p=0..1 --n 25 --topology grid -- {p}
+  swelkie lab threshold --bin ./my-node --vary p=0..1 --node-count 25 --topology grid -- {p}
   swelkie lab threshold --bin ./my-node --vary k=1..24 --env FANOUT={k}
-  swelkie lab threshold --builtin sample --vary probability --n 25 --topology grid
-  swelkie lab threshold --builtin sample --vary fanout --n 10,100 --loss 5% --target 99%
+  swelkie lab threshold --bin ./my-node --vary k=1..24 --faults leader-down.toml -- {k}
+  swelkie lab threshold --builtin sample --vary probability --node-count 25 --topology grid
+  swelkie lab threshold --builtin sample --vary fanout --node-count 10,100 --loss 5% --target 99%
 
-A search does a limited amount of work. If that leaves values undecided, or a range such as 16–17,
-pass --trials.";
+A search stops after a fixed amount of work. If it leaves some settings undecided, or answers with a
+range such as 16–17, pass --trials to let it work longer.";
 
 /// The arguments of `swelkie lab threshold`.
 #[derive(Args, Debug)]
 #[command(group = clap::ArgGroup::new("node").args(["bin", "builtin"]).required(true))]
 pub(crate) struct ThresholdArguments {
-    /// Simulate this program, with each value in place of {NAME} in its arguments and in --env
+    /// Test your own program in simulation. Write {NAME} in its arguments or in --env, and the search
+    /// replaces that with each setting
     #[arg(long, value_name = "PATH")]
     bin: Option<PathBuf>,
-    /// Test this strategy, such as sample or rumor:interest=blind
+    /// Test this built-in strategy, such as sample or rumor:interest=blind
     #[arg(long, value_name = "SPEC")]
     builtin: Option<String>,
-    /// Search for sufficient values of this parameter; a program needs bounds, such as
-    /// p=0..1 or c=0.0..4.0, or k=1..24 for whole numbers
+    /// Try different settings of this parameter. For a program, also give the range: k=1..24 tries
+    /// whole numbers, while p=0..1 and c=0.0..4.0 try fractions
     #[arg(long, value_name = "NAME[=MIN..MAX]", value_parser = parse_parameter)]
     vary: Parameter,
     /// Set a variable in the program's environment (repeatable)
@@ -48,31 +54,33 @@ pub(crate) struct ThresholdArguments {
     /// Arguments for the program
     #[arg(last = true, conflicts_with = "builtin")]
     args: Vec<OsString>,
-    /// Require these comma-separated probabilities of reaching all nodes [default: 99%,99.9%;
-    /// --bin: 99%]
+    /// Call a setting enough if this share of the broadcast values reaches all nodes. Separate
+    /// several targets with commas [default: 99%,99.9%; with --bin: 99%]
     #[arg(long, value_name = "P", value_delimiter = ',')]
     target: Vec<String>,
-    /// Use these comma-separated cluster sizes [default: 5,10,25,100,1000; --bin: 25]
-    #[arg(long = "n", value_name = "NODES", value_delimiter = ',')]
-    nodes: Vec<String>,
-    /// Broadcast up to this many values per candidate, however long that takes; a run of a program
-    /// has 100 [default: a fixed amount of work per search]
-    #[arg(long)]
+    /// Use a cluster of this many nodes. Separate several sizes with commas [default:
+    /// 5,10,25,100,1000; with --bin: 25]
+    #[arg(long, alias = "n", value_name = "N", value_delimiter = ',')]
+    node_count: Vec<String>,
+    /// Test each setting with up to this many broadcasts, however long that takes. A program gets 100
+    /// broadcasts per run, so 5000 allows 50 runs [default: stop after a fixed amount of work]
+    #[arg(long, value_name = "N")]
     trials: Option<u64>,
-    /// Set the step between candidate fractions [default: 0.01 for 0..1; without bounds, 0.001 or
-    /// finer]
+    /// Try settings that are this far apart; for example, 0.1 tries 0.1, 0.2 and so on [default: 0.01
+    /// for the range 0..1, and 0.001 or less if --vary has no range]
     #[arg(long, value_name = "STEP")]
     resolution: Option<f64>,
-    /// Use this neighbor graph: grid, line, tree4, … [default: total, the complete graph]
+    /// Choose which nodes are neighbors, for example grid, line or tree4 [default: total, in which
+    /// all nodes are neighbors]
     #[arg(long)]
     topology: Option<String>,
-    /// Set the message latency [default: 1ms]
+    /// Set the time that a message takes between two nodes [default: 1ms]
     #[arg(long)]
     latency: Option<String>,
     /// Drop this fraction of messages [default: 0%]
     #[arg(long)]
     loss: Option<String>,
-    /// Give a program this many values per second; in `swelkie test`, half of --rate is reads
+    /// Broadcast this many values per second in each run of a program
     #[arg(
         long,
         value_name = "N",
@@ -81,13 +89,14 @@ pub(crate) struct ThresholdArguments {
     )]
     #[arg(value_parser = parse_rate)]
     rate: f64,
-    /// Wait this long after a program's last value, or longer on a slow or wide network [default: 10s]
+    /// Give a program this long after the last broadcast to get the values to all nodes. Swelkie waits
+    /// longer if messages need more time to cross the cluster [default: 10s]
     #[arg(long, value_name = "SECONDS", conflicts_with = "builtin")]
     recovery: Option<OsString>,
-    /// Inject the faults of this schedule into the trials of a strategy
-    #[arg(long, value_name = "FILE", conflicts_with = "bin")]
+    /// Inject the faults of this schedule. Values need not reach a node that a fault stops for good
+    #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
-    /// Store results in this directory; rerunning a strategy's search resumes it
+    /// Store results in this directory. With --builtin, the same command reuses finished searches
     #[arg(long, value_name = "DIR", default_value = "store/lab")]
     out: PathBuf,
     /// Discard stored results and rerun everything
@@ -193,17 +202,30 @@ impl ThresholdArguments {
             SAMPLING_PARAMETER,
             &placeholder(SAMPLING_PARAMETER),
         );
-        let block = SearchBlock {
+        let mut block = SearchBlock {
             parameter: SAMPLING_PARAMETER.to_owned(),
             resolution: None,
             candidates: None,
             ..self.search_block(strategy)
         };
-        let baseline = self.experiment(SAMPLING, String::new(), block, &harness.registry)?;
+        // The lab would reject a schedule that only a program can run, so the faults are added later.
+        block.conditions.faults = None;
+        let mut baseline = self.experiment(SAMPLING, block, &harness.registry)?;
+
+        let schedule = self.read_schedule()?;
+        let mut warnings = Vec::new();
+        if let Some(schedule) = &schedule {
+            for search in &mut baseline.searches {
+                search.cell.set_faults(schedule.clone());
+                warnings.extend(program.check_schedule(&search.cell)?);
+            }
+        }
+        terminal::warn_all(&warnings.into_iter().unique().collect::<Vec<String>>());
 
         // Other questions keep their results. The name of the baseline has a digest of the conditions.
+        let faults = schedule.as_ref().map(|file| file.spec.text());
         let inputs = format!(
-            "{} {program} {candidates} {} {wait:?}",
+            "{} {program} {candidates} {} {wait:?} {faults:?}",
             baseline.name, self.rate
         );
         let digest = baseline.seed.child(&inputs).0 as u32;
@@ -229,6 +251,31 @@ impl ThresholdArguments {
         )
     }
 
+    /// Reads the schedule of `--faults` for a program, if there is one.
+    fn read_schedule(&self) -> Result<Option<ScheduleFile>> {
+        let Some(path) = &self.faults else {
+            return Ok(None);
+        };
+        let spec = RunSpec {
+            faults: Some(InputFile::new(path).into()),
+            ..RunSpec::default()
+        };
+        let schedule = spec.read_schedule()?.into_owned();
+
+        let document = schedule.document();
+        if !document.operation.is_empty() || document.operations_until.is_some() {
+            bail_usage!(
+                "--faults {}: the schedule controls the operations, but the search makes its own broadcasts\n\
+                 help: remove `[[operation]]` and `operations-until` from the schedule",
+                path.display()
+            );
+        }
+        Ok(Some(ScheduleFile {
+            name: path.to_string_lossy().into_owned(),
+            spec: Arc::new(schedule),
+        }))
+    }
+
     /// Returns an experiment that consists of the search for a strategy.
     fn for_strategy(&self, spec: &str, registry: &Registry) -> Result<Experiment> {
         let name = match registry.resolve(spec) {
@@ -250,19 +297,25 @@ impl ThresholdArguments {
         // The search replaces the placeholder in braces with each candidate value.
         let strategy = with_parameter(spec, vary, &placeholder(vary));
 
-        let title = format!("The {vary} with which {spec} reaches all nodes");
-        self.experiment(name, title, self.search_block(strategy), registry)
+        let mut experiment = self.experiment(name, self.search_block(strategy), registry)?;
+
+        // The title must show the parameter that a topology adds to the strategy.
+        let label = match experiment.searches[0].cell.topology {
+            CellTopology::Shape(Shape::Total) => spec.to_owned(),
+            _ => registry.for_named_topology(spec),
+        };
+        experiment.title = format!("The {vary} with which {label} reaches all nodes");
+        Ok(experiment)
     }
 
     fn experiment(
         &self,
         node: &str,
-        title: String,
         block: SearchBlock,
         registry: &Registry,
     ) -> Result<Experiment> {
         let directory = format!("threshold-{node}-{}", self.vary.name);
-        Experiment::from_search(&directory, title, block, Seed(self.seed), registry)
+        Experiment::from_search(&directory, String::new(), block, Seed(self.seed), registry)
             .map_err(usage_error)
     }
 
@@ -282,7 +335,7 @@ impl ThresholdArguments {
             parameter: self.vary.name.clone(),
             conditions: Block {
                 strategy: Some(Values::single(strategy)),
-                nodes: or_default(&self.nodes, nodes),
+                nodes: or_default(&self.node_count, nodes),
                 topology: Values::new(&self.topology),
                 latency: Values::new(&self.latency),
                 loss: Values::new(&self.loss),

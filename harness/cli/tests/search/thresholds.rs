@@ -20,7 +20,7 @@ const SAMPLE: [&str; 8] = [
     "fanout",
     "--target",
     "0.9",
-    "--n",
+    "--node-count",
     "5,10",
 ];
 
@@ -149,8 +149,7 @@ fn program_has_a_threshold() {
     );
 
     // Both links must be used, and 0.5² < 0.4 < 0.75².
-    let expected =
-        "On a line of 3 nodes, the settings tested in p=0.75 to 1.00 were enough for 40%";
+    let expected = "On a line of 3 nodes, p=0.75 is enough for 40%";
     assert!(search.stdout.starts_with(expected), "{search}");
     for setting in ["p=1.00", "flood"] {
         let cells = row(&search.stdout, setting);
@@ -177,6 +176,110 @@ fn baseline_on_a_complete_graph_does_not_send_back() {
     assert!(search.stderr.contains("2 nodes, target 80%:"), "{search}");
 }
 
+/// Returns `text` without its line breaks and indentation.
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<&str>>().join(" ")
+}
+
+/// Returns a project whose `./node` floods its neighbors, whatever its argument is.
+fn flooding_project() -> Project {
+    let project = Project::new();
+    project.write_node("node", "flood");
+    project
+}
+
+/// One run for each of two settings.
+const SHORT_SEARCH: &str =
+    "lab threshold --bin ./node --vary k=1..2 --node-count 3 --target 80% --trials 100";
+
+#[test]
+#[ignore = "slow"]
+fn values_need_not_reach_a_node_that_is_stopped_for_good() {
+    let project = flooding_project();
+    for (keys, reached, has_baselines) in [
+        ("kind = 'kill'\ntargets = 'n0'", "100%", true),
+        ("kind = 'pause'\ntargets = 'one'", "100%", true),
+        // The origins of the later values depend on a target that only the run reveals.
+        (
+            "kind = 'kill'\ntargets = 'busiest'\nat = '505ms'",
+            "100%",
+            false,
+        ),
+        // The node restarts without the values, and so it counts as not reached.
+        (
+            "kind = 'kill'\ntargets = 'n0'\nat = '2s'\nfor = '1s'",
+            "0%",
+            false,
+        ),
+    ] {
+        project.write("down.toml", &format!("[[fault]]\n{keys}"));
+        let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));
+        assert_eq!(search.status, 0, "{keys}\n{search}");
+        assert_eq!(row(&search.stdout, "k=2")[1], reached, "{keys}\n{search}");
+
+        if has_baselines {
+            assert_eq!(row(&search.stdout, "flood")[1], "100%", "{keys}\n{search}");
+        } else {
+            assert!(search.stdout.contains("are left out"), "{keys}\n{search}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn faults_last_through_the_wait() {
+    let project = Project::new();
+    project.write_node("node", "flood-retry");
+    project.write("cut.toml", "[[fault]]\nkind = 'partition'\ntargets = 'n0'");
+    let search = project.run(&format!("{SHORT_SEARCH} --faults cut.toml -- {{k}}"));
+
+    // If the partition ended with the broadcasts, the retries would deliver every value.
+    let reached = row(&search.stdout, "k=2");
+    assert!(!reached.contains(&"100%"), "{search}");
+    assert!(
+        unwrapped(&search.stdout).contains("within 10 s"),
+        "{search}"
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn search_ends_with_a_comparison_under_the_same_conditions() {
+    let project = flooding_project();
+    project.write("down.toml", "[[fault]]\nkind = 'kill'\ntargets = 'n0'");
+    let search = project.run(&format!(
+        "{SHORT_SEARCH} --topology line --loss 1% --faults down.toml --rate 50 -- {{k}} 'a b'"
+    ));
+
+    let command = search.stdout.lines().last().unwrap();
+    let comparison = project.run_printed(&format!("{command} --json --seed 1"));
+    let json = comparison.json();
+    let nodes = json["nodes"].as_array().unwrap();
+    let baseline = row(&search.stdout, "sample:")[0];
+    assert!(baseline.ends_with("among=neighbors"), "{search}");
+    for name in ["mine", baseline] {
+        let node = nodes.iter().find(|node| node["node"] == name).expect(name);
+        // Without the loss every value would arrive, and with n0 among "all nodes" none would.
+        let reached = node["reached_all"].as_f64().unwrap();
+        assert!(0.7 < reached && reached < 1.0, "{comparison}");
+        assert!(node["median"].is_f64(), "{comparison}");
+    }
+}
+
+#[test]
+fn schedule_of_a_program_is_checked_before_running() {
+    let project = flooding_project();
+    for (schedule, error) in [
+        ("[[fault]]\nkind = 'kill'\ntargets = 'n7'", "down.toml:3"),
+        ("operations-until = '1s'", "makes its own broadcasts"),
+    ] {
+        project.write("down.toml", schedule);
+        let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));
+        assert_eq!(search.status, 254, "{search}");
+        assert!(search.stderr.contains(error), "{search}");
+    }
+}
+
 /// Returns the words of the table's row for `setting`.
 fn row<'a>(out: &'a str, setting: &str) -> Vec<&'a str> {
     let line = out.lines().rfind(|line| line.starts_with(setting));
@@ -197,10 +300,7 @@ fn rate_and_wait_decide_about_a_program_with_a_timer() {
 
     // Each of the two nodes sends ten values per second, and never falls silent.
     let hurried = search("--recovery 2");
-    assert!(
-        hurried.replace('\n', " ").contains("within 2 s"),
-        "{hurried}"
-    );
+    assert!(unwrapped(&hurried).contains("within 2 s"), "{hurried}");
     assert!(
         hurried.contains("* Values were still spreading"),
         "{hurried}"
@@ -272,7 +372,7 @@ fn strategy_for_which_more_is_worse_gets_an_upper_limit() {
 
     let out = search.stdout.replace('\n', " ");
     assert!(
-        out.contains("limit=1 is enough") && out.contains("limit=2 falls short"),
+        out.contains("limit=1 is enough") && out.contains("limit=2 is not"),
         "{search}"
     );
     assert!(

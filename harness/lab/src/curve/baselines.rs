@@ -2,6 +2,7 @@
 //! timers, so trials of single values measure them at any rate.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use swelkie_protocol::Seed;
 
@@ -30,6 +31,33 @@ const SAMPLING_TRIALS: u64 = 20_000;
 /// The number of trials from which a median time is taken.
 const TIMED_TRIALS: u64 = 1000;
 
+/// The reason why the baselines cannot be measured under the faults of a program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    /// The lab cannot inject one of the faults, such as one with a trigger.
+    UnsupportedFault,
+    /// The values of a program's run meet different faults, depending on when they are broadcast.
+    ChangingFaults,
+}
+
+impl Obstacle {
+    /// Returns the obstacle under the conditions of `cell`, if there is one. The program gets its
+    /// values over a period of `load`.
+    pub(super) fn find(cell: &Cell, load: Duration) -> Option<Obstacle> {
+        let Ok(plan) = cell.draw_faults(Seed(0)) else {
+            return Some(Obstacle::UnsupportedFault);
+        };
+
+        // A trial broadcasts its value at time zero, so it stands for all values only if they meet
+        // the same faults. The last value takes at most one hop per node.
+        let spreading_ends = load + cell.latency.mean * cell.nodes;
+        let is_constant = plan?.schedule.faults.iter().all(|fault| {
+            fault.at.is_zero() && fault.duration.is_none_or(|time| time > spreading_ends)
+        });
+        (!is_constant).then_some(Obstacle::ChangingFaults)
+    }
+}
+
 /// The measurements of flooding and sampling.
 #[derive(Clone, Debug)]
 pub(super) struct Baselines {
@@ -41,7 +69,8 @@ pub(super) struct Baselines {
 /// The measurements of sampling, with the smallest probability that is known to be enough.
 #[derive(Clone, Debug)]
 pub(super) struct Sampling {
-    pub probability: f64,
+    /// The strategy with all its parameters, such as `sample:back=no,probability=0.3`.
+    pub strategy: String,
     pub figures: Figures,
     /// The messages per value with the largest probability that is known to fall short.
     pub least_cost: f64,
@@ -75,7 +104,7 @@ impl Baselines {
             };
             let short = threshold.observed.candidates.range(..low).next_back();
             sampling = Some(Sampling {
-                probability: search.candidates.value(high),
+                strategy: search.candidate_cell(high).strategy,
                 figures: Figures {
                     reached_all: sufficient.reached_all,
                     runs: sufficient.reached_all.trials,

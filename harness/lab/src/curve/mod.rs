@@ -23,14 +23,14 @@ use std::time::Duration;
 
 use swelkie_protocol::Seed;
 
-use crate::cell::CellError;
+use crate::cell::{Cell, CellError};
 use crate::runner::Control;
 use crate::threshold::{Candidates, Search};
-use baselines::Baselines;
+use baselines::{Baselines, Obstacle};
 
 pub use baselines::{SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
 pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
-pub use summary::write_csv;
+pub use summary::{Rematch, write_csv};
 
 /// The question that a curve answers: which settings of a parameter are enough?
 #[derive(Clone, Debug)]
@@ -56,6 +56,8 @@ pub struct Curve {
     /// The runs of each setting that has any, by the index of its candidate.
     runs: BTreeMap<usize, Vec<ProgramRun>>,
     baselines: Option<Baselines>,
+    /// The reason why there will be no baselines.
+    obstacle: Option<Obstacle>,
     is_finished: bool,
 }
 
@@ -74,7 +76,9 @@ impl Curve {
     /// Creates a curve without measurements.
     #[must_use]
     pub fn new(question: Question) -> Curve {
+        let load = Duration::from_secs_f64(VALUES_PER_RUN as f64 / question.rate);
         Curve {
+            obstacle: Obstacle::find(&question.sampling.cell, load),
             question,
             runs: BTreeMap::new(),
             baselines: None,
@@ -92,6 +96,12 @@ impl Curve {
     #[must_use]
     pub fn is_finished(&self) -> bool {
         self.is_finished
+    }
+
+    /// Returns the conditions under which the program runs.
+    #[must_use]
+    pub fn cell(&self) -> &Cell {
+        &self.question.sampling.cell
     }
 
     pub(crate) fn target(&self) -> f64 {
@@ -112,7 +122,8 @@ impl Curve {
         control: Control,
     ) -> Result<Option<String>, CurveError> {
         // The baselines must not delay the first rows, but an interrupted search should have them.
-        if self.baselines.is_none() && self.runs.len() >= steps::sweep(self).len() {
+        let lacks_baselines = self.baselines.is_none() && self.obstacle.is_none();
+        if lacks_baselines && self.runs.len() >= steps::sweep(self).len() {
             self.baselines = Baselines::measure(&self.question.sampling, seed, control)?;
             return Ok(None);
         }

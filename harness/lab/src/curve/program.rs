@@ -24,7 +24,7 @@ pub type ProgramError = Box<dyn Error + Send + Sync>;
 pub trait Program: Sync {
     /// Broadcasts [`VALUES_PER_RUN`] values at random nodes, with the parameter set to `value`.
     ///
-    /// The nodes, topology, latency and loss are those of `cell`. Returns `None` if `stop` was set.
+    /// The nodes, topology, latency, loss and faults are those of `cell`. Returns `None` if `stop` was set.
     ///
     /// # Errors
     /// Returns an error if the program cannot be run, or misbehaves in any way but losing values.
@@ -50,6 +50,12 @@ pub struct ProgramRun {
     pub median_time: Option<Duration>,
     /// `true` if some values did not reach all nodes, and nodes still learned values late in the wait.
     pub is_spreading: bool,
+    /// `true` if a node sent a message to another node that is not its neighbor.
+    pub left_topology: bool,
+    /// `true` if the schedule set conditions of the network, or a fault affected a node or a message.
+    pub met_fault: bool,
+    /// The number of nodes that faults stopped for good. Values need not reach those nodes.
+    pub stopped_nodes: usize,
     /// The time from the end of the load to the final reads.
     pub wait: Duration,
     /// The cost of the run in events and system calls.

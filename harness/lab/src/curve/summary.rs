@@ -1,17 +1,19 @@
 //! The table of a curve, and the sentences that summarize it.
 
 use std::io::{self, Write};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, grouped, list, three_digits};
 use swelkie_protocol::units::{exact_fraction, percent, short_duration};
 
-use super::baselines::Sampling;
+use super::baselines::{Obstacle, Sampling};
 use super::rows::{Figures, Row, Side, best, borders, cheapest, tail};
 use super::steps::Step;
-use super::{Curve, SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC, VALUES_PER_RUN, steps};
-use crate::experiment::conclusion::describe_setting;
+use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
+use crate::effect::Activity;
+use crate::experiment::conclusion::{describe_setting, irrelevance, poor_saving};
 use crate::experiment::table::{NO_DATA, Table, format_optional};
 use crate::threshold::FLOODING;
 
@@ -19,52 +21,132 @@ use crate::threshold::FLOODING;
 /// hundreds of values, which varies by less.
 const COST_MARGIN: f64 = 1.03;
 
+/// The two contenders of a comparison that would follow up on a curve.
+#[derive(Clone, Debug)]
+pub struct Rematch {
+    /// The best setting of the program's parameter, as the program gets it.
+    pub setting: String,
+    /// The built-in strategy to compare that setting with, with its parameters.
+    pub baseline: String,
+}
+
 impl Curve {
-    /// Returns the sentences that summarize the [table](Curve::table).
+    /// Returns the paragraphs that summarize the [table](Curve::table): the [answer](Curve::answer),
+    /// followed by the [details](Curve::details).
     #[must_use]
     pub fn conclusion(&self) -> Vec<String> {
-        let rows = self.rows();
-        let mut sentences = Vec::new();
+        let mut paragraphs = Vec::new();
         if !self.is_finished {
-            sentences.push("The search did not finish. These are its results so far.".to_owned());
+            paragraphs.push("The search did not finish. These are its results so far.".to_owned());
         }
-        sentences.push(self.answer());
+        paragraphs.push(self.answer());
+        paragraphs.extend(self.details());
+        paragraphs
+    }
 
-        let short = borders(&rows, Side::Short);
-        let short: Vec<String> = short.iter().map(|row| self.label(row)).collect();
-        let undecided = self.undecided_ranges(&rows);
-        let mut limits = Vec::new();
-        if !short.is_empty() {
-            limits.push(format!("{} fell short.", list(&short, short.len())));
-        }
-        if !undecided.is_empty() {
-            let settings = list(&undecided, undecided.len());
-            limits.push(format!("The runs leave {settings} undecided."));
-            if self.is_finished {
-                let runs = self.suggested_runs(&rows);
-                limits.push(format!(
-                    "--trials {} allows {} runs per setting.",
-                    runs * VALUES_PER_RUN,
-                    grouped(runs)
+    /// Returns the paragraphs that follow the answer: which settings are not enough or undecided,
+    /// and how the program compares with the baselines.
+    pub(crate) fn details(&self) -> Vec<String> {
+        let rows = self.rows();
+        let mut paragraphs = Vec::new();
+
+        for stretch in rows.chunk_by(|left, right| left.verdict == right.verdict) {
+            if let [first, .., last] = stretch
+                && first.verdict == Some(Side::Enough)
+            {
+                paragraphs.push(format!(
+                    "Every setting that was tested from {} to {} is enough.",
+                    self.label(first),
+                    self.label(last)
                 ));
             }
         }
-        if !limits.is_empty() {
-            sentences.push(limits.join(" "));
+        if rows.len() > 1 && self.is_always_enough(&rows) {
+            let is_flawless = rows.iter().all(Row::is_flawless);
+            paragraphs.push(irrelevance(&self.question.parameter, is_flawless));
         }
+        for row in borders(&rows, Side::Short) {
+            paragraphs.push(format!(
+                "{} is not enough: {} of the values reached all nodes.",
+                self.label(row),
+                format_share(row.share())
+            ));
+        }
+        paragraphs.extend(self.describe_undecided(&rows));
 
         let recommended = cheapest(&rows);
         if let Some(row) = recommended.or(best(&rows))
             && row.is_flawless()
         {
-            sentences.push(format!(
+            paragraphs.push(format!(
                 "At {}, no value was lost in {}. More runs may still reveal a rare failure.",
                 self.label(row),
                 counted(row.figures.runs, "run", "runs")
             ));
         }
-        sentences.extend(recommended.and_then(|row| self.compare_with_sampling(row, &rows)));
-        sentences
+        if let Some(row) = recommended {
+            paragraphs.extend(self.compare_with_sampling(row, &rows));
+            paragraphs.extend(self.compare_with_flooding(row));
+        }
+        if self.baselines.is_some() && self.all_runs().any(|run| run.left_topology) {
+            paragraphs.push(format!(
+                "Your node played by different rules: it sent messages to nodes that are not its \
+                 neighbors, while `{SAMPLING}` and `{FLOODING}` kept to the topology. To put them on \
+                 equal terms, pass --topology total."
+            ));
+        }
+        paragraphs
+    }
+
+    /// Returns `true` if the search has found all its settings to be enough.
+    fn is_always_enough(&self, rows: &[Row]) -> bool {
+        self.is_finished && rows.iter().all(|row| row.verdict == Some(Side::Enough))
+    }
+
+    /// Names the undecided settings, if there are any, and says how to decide more of them.
+    fn describe_undecided(&self, rows: &[Row]) -> Option<String> {
+        let undecided = self.undecided();
+        let subject = match undecided.as_slice() {
+            [] => return None,
+            [only] if only.start() == only.end() => format!("{} is", self.format_range(only)),
+            ranges => {
+                let texts: Vec<String> = ranges
+                    .iter()
+                    .map(|range| self.format_range(range))
+                    .collect();
+                format!("The settings {} are", list(&texts, texts.len()))
+            }
+        };
+
+        let mut text = format!("{subject} undecided.");
+        if self.is_finished {
+            let runs = self.suggested_runs(rows);
+            text += &format!(
+                " To narrow this down, pass --trials {}, which allows {} runs per setting.",
+                runs * VALUES_PER_RUN,
+                grouped(runs)
+            );
+        }
+        Some(text)
+    }
+
+    /// Returns the program's best setting and its baseline. Returns `None` if there are no runs, or
+    /// if the schedule has a fault that the baselines may not be able to experience.
+    #[must_use]
+    pub fn rematch(&self) -> Option<Rematch> {
+        if self.obstacle == Some(Obstacle::UnsupportedFault) {
+            return None;
+        }
+        let rows = self.rows();
+        let row = cheapest(&rows).or(best(&rows))?;
+        let sampling = self
+            .baselines
+            .as_ref()
+            .and_then(|all| all.sampling.as_ref());
+        Some(Rematch {
+            setting: self.question.candidates.format(row.candidate),
+            baseline: sampling.map_or(FLOODING.to_owned(), |found| found.strategy.clone()),
+        })
     }
 
     /// Returns a limit on runs that goes well beyond those of the undecided rows, and that confirms a
@@ -86,21 +168,19 @@ impl Curve {
     pub fn answer(&self) -> String {
         let rows = self.rows();
         let parameter = &self.question.parameter;
-        let is_enough = |row: &Row| row.verdict == Some(Side::Enough);
-        let enough: Vec<String> = rows
-            .chunk_by(|left, right| left.verdict == right.verdict)
-            .filter(|stretch| is_enough(&stretch[0]))
-            .map(|stretch| self.range(stretch[0].candidate, stretch[stretch.len() - 1].candidate))
+        let enough: Vec<String> = borders(&rows, Side::Enough)
+            .iter()
+            .map(|row| self.label(row))
             .collect();
-        let subject = if rows.iter().filter(|row| is_enough(row)).count() > 1 {
-            format!(
-                "the settings tested in {} were",
-                list(&enough, enough.len())
-            )
-        } else if let [only] = enough.as_slice() {
-            format!("{only} was")
+        let subject = if let [only] = enough.as_slice() {
+            format!("{only} is")
+        } else if !enough.is_empty() {
+            format!("{} are", list(&enough, enough.len()))
+        } else if let Some(first) = rows.first().filter(|row| row.verdict == Some(Side::Enough)) {
+            // Without a border, all rows have the same verdict.
+            format!("even the smallest setting, {}, is", self.label(first))
         } else if rows.iter().all(|row| row.verdict == Some(Side::Short)) {
-            format!("no tested setting of {parameter} was")
+            format!("no tested setting of {parameter} is")
         } else {
             format!("the runs do not show which {parameter} is")
         };
@@ -117,40 +197,56 @@ impl Curve {
     #[must_use]
     pub fn heading(&self) -> String {
         let nodes = counted(self.question.sampling.cell.nodes.into(), "node", "nodes");
-        format!("{nodes}, target {}:", exact_fraction(self.target()))
+        format!("{nodes}, target {}", exact_fraction(self.target()))
     }
 
     /// Describes the conditions, as in `On a grid of 25 nodes`.
     pub(crate) fn setting(&self) -> String {
-        describe_setting(&self.question.sampling.cell, &[])
+        let cell = self.question.sampling.candidate_cell(0);
+        let activity = Activity {
+            timers: true,
+            faults: self.all_runs().any(|run| run.met_fault),
+        };
+        describe_setting(&cell, &cell.ineffective_conditions(activity))
+    }
+
+    fn all_runs(&self) -> impl Iterator<Item = &ProgramRun> {
+        self.runs.values().flatten()
     }
 
     /// Returns the longest wait of any run.
     fn wait(&self) -> Duration {
-        let waits = self.runs.values().flatten().map(|run| run.wait);
+        let waits = self.all_runs().map(|run| run.wait);
         waits.max().unwrap_or_default()
     }
 
-    /// Formats each stretch of undecided rows, widened by the untested settings on both sides.
-    fn undecided_ranges(&self, rows: &[Row]) -> Vec<String> {
+    /// Returns the indices of the undecided candidates. Those are the ones between two different
+    /// verdicts, and each stretch of undecided rows with the untested settings on both sides.
+    pub(crate) fn undecided(&self) -> Vec<RangeInclusive<usize>> {
+        let rows = self.rows();
         let decided = rows.iter().filter(|row| row.verdict.is_some());
         let ends = decided
-            .map(|row| row.candidate)
-            .chain([self.question.candidates.len()]);
+            .map(|row| (row.candidate, row.verdict))
+            .chain([(self.question.candidates.len(), None)]);
+
         let mut ranges = Vec::new();
         let mut start = 0;
-        for end in ends {
-            if rows.iter().any(|row| (start..end).contains(&row.candidate)) {
-                ranges.push(self.range(start, end - 1));
+        let mut previous = None;
+        for (end, verdict) in ends {
+            let is_crossing = previous.is_some() && verdict.is_some() && previous != verdict;
+            let has_open_row = rows.iter().any(|row| (start..end).contains(&row.candidate));
+            if start < end && (is_crossing || has_open_row) {
+                ranges.push(start..=end - 1);
             }
             start = end + 1;
+            previous = verdict;
         }
         ranges
     }
 
-    /// Formats the candidates from `first` to `last`, as in `p=0.37 to 0.53` or `p=0.37`.
-    fn range(&self, first: usize, last: usize) -> String {
-        let ends = [first, last].into_iter().dedup();
+    /// Formats the candidates with these `indices`, as in `p=0.37 to 0.53` or `p=0.37`.
+    pub(crate) fn format_range(&self, indices: &RangeInclusive<usize>) -> String {
+        let ends = [*indices.start(), *indices.end()].into_iter().dedup();
         let values = ends
             .map(|end| self.question.candidates.format(end))
             .join(" to ");
@@ -158,7 +254,7 @@ impl Curve {
     }
 
     fn label(&self, row: &Row) -> String {
-        self.range(row.candidate, row.candidate)
+        self.format_range(&(row.candidate..=row.candidate))
     }
 
     /// Says whether the `recommended` row beats sampling, if both have a cost.
@@ -171,11 +267,11 @@ impl Curve {
 
         // Both thresholds are only known within a range, so one range must be below the other.
         let verdict = if recommended.figures.cost? * COST_MARGIN < *least_cost {
-            "The node is cheaper than sampling"
+            "Your node is cheaper than sampling"
         } else if self.is_finished && figures.cost? * COST_MARGIN < least_possible_cost(rows) {
-            "Sampling is cheaper"
+            "Sampling is cheaper than your node"
         } else {
-            "The runs do not show whether the node is cheaper than sampling"
+            "The runs do not show whether your node is cheaper than sampling"
         };
         Some(format!(
             "{verdict}: a value takes {} at {}, and {} with `{SAMPLING}`.",
@@ -185,12 +281,23 @@ impl Curve {
         ))
     }
 
+    /// Says so if the `recommended` row costs about as much as flooding, or more.
+    fn compare_with_flooding(&self, recommended: &Row) -> Option<String> {
+        let flooding = self.baselines.as_ref()?.flooding.cost?;
+        let saving = poor_saving(recommended.figures.cost?, flooding)?;
+        Some(format!(
+            "Flooding costs {} messages per value, so {} {saving}.",
+            three_digits(flooding),
+            self.label(recommended)
+        ))
+    }
+
     /// Describes the runs that come next, as in `k=7, runs 9 to 16`.
     #[must_use]
     pub fn next_runs(&self) -> Option<String> {
         let Step { candidate, runs } = steps::next(self)?;
         let so_far = self.runs.get(&candidate).map_or(0, Vec::len) as u64;
-        let setting = self.range(candidate, candidate);
+        let setting = self.format_range(&(candidate..=candidate));
         Some(match runs {
             1 => format!("{setting}, run {}", so_far + 1),
             _ => format!("{setting}, runs {} to {}", so_far + 1, so_far + runs),
@@ -238,11 +345,7 @@ impl Curve {
         let mut rows = Vec::new();
         if let Some(baselines) = &self.baselines {
             if let Some(sampling) = &baselines.sampling {
-                let name = format!(
-                    "{SAMPLING_SPEC},{SAMPLING_PARAMETER}={}",
-                    sampling.probability
-                );
-                rows.push((name, sampling.figures));
+                rows.push((sampling.strategy.clone(), sampling.figures));
             }
             rows.push((FLOODING.to_owned(), baselines.flooding));
         }
@@ -270,12 +373,12 @@ impl Curve {
         }
 
         let headers = [
-            "setting",
-            "reached all",
-            "messages per value",
-            "median time",
-            "values",
-            "runs",
+            "\nsetting",
+            "reached\nall",
+            "messages\nper value",
+            "median\ntime",
+            "\nvalues",
+            "\nruns",
         ];
         Table {
             headers: headers.map(str::to_owned).to_vec(),
@@ -290,16 +393,16 @@ impl Curve {
         let shown: Vec<Figures> = self.shown_rows().iter().map(|row| row.figures).collect();
         let mut notes = Vec::new();
         if shown.iter().any(|row| row.is_spreading) {
-            notes.push("* Values were still spreading late in the wait. A longer --recovery may deliver more.");
+            notes.push("* Values were still spreading shortly before the runs ended. With a longer --recovery, more of them may arrive.");
         } else if shown
             .iter()
             .any(|row| row.cost.is_none() && row.share() < 1.0)
         {
-            notes.push("Where values were lost and nodes kept sending, a longer --recovery may deliver more.");
+            notes.push("Some runs lost values, but their nodes were still gossiping. With a longer --recovery, more values may arrive.");
         }
         if shown.iter().any(|row| row.cost.is_none()) {
             notes.push(
-                "Messages have no total where the nodes were still sending late in the wait.",
+                "A dash under \"messages per value\" means that your nodes were still gossiping shortly before a run ended, so there is no total.",
             );
         }
         if shown
@@ -307,16 +410,11 @@ impl Curve {
             .any(|row| row.time.is_none() && row.share() > 0.0)
         {
             notes.push(
-                "Times are missing where the values could not be followed through the messages.",
+                "Some times are missing, because Swelkie could not find the values in your nodes' messages.",
             );
         }
-        if self
-            .runs
-            .values()
-            .flatten()
-            .any(|run| run.acknowledged < VALUES_PER_RUN)
-        {
-            notes.push("Some values count as lost because the nodes refused them, or were too slow for --rate.");
+        if self.all_runs().any(|run| run.acknowledged < VALUES_PER_RUN) {
+            notes.push("Some values count as lost because the nodes refused them, were down, or were too slow for --rate.");
         }
 
         let mut notes: Vec<String> = notes.into_iter().map(str::to_owned).collect();
@@ -326,19 +424,63 @@ impl Curve {
             "--recovery"
         };
         notes.push(format!(
-            "Each run of the node: {VALUES_PER_RUN} values at {} per second (--rate), then a wait of {} s ({origin}).",
+            "Each run broadcasts {VALUES_PER_RUN} values at {} per second (--rate), and then waits {} s ({origin}).",
             self.question.rate,
             self.wait().as_secs_f64()
         ));
-        if let Some(baselines) = &self.baselines {
-            notes.push(match baselines.sampling {
-                Some(_) => format!(
-                    "The baseline is `{SAMPLING_SPEC}`, with the smallest probability that was found to be enough."
-                ),
-                None => format!("No probability was found to be enough for `{SAMPLING}`."),
-            });
-        }
+        notes.extend(self.describe_faults());
+        notes.extend(self.describe_baselines());
         notes
+    }
+
+    /// Explains what the fault schedule means for the figures, if there is a schedule.
+    fn describe_faults(&self) -> Option<String> {
+        let name = &self.cell().faults.as_ref()?.name;
+        if !self.all_runs().any(|run| run.met_fault) {
+            return Some(format!("The faults of {name} had no effect on any run."));
+        }
+
+        let mut text = format!("The faults of {name} are timed from the first broadcast.");
+        let stopped = self.all_runs().map(|run| run.stopped_nodes as u64).max()?;
+        if stopped > 0 {
+            text += &format!(
+                " They stop up to {} for good, which \"all nodes\" leaves out.",
+                counted(stopped, "node", "nodes")
+            );
+        } else if self.rows().iter().all(|row| row.leaning == Side::Short) {
+            text += " A node that restarts must also get every value. To stop a node for good, leave out `for`.";
+        }
+        Some(text)
+    }
+
+    /// Explains the last rows of the table, or says why they are missing.
+    fn describe_baselines(&self) -> Option<String> {
+        if let Some(obstacle) = self.obstacle {
+            let reason = match obstacle {
+                Obstacle::UnsupportedFault => {
+                    "the lab cannot inject these faults into a built-in strategy. It supports timed \
+                     faults with fixed targets, other than those of clocks and disks."
+                }
+                Obstacle::ChangingFaults => {
+                    "the faults change during a run. The lab measures a strategy with \
+                     a single value, so its faults must start at 0s and outlast the broadcasts."
+                }
+            };
+            return Some(format!(
+                "`{SAMPLING}` and `{FLOODING}` are left out of the table, because {reason}"
+            ));
+        }
+
+        Some(match self.baselines.as_ref()?.sampling {
+            Some(_) => format!(
+                "The last two rows are built-in strategies. `{SAMPLING}` forwards a value to each \
+                 neighbor at random, and has the smallest probability that was found to be enough."
+            ),
+            None => format!(
+                "The built-in strategy `{SAMPLING}` is missing from the table, because no probability \
+                 was found to be enough for it."
+            ),
+        })
     }
 }
 

@@ -25,6 +25,9 @@ const COST: Metric = Metric::MessagesPerNode;
 /// table may round this fraction to 99%, and the sentence must not contradict the table.
 const RELIABLE: f64 = 0.985;
 
+/// The share of the messages of flooding from which a setting is said to save almost nothing.
+const NEARLY_FLOODING: f64 = 0.95;
+
 /// The maximum number of strategies that a sentence names.
 const MAX_NAMED: usize = 3;
 
@@ -211,7 +214,13 @@ pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<Strin
 
     let mut sentences = vec![sentence(first.0, first.1)];
     sentences.extend(cost(first.1));
-    sentences.extend(last.map(|(search, threshold)| sentence(search, threshold)));
+    if let Some((search, threshold)) = last {
+        sentences.push(sentence(search, threshold));
+        // The table has every cost, so this one is repeated only if it is a disappointment.
+        if saving_of(threshold).is_some() {
+            sentences.extend(cost(threshold));
+        }
+    }
     sentences
 }
 
@@ -221,9 +230,15 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
     let cell = search.candidate_cell(0);
     let parameter = &search.parameter;
     let mut setting = describe_setting(&cell, &threshold.ineffective);
-    // The rest of the sentence covers the searched parameter and the choice of peers.
+    // The rest of the sentence covers the searched parameter. The requirement of `sample` also says
+    // among which peers it chooses.
+    let is_smallest_enough = threshold.range == [0, 0] && !threshold.is_falling;
+    let names_peers = cell.parsed_strategy().entry.name == "sample"
+        && threshold.values()[1].is_some()
+        && !threshold.is_falling
+        && !is_smallest_enough;
     let fixed = assignments(&cell.strategy)
-        .filter(|&(name, _)| name != parameter && name != Among::PARAMETER.name)
+        .filter(|&(name, _)| name != parameter && !(names_peers && name == Among::PARAMETER.name))
         .map(|(name, value)| format!("{name}={}", value.unwrap_or_default()))
         .join(", ");
     if !fixed.is_empty() {
@@ -239,17 +254,31 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
         exact_fraction(search.target)
     );
 
+    if is_smallest_enough {
+        let smallest = search.candidates.display(search.candidates.value(0));
+        let mut text = format!(
+            "{setting}, even the smallest setting, {parameter}={smallest}, is enough {goal}."
+        );
+        if let Some(irrelevance) = describe_irrelevance(threshold) {
+            text += &format!(" {irrelevance}");
+        }
+        return text;
+    }
+
     if threshold.is_falling {
         let candidates = &search.candidates;
         let display = |index: usize| candidates.display(candidates.value(index));
         let [low, high] = threshold.range;
-        let enough = [0, low].into_iter().dedup().map(display).join(" to ");
-        let beyond = if high + 1 < candidates.len() {
-            format!("{parameter}={} falls short", display(high + 1))
-        } else {
-            "it takes more trials to tell whether larger values fall short".to_owned()
+        let enough = match low {
+            0 => format!("{parameter}={}", display(0)),
+            _ => format!("every {parameter} from {} to {}", display(0), display(low)),
         };
-        return format!("{setting}, {parameter}={enough} is enough {goal}, but {beyond}.");
+        let beyond = if high + 1 < candidates.len() {
+            format!("{parameter}={} is not", display(high + 1))
+        } else {
+            "it takes more trials to tell whether larger settings are enough too".to_owned()
+        };
+        return format!("{setting}, {enough} is enough {goal}, but {beyond}.");
     }
 
     let [low, high] = match threshold.values() {
@@ -259,11 +288,14 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
             return format!("{setting}, no {parameter} was found to be enough {goal}. {tried}");
         }
         [Some(low), None] => {
-            let mut open = format!("which {parameter}");
+            let mut text = format!(
+                "{setting}, it takes more trials to tell which {parameter} is enough {goal}."
+            );
             if threshold.range[0] > 0 {
-                open += &format!(" from {} on", search.candidates.display(low));
+                let low = search.candidates.display(low);
+                text += &format!(" A setting below {low} is not enough.");
             }
-            return format!("{setting}, it takes more trials to tell {open} is enough {goal}.");
+            return text;
         }
     };
     // The bounds differ if some candidates were too close to the target to decide.
@@ -279,7 +311,50 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
     } else {
         [low, high].iter().dedup().join("–")
     };
-    format!("{setting}, {} {goal}.", requirement(search, &value))
+    let mut text = format!("{setting}, {} {goal}.", requirement(search, &value));
+    if let Some(undecided) = threshold.undecided() {
+        let label = |index| {
+            let value = search.candidates.display(search.candidates.value(index));
+            format!("{parameter}={value}")
+        };
+        let enough = label(undecided.end() + 1);
+        text += &match undecided.start().checked_sub(1) {
+            Some(short) => format!(
+                " {enough} is enough, and {} is not. The settings between them are undecided.",
+                label(short)
+            ),
+            None => format!(" {enough} is enough, and the smaller settings are undecided."),
+        };
+    }
+    text
+}
+
+/// Says that the parameter of a `threshold` whose smallest setting is enough does not matter. Returns
+/// `None` if no other setting was tested.
+fn describe_irrelevance(threshold: &Threshold) -> Option<String> {
+    let parameter = &threshold.parameter;
+    let evidence = threshold.observed.evidence();
+    let (&largest, _) = evidence.last_key_value().filter(|(index, _)| **index > 0)?;
+    let largest = threshold
+        .candidates
+        .display(threshold.candidates.value(largest));
+
+    let is_flawless = evidence.values().all(|each| each.estimate == 1.0);
+    Some(format!(
+        "So is every larger setting that was tested, up to {parameter}={largest}. {}",
+        irrelevance(parameter, is_flawless)
+    ))
+}
+
+/// Returns the consequence of a search in which all settings were enough. `is_flawless` means that
+/// no setting lost a value.
+pub(crate) fn irrelevance(parameter: &str, is_flawless: bool) -> String {
+    let question = if is_flawless {
+        "whether values arrive"
+    } else {
+        "whether this target is met"
+    };
+    format!("In this range, `{parameter}` does not decide {question}.")
 }
 
 /// States what a node needs, as in `a node must forward to 3 of its neighbors`.
@@ -327,12 +402,12 @@ fn describe_tried(threshold: &Threshold) -> String {
     let display = |index: usize| candidates.display(candidates.value(index));
     let evidence = threshold.observed.evidence();
     let tried: Vec<String> = evidence.keys().map(|&index| display(index)).collect();
-    let mut text = format!("Tried: {}.", list(&tried, tried.len()));
+    let mut text = format!("The search tried {}.", list(&tried, tried.len()));
 
     if let Some(best) = peak(&evidence) {
         let estimate = Estimate::proportion(evidence[&best].reached_all, Confidence::P95);
         text += &format!(
-            " The best was {}, with {}, and a larger one did worse.",
+            " The best setting was {}, with which {} reached all nodes. A larger setting did worse.",
             display(best),
             estimate.format_percent()
         );
@@ -340,16 +415,40 @@ fn describe_tried(threshold: &Threshold) -> String {
     text
 }
 
-/// States the cost of a threshold, as in `At 95.7%, a value costs 53.6 messages, and with flooding 56.`
+/// States the cost of a threshold, as in `At fanout=3, a value costs 14.9 messages, and flooding costs 16.`
 fn cost(threshold: &Threshold) -> Option<String> {
+    let parameter = &threshold.parameter;
     let value = threshold.candidates.display(threshold.sufficient_value()?);
     let messages = three_digits(threshold.messages_per_value()?);
 
-    let mut text = format!("At {value}, a value costs {messages} messages");
-    if let Some(flooding) = threshold.observed.flooding {
-        text += &format!(", and with flooding {}", three_digits(flooding));
+    let text = format!("At {parameter}={value}, a value costs {messages} messages");
+    let flooding = threshold.observed.flooding.map(three_digits);
+    Some(match (flooding, saving_of(threshold)) {
+        (Some(flooding), Some(saving)) => {
+            format!("{text}. Flooding costs {flooding}, so this setting {saving}.")
+        }
+        (Some(flooding), None) => format!("{text}, and flooding costs {flooding}."),
+        (None, _) => format!("{text}."),
+    })
+}
+
+fn saving_of(threshold: &Threshold) -> Option<&'static str> {
+    poor_saving(
+        threshold.messages_per_value()?,
+        threshold.observed.flooding?,
+    )
+}
+
+/// Returns a predicate such as `saves almost nothing`, unless a setting that costs this many
+/// `messages` per value is clearly cheaper than `flooding`.
+pub(crate) fn poor_saving(messages: f64, flooding: f64) -> Option<&'static str> {
+    if messages >= flooding {
+        Some("saves no messages")
+    } else if messages >= NEARLY_FLOODING * flooding {
+        Some("saves almost nothing")
+    } else {
+        None
     }
-    Some(text + ".")
 }
 
 /// Describes the conditions that had an effect, as in `On a grid of 25 nodes with 5% loss`.
@@ -377,6 +476,7 @@ pub(crate) fn describe_setting(cell: &Cell, ineffective: &[Ineffective]) -> Stri
         match name.as_str() {
             "nodes" | "topology" => {}
             "loss" => others.push(format!("{} loss", exact_fraction(cell.loss))),
+            "faults" if had_effect => others.push(format!("the faults of {value}")),
             _ if had_effect => others.push(format!("{name} {value}")),
             _ => {}
         }

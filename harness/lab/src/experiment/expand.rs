@@ -66,7 +66,7 @@ pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Ce
 
             // A strategy that does not use a variable gives the same cell for all its values.
             if seen.insert((cell.key(), written_expectations(&cell))) {
-                descriptions.push(parser.description(&cell)?);
+                descriptions.push(CellParser::description(&cell));
                 cells.push(cell);
             }
         }
@@ -121,7 +121,7 @@ pub(super) fn threshold_searches(
             }
 
             // The searched parameter has a column of its own.
-            let mut description = parser.description(&search.cell)?;
+            let mut description = CellParser::description(&search.cell);
             description
                 .parameters
                 .retain(|(name, _)| *name != search.parameter);

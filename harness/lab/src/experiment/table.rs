@@ -221,14 +221,16 @@ pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
     let mut sufficient = thresholds.iter().filter_map(Threshold::sufficient);
     if sufficient.any(|tally| tally.is_cut_off) {
         notes.push(
-            "Messages have no total where trials ended with messages or timers pending.".to_owned(),
+            "A dash under \"messages per value\" means that the nodes were still gossiping when a trial \
+             ended, so there is no total."
+                .to_owned(),
         );
     }
     let mut tallies = thresholds
         .iter()
         .flat_map(|threshold| threshold.observed.candidates.values());
     if tallies.any(|tally| tally.timed_out > 0) {
-        notes.push("The `horizon` cut off trials of a search, which count as failures.".to_owned());
+        notes.push("Some trials hit the time limit, `horizon`, before all nodes were reached. They count as failures.".to_owned());
     }
     for cell in cells.iter().filter(|cell| cell.measurements.storms > 0) {
         notes.push(format!(
@@ -264,7 +266,8 @@ fn describe_cut_off(cells: &[CellResult]) -> Option<String> {
         return None;
     }
     Some(format!(
-        "{} cut off trials with messages or timers pending. Counts that are not totals have a ≥.",
+        "{} ended some trials while the nodes were still gossiping. A count with a ≥ would have grown \
+         if they had continued.",
         text::list(&causes, causes.len())
     ))
 }

@@ -109,7 +109,7 @@ impl<'a> CellParser<'a> {
     }
 
     /// Returns the values from which the labels of `cell`, which is valid, are chosen.
-    pub(super) fn description(&self, cell: &Cell) -> Result<Description, Diagnostic> {
+    pub(super) fn description(cell: &Cell) -> Description {
         // A blank in the column of most conditions means "none", but these three always have a value.
         let mut conditions = vec![
             ("nodes".to_owned(), cell.nodes.to_string()),
@@ -122,7 +122,8 @@ impl<'a> CellParser<'a> {
             }
         }
 
-        let spec = self.strategy()?;
+        // Unlike the text in the file, this has the `among` that a topology adds.
+        let spec = cell.strategy.clone();
         let entry = cell
             .registry
             .find(&spec)
@@ -130,13 +131,13 @@ impl<'a> CellParser<'a> {
         let parameters = assignments(&spec)
             .map(|(name, value)| (name.to_owned(), value.unwrap_or_default().to_owned()))
             .collect();
-        Ok(Description {
+        Description {
             strategy: entry.name.to_owned(),
             spec,
             parameters,
             conditions,
             origin: cell.origin,
-        })
+        }
     }
 
     /// Returns a hash of the running program, if `strategy` is one that the user has added to it.

@@ -120,6 +120,16 @@ pub fn placeholder(parameter: &str) -> String {
     format!("{{{parameter}}}")
 }
 
+/// Returns `true` if the nodes of the first trial of `cell` are still gossiping at the horizon.
+fn reaches_horizon(cell: &Cell, seed: Seed, control: Control) -> Result<bool, CellError> {
+    let silent = Control {
+        progress: &|_| {},
+        ..control
+    };
+    let batch = runner::run_trials(cell, seed, 0..1, 0, silent)?;
+    Ok(batch.is_some_and(|batch| batch.cut_off.horizon > 0))
+}
+
 impl Search {
     /// Returns the cell for the candidate with the given index.
     #[must_use]
@@ -183,8 +193,22 @@ impl Search {
     ) -> Result<Option<Tally>, CellError> {
         let so_far = observed.candidates.get(&step.candidate);
 
+        let mut cell = self.candidate_cell(step.candidate);
+
+        // A strategy that gossips forever has no total cost, so its trials need not run to the
+        // horizon. With faults they do, because a node can lose a value again.
+        let mut is_endless = false;
+        if cell.until == Until::Quiescent && cell.faults.is_none() {
+            is_endless = match so_far {
+                Some(tally) => tally.is_cut_off,
+                None => reaches_horizon(&cell, seed, control)?,
+            };
+            if is_endless {
+                cell.until = Until::ReachedAll;
+            }
+        }
+
         // Hops and bytes do not matter, so none of the trials is detailed.
-        let cell = self.candidate_cell(step.candidate);
         let first = so_far.map_or(0, |tally| tally.reached_all.trials);
         let trials = first..first + step.trials;
         let Some(batch) = runner::run_trials(&cell, seed, trials, 0, control)? else {
@@ -196,7 +220,7 @@ impl Search {
         Ok(Some(Tally {
             reached_all: batch.reaching(Milestone::P100),
             messages: batch.messages(),
-            is_cut_off: batch.cut_off != CutOff::default() || batch.storms > 0,
+            is_cut_off: is_endless || batch.cut_off != CutOff::default() || batch.storms > 0,
             timed_out: batch.timed_out,
             work: batch.messages() + batch.timers + setup,
         }))

@@ -1,6 +1,7 @@
 //! The stored result of a search: one line of JSON in `thresholds.jsonl`.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 use swelkie_protocol::Seed;
@@ -137,6 +138,19 @@ impl Threshold {
         let candidates = &self.candidates;
         self.range
             .map(|index| (index < candidates.len()).then(|| candidates.value(index)))
+    }
+
+    /// Returns the indices of the candidates that the trials put on neither side of the target.
+    pub(crate) fn undecided(&self) -> Option<RangeInclusive<usize>> {
+        let [low, high] = self.range;
+        // The sufficient end of the range is decided.
+        (low < high).then(|| {
+            if self.is_falling {
+                low + 1..=high
+            } else {
+                low..=high - 1
+            }
+        })
     }
 
     /// Returns `true` if the threshold may be a value below the first candidate.

@@ -74,6 +74,9 @@ impl Program for Model {
             messages: (!self.is_periodic).then_some((setting * VALUES_PER_RUN as f64) as u64),
             median_time: Some(Duration::from_millis(5)),
             is_spreading: self.is_periodic && reached_all < VALUES_PER_RUN,
+            left_topology: false,
+            met_fault: false,
+            stopped_nodes: 0,
             wait: Duration::from_secs(10),
             work: self.work,
         }))
@@ -107,7 +110,7 @@ fn curve(bounds: &str) -> Curve {
     curve.baselines = Some(Baselines {
         flooding: figures,
         sampling: Some(Sampling {
-            probability: 0.5,
+            strategy: "sample:probability=0.5".to_owned(),
             figures,
             least_cost: 9.0,
         }),
@@ -276,7 +279,10 @@ fn many_runs_go_to_a_setting_that_is_clear_of_the_losses() {
         } else {
             100.0
         };
-        assert!(text.contains(&format!("leave x={undecided} to")), "{text}");
+        assert!(
+            text.contains(&format!("The settings x={undecided} to")),
+            "{text}"
+        );
         assert!(total_runs(&found) <= 500, "{}", total_runs(&found));
     }
 }
@@ -288,8 +294,8 @@ fn suggested_trials_confirm_a_flawless_setting_although_whole_runs_fail() {
         ..model(|x| x / 4.0)
     };
     for (trials, expected) in [
-        (5000, "--trials 30000 allows 300 runs"),
-        (30_000, "x=4 to 5 were enough"),
+        (5000, "--trials 30000, which allows 300 runs"),
+        (30_000, "x=4 is enough"),
     ] {
         let mut curve = curve("1..5");
         curve.question.sampling.target = 0.99;
@@ -308,7 +314,7 @@ fn notes_explain_the_wait() {
     }
     let notes = found.notes().join(" ");
     assert!(
-        notes.contains("a longer --recovery may deliver more"),
+        notes.contains("With a longer --recovery, more values may arrive"),
         "{notes}"
     );
     assert!(notes.contains("10 s (longer than --recovery"), "{notes}");
@@ -319,6 +325,63 @@ fn page_shows_code_without_backticks() {
     let found = search(curve("1..2"), &model(|_| 1.0), 0);
     let page = crate::experiment::html::render_curves(&[found]).into_string();
     assert!(page.contains("<code>sample</code>") && !page.contains('`'));
+}
+
+#[test]
+fn page_shades_the_undecided_settings_and_leaves_the_answer_to_its_headline() {
+    // The search does not try every setting between the last bad one and the first good one.
+    let found = search(curve("0..1"), &model(|x| f64::from(x > 0.8)), 0);
+    let [undecided] = &found.undecided()[..] else {
+        panic!("{:?}", found.undecided());
+    };
+    assert!(undecided.contains(&80) || undecided.contains(&81));
+
+    let name = found.format_range(undecided);
+    let page = crate::experiment::html::render_curves(std::slice::from_ref(&found)).into_string();
+    assert!(page.contains(&format!(r#"<li class="band">undecided: {name}</li>"#)));
+    assert!(!page.contains(&found.answer()));
+}
+
+#[test]
+fn program_that_leaves_the_topology_is_not_compared_silently() {
+    let mut found = search(curve("1..2"), &model(|_| 1.0), 0);
+    let warns = |curve: &Curve| curve.conclusion().join(" ").contains("--topology total");
+    assert!(!warns(&found));
+
+    found.runs.get_mut(&1).unwrap()[0].left_topology = true;
+    assert!(warns(&found));
+}
+
+#[test]
+fn baselines_need_faults_that_are_the_same_for_every_value() {
+    for (keys, obstacle) in [
+        ("targets = 'n0'", None),
+        ("targets = 'one'\nfor = '5s'", None),
+        (
+            "targets = 'n0'\nfor = '500ms'",
+            Some(Obstacle::ChangingFaults),
+        ),
+        (
+            "targets = 'n0'\nat = '500ms'",
+            Some(Obstacle::ChangingFaults),
+        ),
+        ("targets = 'busiest'", Some(Obstacle::UnsupportedFault)),
+    ] {
+        let schedule = swelkie_faults::parse("", &format!("[[fault]]\nkind = 'kill'\n{keys}"));
+        let mut question = curve("1..2").question;
+        question.sampling.cell.faults = Some(crate::cell::ScheduleFile {
+            name: "faults.toml".to_owned(),
+            spec: schedule.unwrap().into(),
+        });
+        let curve = Curve::new(question);
+        assert_eq!(curve.obstacle, obstacle, "{keys}");
+
+        if obstacle.is_some() {
+            let found = search(curve, &model(|_| 1.0), 0);
+            assert!(found.baselines.is_none(), "{keys}");
+            assert!(found.notes().join(" ").contains("are left out"), "{keys}");
+        }
+    }
 }
 
 #[test]
@@ -339,7 +402,7 @@ fn baselines_agree_with_theory() {
 
     // Both links must be used, and 0.92² < 0.9 < 0.96².
     let sampling = sampling.unwrap();
-    assert_eq!(sampling.probability, 0.96);
+    assert_eq!(sampling.strategy, "sample:probability=0.96,among=neighbors");
     assert!((sampling.figures.cost.unwrap() - 1.894).abs() < 0.02);
     assert!((sampling.least_cost - 1.791).abs() < 0.05);
 }
@@ -354,6 +417,7 @@ fn sentences_summarize_the_table() {
         ("cheap", model(|x| x / 4.0)),
         ("like sampling", model(|x| 1.0 - (x - 10.0).abs() / 6.0)),
         ("dear", model(|x| x / 20.0)),
+        ("always enough", model(|_| 1.0)),
         ("low hump", model(|x| 0.7 - (x - 10.0).abs() / 14.0)),
         ("on the target", model(|x| (x / 10.0).min(TARGET))),
         (

@@ -85,13 +85,15 @@ pub fn render(experiment: &Experiment, cells: &[CellResult], thresholds: &[Thres
     without_control_characters(markup)
 }
 
-/// Renders the content of the report of a program's `curves`, none of which may be empty.
+/// Renders the content of the report of a program's `curves`, none of which may be empty. It leaves
+/// out their [answers](Curve::answer), which are the headline.
 #[must_use]
 pub fn render_curves(curves: &[Curve]) -> Markup {
     without_control_characters(html! {
         @for curve in curves {
             section {
-                p.prose { (with_code(&curve.conclusion().join(" "))) }
+                @if curves.len() > 1 { h2 { (curve.heading()) } }
+                @for paragraph in curve.details() { p.prose { (with_code(&paragraph)) } }
                 (figures(&threshold::program_charts(curve)))
                 (render_table(&curve.table()))
                 @for note in curve.notes() { p.description { (with_code(&note)) } }

@@ -1,17 +1,18 @@
 //! Charts of threshold searches.
 
 use std::collections::BTreeMap;
+use std::ops::{Range, RangeInclusive};
 
 use itertools::Itertools as _;
 use swelkie_protocol::units::exact_fraction;
 
-use super::chart::{Chart, Point, Series};
+use super::chart::{Band, Chart, Point, Series};
 use super::scaled_point;
 use crate::curve::Curve;
 use crate::estimate::Estimate;
 use crate::experiment::conclusion::describe_setting;
 use crate::interval::{Confidence, Proportion};
-use crate::threshold::{Search, Threshold, adjective};
+use crate::threshold::{Candidates, Search, Threshold, adjective};
 
 /// A close-up shows the settings that lose up to this many times the values that the target allows.
 const CLOSE_UP_FACTOR: f64 = 3.0;
@@ -52,6 +53,18 @@ fn axis_of(threshold: &Threshold) -> (f64, String) {
     }
 }
 
+/// Returns the part of an axis that the candidates with these `indices` take up. It extends half a
+/// step beyond them, so that a single candidate has a width.
+fn extent(candidates: &Candidates, indices: &RangeInclusive<usize>, scale: f64) -> Range<f64> {
+    let step = match *candidates {
+        Candidates::Counts { .. } => 1.0,
+        Candidates::Fractions { step, .. } => step,
+    };
+    let start = candidates.value(*indices.start()) - step / 2.0;
+    let end = candidates.value(*indices.end()) + step / 2.0;
+    start * scale..end * scale
+}
+
 /// Charts the reliability against the parameter, and marks the threshold for each of the `targets`.
 fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     let (scale, x_label) = axis_of(targets[0]);
@@ -77,7 +90,24 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     let y_min = points.iter().map(|point| point.y).fold(100.0, f64::min);
 
     let mut series = vec![Series::measured("", points)];
+    let mut bands = Vec::new();
     for threshold in targets {
+        if let Some(undecided) = threshold.undecided() {
+            let candidates = &threshold.candidates;
+            let mut ends = [*undecided.start(), *undecided.end()]
+                .into_iter()
+                .dedup()
+                .map(|end| candidates.display(candidates.value(end)));
+            bands.push(Band {
+                name: format!(
+                    "undecided for the target {}: {}",
+                    exact_fraction(threshold.target),
+                    ends.join(" to ")
+                ),
+                x: extent(candidates, &undecided, scale),
+            });
+        }
+
         let target = threshold.target * 100.0;
         let name = format!(
             "target {}: {} {} {threshold}",
@@ -98,7 +128,9 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
 
     let setting = describe_setting(&search.cell, &targets[0].ineffective);
     let title = format!("{setting}: {}", search.cell.strategy);
-    Chart::new(title, &x_label, "reached all (%)", series).with_tight_axes()
+    Chart::new(title, &x_label, "reached all (%)", series)
+        .with_tight_axes()
+        .with_bands(bands)
 }
 
 /// Charts the whole curve of a program, and then the part near the target, which that scale flattens.
@@ -121,10 +153,21 @@ pub(super) fn program_charts(curve: &Curve) -> Vec<Chart> {
         views.push(("Near the target".to_owned(), Series::scattered("", near)));
     }
 
+    let bands: Vec<Band> = curve
+        .undecided()
+        .iter()
+        .map(|indices| Band {
+            name: format!("undecided: {}", curve.format_range(indices)),
+            x: extent(&curve.question.candidates, indices, 1.0),
+        })
+        .collect();
+
     let name = format!("target {}", exact_fraction(target));
     let charts = views.into_iter().map(|(title, measured)| {
         let series = vec![measured, Series::baseline(&name, target * 100.0)];
-        Chart::new(title, &curve.question.parameter, "reached all (%)", series).with_tight_axes()
+        Chart::new(title, &curve.question.parameter, "reached all (%)", series)
+            .with_tight_axes()
+            .with_bands(bands.clone())
     });
     charts.collect()
 }

@@ -43,7 +43,7 @@ fn row_says_that_its_strategy_ignored_the_topology() {
     assert_eq!(
         rows(&results),
         [
-            "sample | line",
+            "sample:among=neighbors | line",
             "sample:among=others | line (no effect)",
             "hub | line (no effect)",
             "bloom | line (no effect)",
@@ -301,6 +301,7 @@ fn page_of_a_threshold_opens_with_its_curve() {
         "probability (%)",
         "reached all (%)",
         "target 90%: smallest probability",
+        "undecided for the target 90%",
     ] {
         assert!(first_figure.contains(text), "{text}");
     }

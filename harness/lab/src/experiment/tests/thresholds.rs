@@ -238,6 +238,27 @@ fn sentences_claim_only_what_was_tried() {
 }
 
 #[test]
+fn parameter_that_does_not_matter_is_recognized_without_long_trials() {
+    let mut search = searches(
+        "[[threshold]]\nparameter = 'bits'\ntarget = 0.5\n\
+         conditions = { strategy = 'bloom:bits={bits}', nodes = 3, horizon = '20s' }",
+    )
+    .remove(0);
+    search.candidates = Candidates::Counts { min: 1, max: 3 };
+    let found = [threshold(&search)];
+
+    let text = conclusion::of_thresholds(&[search], &found).join(" ");
+    assert!(
+        text.contains("`bits` does not decide whether values arrive"),
+        "{text}"
+    );
+    // Until the horizon, the nodes would exchange hundreds of messages.
+    let tally = found[0].sufficient().unwrap();
+    assert!(tally.messages < 30 * tally.reached_all.trials, "{tally:?}");
+    assert_eq!(found[0].messages_per_value(), None);
+}
+
+#[test]
 fn canceled_search_has_the_range_so_far() {
     let stop = AtomicBool::new(false);
     let control = Control {

@@ -1,0 +1,145 @@
+//! The fault schedule of a program's threshold search.
+//!
+//! A schedule must mean the same for a program as for a strategy. The two are simulated differently:
+//! a run of a program ends with a final heal, which restarts nodes and then checks them, whereas a
+//! trial of a strategy has no such heal. This module closes that gap.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rand::RngExt as _;
+use swelkie::{FaultKind, Report, Seed};
+use swelkie_faults::format::{Document, NetworkTable, OperationTable};
+use swelkie_faults::{Action, Fault, Schedule};
+use swelkie_lab::cell::Cell;
+use swelkie_lab::curve::VALUES_PER_RUN;
+use swelkie_protocol::units::{HumanDuration, Percentage};
+
+/// Returns the schedule and the loss of `cell` as one schedule for a program, without operations.
+pub(super) fn document(cell: &Cell) -> Document {
+    let mut document = match &cell.faults {
+        Some(file) => file.spec.document().clone(),
+        None => Document::default(),
+    };
+
+    // As in a trial, a node that does not come back before the horizon is not among "all nodes".
+    for table in &mut document.fault {
+        let stops_nodes = matches!(
+            table.kind.get_ref(),
+            FaultKind::Kill | FaultKind::Stop | FaultKind::Power | FaultKind::Pause
+        );
+        let start = table
+            .at
+            .as_ref()
+            .map_or(Duration::ZERO, |at| at.get_ref().0);
+        let duration = table.duration.as_ref().map(|time| time.get_ref().0);
+        let never_ends = table.until.is_none()
+            && duration.is_none_or(|time| start.saturating_add(time) > cell.horizon);
+        if stops_nodes && never_ends {
+            table.forever = Some(true);
+            table.duration = None;
+            table.wipe = None;
+            // A pause cannot last forever, but to the other nodes a kill looks the same.
+            if *table.kind.get_ref() == FaultKind::Pause {
+                table.kind = FaultKind::Kill.into();
+            }
+        }
+    }
+
+    if cell.loss > 0.0 {
+        let network = document.network.get_or_insert_with(NetworkTable::default);
+        // A message must survive both the loss of the schedule and that of `--loss`.
+        let scheduled = network.loss.map_or(0.0, |loss| loss.0);
+        network.loss = Some(Percentage(scheduled + cell.loss * (1.0 - scheduled)));
+    }
+    document
+}
+
+/// Returns `true` if `document` has faults that a final heal would end.
+pub(super) fn has_faults(document: &Document) -> bool {
+    !document.fault.is_empty() || document.random.is_some()
+}
+
+/// The nodes that faults stop for good, by index, each with the time of its stop since time zero.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct StoppedNodes(BTreeMap<usize, Duration>);
+
+impl StoppedNodes {
+    /// Returns the stops that are known before a run of `schedule`.
+    pub(super) fn planned(schedule: &Schedule) -> StoppedNodes {
+        let mut stopped = StoppedNodes::default();
+        for fault in &schedule.faults {
+            if fault.reactive.is_static()
+                && let Some(nodes) = stopped_for_good(fault)
+            {
+                stopped.add(nodes, fault.at);
+            }
+        }
+        stopped
+    }
+
+    /// Adds the stops that depended on the course of the run in `report`, such as that of the
+    /// `busiest` node.
+    pub(super) fn add_observed(&mut self, schedule: &Schedule, report: &Report) {
+        for record in &report.faults {
+            let fault = schedule.faults.get(record.index);
+            if fault.and_then(stopped_for_good).is_some()
+                && let (Some(start), Some(zero)) = (record.start, report.milestones.zero)
+            {
+                self.add(&record.affected_nodes, start.since(zero));
+            }
+        }
+    }
+
+    fn add<'a>(&mut self, nodes: impl IntoIterator<Item = &'a usize>, time: Duration) {
+        for &node in nodes {
+            let earliest = self.0.entry(node).or_insert(time);
+            *earliest = time.min(*earliest);
+        }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Returns the broadcasts of a run, which are `interval` apart. As in a trial, each goes to a
+    /// random one of the `nodes` that have not been stopped for good by then.
+    pub(super) fn broadcasts(
+        &self,
+        nodes: &[String],
+        interval: Duration,
+        seed: Seed,
+    ) -> Vec<OperationTable> {
+        let mut origins = seed.fork("origins");
+        let mut operations = Vec::new();
+        for value in 0..VALUES_PER_RUN as u32 {
+            let at = interval * value;
+            let is_stopped = |node: usize| self.0.get(&node).is_some_and(|&stop| stop <= at);
+            let has_survivor = !(0..nodes.len()).all(is_stopped);
+
+            let mut origin = origins.random_range(0..nodes.len());
+            while has_survivor && is_stopped(origin) {
+                origin = origins.random_range(0..nodes.len());
+            }
+            operations.push(OperationTable {
+                at: HumanDuration(at).into(),
+                node: nodes[origin].clone().into(),
+                f: "broadcast".to_owned(),
+                value: Some(value.to_string()),
+            });
+        }
+        operations
+    }
+}
+
+/// Returns the fixed targets of `fault`, or `None` if it does not stop its targets for good.
+fn stopped_for_good(fault: &Fault) -> Option<&[usize]> {
+    match &fault.action {
+        Action::Process {
+            nodes,
+            forever: true,
+            ..
+        } => Some(nodes),
+        _ => None,
+    }
+}
