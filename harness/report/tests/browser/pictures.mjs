@@ -84,7 +84,7 @@ async function drawCounterexample() {
 
 async function drawThreshold() {
   const out = scratch();
-  runSwelkie([...words("lab threshold --builtin sample --vary fanout --n 10 --target 99%"), "--out", out], 0);
+  runSwelkie([...words("lab threshold --builtin sample --vary fanout --node-count 10 --target 99%"), "--out", out], 0);
   const report = join(out, readdirSync(out)[0], "report.html");
   await savePicture("threshold.png", report, { width: 640, height: 900 }, (page) => around(page.locator(".figures figure").first()));
 }
