@@ -7,6 +7,7 @@ use std::time::Duration;
 use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Time};
 
+use super::pace::Pace;
 use super::{Circulation, LONG_PAUSE, MIN_DELIVERIES, SHORT_PAUSE};
 use crate::messaging::Packet;
 
@@ -78,8 +79,10 @@ struct Link {
     /// The message's `latest_id` when that copy was delivered, or `None` until it is. Only copies with
     /// higher ids can be a consequence of the delivery.
     latest_id_at_delivery: Option<u64>,
-    /// The number of consecutive laps.
+    /// The number of consecutive laps in which no sender paused.
     streak: u64,
+    /// The pace of the consecutive laps, with or without pauses.
+    pace: Pace,
     deliveries: u64,
     delivered_at: Time,
     /// The longest time between two deliveries.
@@ -88,8 +91,10 @@ struct Link {
 
 /// The return of a copy to a link that it has crossed before.
 pub(super) struct Lap {
-    /// The number of consecutive laps, including this one.
+    /// The number of consecutive laps in which no sender paused, up to and including this one.
     pub streak: u64,
+    /// `true` if this lap shows that the pace is too uneven for timers.
+    pub proves_uneven_pace: bool,
     /// The number of messages of any kind that were sent during the lap.
     pub messages: u64,
 }
@@ -127,14 +132,20 @@ impl TrackedMessage {
             Some(_) if packet.src == packet.dest => now.since(link.sent_at) < SHORT_PAUSE,
             Some(id) => received_id > id,
         };
-        let is_lap = has_returned && self.latest_unprompted_id <= link.sent_id;
+        let is_prompt = has_returned && self.latest_unprompted_id <= link.sent_id;
+        link.streak = if is_prompt { link.streak + 1 } else { 0 };
 
+        let duration = now.since(link.sent_at);
         let messages = packet.id - link.sent_id;
         link.sent_id = packet.id;
         link.sent_at = now;
-        link.streak = if is_lap { link.streak + 1 } else { 0 };
-        is_lap.then_some(Lap {
+        if !has_returned {
+            link.pace = Pace::default();
+            return None;
+        }
+        Some(Lap {
             streak: link.streak,
+            proves_uneven_pace: link.pace.add_lap(duration),
             messages,
         })
     }

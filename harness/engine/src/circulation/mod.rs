@@ -24,10 +24,14 @@
 //! recipient's own tick. That is why a lap counts only if the sender waited for its copy to return.
 //! Such timers have further copies on the way.
 //!
+//! In a live run on a busy machine, every lap may have a short pause. The first condition then also
+//! holds if a single copy makes many laps [at an uneven pace](pace).
+//!
 //! Fingerprinting parses the body. Until the first condition holds, the detector therefore examines
 //! only a [window](Sampler) of messages now and then.
 
 mod message;
+mod pace;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,18 +114,20 @@ impl Sampler {
 
 /// The detector of circulating messages. See the [module documentation](self).
 pub(crate) struct CirculationDetector {
+    is_live: bool,
     sampler: Sampler,
     /// The activity of each node.
     nodes: Vec<Activity>,
     /// The messages of the current window, by fingerprint.
     messages: BTreeMap<u64, TrackedMessage>,
-    /// The types of the messages that have completed [`MIN_LAPS`] laps in a row.
+    /// The types of the messages that have made laps without waiting for a timer.
     circulating_types: BTreeSet<String>,
 }
 
 impl CirculationDetector {
-    pub(crate) fn new(node_count: usize) -> CirculationDetector {
+    pub(crate) fn new(node_count: usize, is_live: bool) -> CirculationDetector {
         CirculationDetector {
+            is_live,
             sampler: Sampler::new(),
             nodes: vec![Activity::default(); node_count],
             messages: BTreeMap::new(),
@@ -163,10 +169,10 @@ impl CirculationDetector {
             return;
         };
 
-        if lap.streak == MIN_LAPS {
+        if lap.streak == MIN_LAPS || (self.is_live && lap.proves_uneven_pace) {
             self.circulating_types.insert(message_type(body));
             self.sampler.keep_open_for(u64::MAX);
-        } else {
+        } else if lap.streak > 0 || self.is_live {
             // The next lap is longer if more messages have started to circulate.
             self.sampler.keep_open_for(lap.messages.saturating_mul(4));
         }

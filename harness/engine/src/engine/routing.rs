@@ -59,7 +59,7 @@ impl Router {
             services: std::mem::take(&mut config.services),
             services_rng: config.seed.fork("services"),
             storm_detector,
-            circulation_detector: CirculationDetector::new(config.nodes.len()),
+            circulation_detector: CirculationDetector::new(config.nodes.len(), !config.simulated),
         }
     }
 
