@@ -7,7 +7,7 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_engine::storm::DEFAULT_LIMIT;
 use swelkie_protocol::Seed;
-use swelkie_store::report::Report;
+use swelkie_store::report::{Report, WarningKind};
 
 use crate::common::{Run, report_json};
 
@@ -86,11 +86,14 @@ fn simulation_ends_a_storm_deterministically() {
 
 #[test]
 #[ignore = "takes minutes"]
-fn nightly_endless_steady_traffic_is_throttled() {
+fn nightly_endless_steady_traffic_is_shown_as_circulation() {
     let report = simulated("never_idle.pl").report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-    let warning = report.warnings.last().expect("a warning");
-    insta::assert_snapshot!("never_idle_warning", warning.text);
+
+    // The simulator throttles the nodes, but they have no loop of their own.
+    let kinds: Vec<WarningKind> = report.warnings.iter().map(|each| each.kind).collect();
+    assert!(kinds.contains(&WarningKind::Circulation), "{kinds:?}");
+    assert!(!kinds.contains(&WarningKind::Throttled), "{kinds:?}");
 }
 
 #[test]
