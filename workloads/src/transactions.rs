@@ -400,6 +400,12 @@ impl Workload for Transactions {
         Schema::Transactions(self.data)
     }
 
+    fn session_model(&self) -> Option<&'static str> {
+        let mut models = self.models.iter();
+        let model = models.find(|model| model.depends_on_sessions())?;
+        Some(model.name())
+    }
+
     fn real_time_model(&self) -> Option<&'static str> {
         let mut models = self.models.iter();
         let model = models.find(|model| model.depends_on_real_time())?;

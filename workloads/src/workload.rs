@@ -236,6 +236,12 @@ pub trait Workload: Send {
         None
     }
 
+    /// Returns the name of a required model of transactions that depends on the order within each
+    /// process, if there is one.
+    fn session_model(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Checks the history for anomalies. The caller checks that it exercised the workload.
     fn check(&self, history: &History) -> Verdict;
 

@@ -312,6 +312,12 @@ impl Model {
         is_forbidden(&[self], &G0.with_order(Realtime))
     }
 
+    /// Returns `true` if the model orders a transaction after the earlier ones of its process.
+    #[must_use]
+    pub fn depends_on_sessions(self) -> bool {
+        is_forbidden(&[self], &G0.with_order(Process))
+    }
+
     pub(super) fn method(self) -> Method {
         MODELS[self.0].method
     }

@@ -23,7 +23,7 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
         "check whether a node passes on messages that it has already handled"
     };
     let text = format!(
-        "a message was still circulating when the run ended: `{}` was delivered from {} to {} at \
+        "a message kept circulating: `{}` was delivered from {} to {} at \
          least {} times\n\
          The nodes passed it on whenever they received it, without waiting for a timer. If you did \
          not intend that, {advice}.",

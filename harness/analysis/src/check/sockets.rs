@@ -117,7 +117,7 @@ fn advice(run: &FinishedRun) -> &'static str {
     if attempts.any(|attempt| matches!(attempt.destination, Destination::Local(..))) {
         // A server that has rejected its configuration looks just like one that is on the host.
         "if the node starts that server itself, see the node's log for why it did not listen on \
-         that port. If the server runs on the host, pass --host-network, because a simulated node \
+         that port. If the server runs on the host, run without --sim, because a simulated node \
          has its own localhost"
     } else {
         "a simulated node reaches only its peers, by their node ids; pass --host-network to use \

@@ -84,6 +84,13 @@ pub(super) enum EventError {
     )]
     NeedsInvocations { model: &'static str },
     #[error(
+        "this transaction has no `process`, but {model} depends on the order of each client's \
+         transactions\n\
+         record the `process` of each transaction, or pass a model that does not depend on that \
+         order, such as --consistency-models serializable"
+    )]
+    NeedsProcesses { model: &'static str },
+    #[error(
         "process {process} invokes a transaction, but the first transaction had no invocation; \
          expected an invocation for every transaction, or for none"
     )]

@@ -217,7 +217,7 @@ impl<'a> Reader<'a> {
         let Ok(process) = event.process.map(str::parse).transpose() else {
             return self.on_nemesis_event(event);
         };
-        let process = self.resolve_process(process, event)?;
+        let mut process = self.resolve_process(process, event)?;
         let f = self.function(event)?;
         self.recording.clock.advance(event.time)?;
 
@@ -237,6 +237,10 @@ impl<'a> Reader<'a> {
         let is_first = self.recording.history.operations.is_empty();
         self.lacks_invocations |= is_first && self.is_transactional;
         if self.lacks_invocations {
+            if self.has_processes == Some(false) {
+                // The order of the lines says nothing, so no two transactions share a process.
+                process = self.recording.history.operations.len() as u64;
+            }
             self.invoke_implicitly(process, f, event)?;
         }
         self.complete(process, f, outcome, event)
@@ -251,6 +255,11 @@ impl<'a> Reader<'a> {
     ) -> Result<(), EventError> {
         if let Some(model) = self.workload.real_time_model() {
             return Err(EventError::NeedsInvocations { model });
+        }
+        if self.has_processes == Some(false)
+            && let Some(model) = self.workload.session_model()
+        {
+            return Err(EventError::NeedsProcesses { model });
         }
         self.invoke(process, f, completion)?;
 

@@ -140,6 +140,13 @@ fn transactions_need_invocations_only_for_models_of_real_time() {
     assert_eq!(status("serializable", &stale).0, 0);
     assert_eq!(status("strong-session-serializable", &stale).0, 1);
 
+    // Without processes, the order of the lines is not the order of a session.
+    let anonymous = "{:type :ok :value [[:r :a [1]]]}\n{:type :ok :value [[:append :a 1]]}\n";
+    assert_eq!(status("serializable", anonymous).0, 0);
+    let (code, error) = status("strong-session-serializable", anonymous);
+    assert_eq!(code, 254);
+    assert!(error.contains("has no `process`"), "{error}");
+
     // A history that has lost its first lines must not pass for one without invocations.
     let truncated = cycle + "{:process 0 :type :invoke :value [[:r :a nil]]}";
     let (status, error) = status("serializable", &truncated);

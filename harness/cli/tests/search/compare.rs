@@ -109,6 +109,24 @@ fn conclusion_states_what_each_contender_achieved() {
 }
 
 #[test]
+fn long_comparison_describes_its_leading_contenders() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut line = "--builtin flood --builtin hub --time-limit 1 --rate 20 --seed 7 \
+                    --test-count 1 --no-store"
+        .to_owned();
+    for hops in 1..=5 {
+        line += &format!(" --builtin hop-limit:hops={hops}");
+    }
+
+    let out = text(&compare(directory.path(), &line).stdout);
+    assert!(out.starts_with("2 of 7 contenders passed"), "{out}");
+    assert!(
+        out.contains("hub reached all nodes with every value, at "),
+        "{out}"
+    );
+}
+
+#[test]
 fn program_that_leaves_the_topology_is_marked_like_a_builtin() {
     let project = Project::new();
     project.write_node("central", "hub");

@@ -178,7 +178,8 @@ impl TrackedMessage {
         }
     }
 
-    /// Returns the evidence that the nodes kept forwarding the message until `end`, if they did.
+    /// Returns the evidence that the nodes kept forwarding the message, unless it had clearly
+    /// stopped by `end`.
     pub(super) fn circulation(&self, end: Time) -> Option<Circulation> {
         // With timers, about half of the senders or more have to wait.
         let is_mostly_forwarded = self.forwards >= self.sends - self.sends / 4;

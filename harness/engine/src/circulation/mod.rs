@@ -200,7 +200,7 @@ impl CirculationDetector {
         }
     }
 
-    /// Returns the most frequent of the messages that still circulated at `end`, the end of the run.
+    /// Returns the most frequent of the messages that may still circulate at `end`, the end of the run.
     pub(crate) fn finish(&self, end: Time) -> Option<Circulation> {
         let all: Vec<Circulation> = self
             .messages

@@ -67,7 +67,7 @@ impl Router {
         self.storm_detector.as_ref()
     }
 
-    /// Returns a message that was still circulating at `end`, the end of the run.
+    /// Returns a message that may still have been circulating at `end`, the end of the run.
     pub(super) fn circulation(&self, end: Time) -> Option<Circulation> {
         self.circulation_detector.finish(end)
     }

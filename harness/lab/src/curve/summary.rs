@@ -319,7 +319,7 @@ impl Curve {
             line += &format!(", median {}", short_duration(time));
         }
         if let Some(cost) = row.figures.cost {
-            line += &format!(", {} messages each", three_digits(cost));
+            line += &format!(", {} each", format_messages(cost));
         }
         line
     }
@@ -450,6 +450,10 @@ impl Curve {
         } else if self.rows().iter().all(|row| row.leaning == Side::Short) {
             text += " A node that restarts must also get every value. To stop a node for good, leave out `for`.";
         }
+        if self.baselines.is_some() {
+            text += " If a fault of the network has no `for`, it ends shortly before the final reads \
+                     of your node, but never for the built-in strategies. That favors a node that retries.";
+        }
         Some(text)
     }
 
@@ -510,9 +514,16 @@ fn format_share(share: f64) -> String {
     }
 }
 
+/// Returns a text such as `13.9 messages` or `1 message`.
+fn format_messages(count: f64) -> String {
+    let count = three_digits(count);
+    let noun = if count == "1" { "message" } else { "messages" };
+    format!("{count} {noun}")
+}
+
 /// Returns a text such as `13.9 messages and 4.00 ms`, or `None` if the cost is unknown.
 fn describe_cost(figures: &Figures) -> Option<String> {
-    let messages = format!("{} messages", three_digits(figures.cost?));
+    let messages = format_messages(figures.cost?);
     Some(match figures.time {
         Some(time) => format!("{messages} and {}", short_duration(time)),
         None => messages,

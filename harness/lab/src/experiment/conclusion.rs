@@ -329,8 +329,8 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
     text
 }
 
-/// Says that the parameter of a `threshold` whose smallest setting is enough does not matter. Returns
-/// `None` if no other setting was tested.
+/// Describes the larger settings of a `threshold` whose smallest setting is enough. They may have had
+/// too few trials to show that they are enough too. Returns `None` if no other setting was tested.
 fn describe_irrelevance(threshold: &Threshold) -> Option<String> {
     let parameter = &threshold.parameter;
     let evidence = threshold.observed.evidence();
@@ -341,12 +341,12 @@ fn describe_irrelevance(threshold: &Threshold) -> Option<String> {
 
     let is_flawless = evidence.values().all(|each| each.estimate == 1.0);
     Some(format!(
-        "So is every larger setting that was tested, up to {parameter}={largest}. {}",
+        "No larger setting that was tested, up to {parameter}={largest}, fell short. {}",
         irrelevance(parameter, is_flawless)
     ))
 }
 
-/// Returns the consequence of a search in which all settings were enough. `is_flawless` means that
+/// Returns the consequence of a search in which no setting fell short. `is_flawless` means that
 /// no setting lost a value.
 pub(crate) fn irrelevance(parameter: &str, is_flawless: bool) -> String {
     let question = if is_flawless {
@@ -354,7 +354,7 @@ pub(crate) fn irrelevance(parameter: &str, is_flawless: bool) -> String {
     } else {
         "whether this target is met"
     };
-    format!("In this range, `{parameter}` does not decide {question}.")
+    format!("In this range, there is no sign that `{parameter}` decides {question}.")
 }
 
 /// States what a node needs, as in `a node must forward to 3 of its neighbors`.
@@ -421,7 +421,12 @@ fn cost(threshold: &Threshold) -> Option<String> {
     let value = threshold.candidates.display(threshold.sufficient_value()?);
     let messages = three_digits(threshold.messages_per_value()?);
 
-    let text = format!("At {parameter}={value}, a value costs {messages} messages");
+    let noun = if messages == "1" {
+        "message"
+    } else {
+        "messages"
+    };
+    let text = format!("At {parameter}={value}, a value costs {messages} {noun}");
     let flooding = threshold.observed.flooding.map(three_digits);
     Some(match (flooding, saving_of(threshold)) {
         (Some(flooding), Some(saving)) => {

@@ -562,7 +562,7 @@ fn added_tests_show_each_defect_of_the_node_once() {
 
     let only_added = warnings_of(&[test("first", true), test("second", true)]);
     assert_eq!(only_added.len(), 1, "{only_added:?}");
-    assert!(only_added[0].starts_with("first: a message was still circulating"));
+    assert!(only_added[0].starts_with("first: a message kept circulating"));
 
     let with_original = warnings_of(&[test("added", true), test("original", false)]);
     assert_eq!(with_original.len(), 2, "{with_original:?}");

@@ -127,7 +127,9 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     }
 
     let setting = describe_setting(&search.cell, &targets[0].ineffective);
-    let title = format!("{setting}: {}", search.cell.strategy);
+    let placeholder = format!("{{{}}}", search.parameter);
+    let strategy = search.cell.strategy.replace(&placeholder, "…");
+    let title = format!("{setting}: {strategy}");
     Chart::new(title, &x_label, "reached all (%)", series)
         .with_tight_axes()
         .with_bands(bands)

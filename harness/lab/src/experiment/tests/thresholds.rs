@@ -249,7 +249,7 @@ fn parameter_that_does_not_matter_is_recognized_without_long_trials() {
 
     let text = conclusion::of_thresholds(&[search], &found).join(" ");
     assert!(
-        text.contains("`bits` does not decide whether values arrive"),
+        text.contains("no sign that `bits` decides whether values arrive"),
         "{text}"
     );
     // Until the horizon, the nodes would exchange hundreds of messages.

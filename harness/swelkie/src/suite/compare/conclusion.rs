@@ -21,9 +21,12 @@ const MAX_NAMED: usize = 3;
 /// The maximum number of contenders that get a sentence each. With more, the table is easier to read.
 const MAX_DESCRIBED: usize = 6;
 
+/// The number of contenders at the top of a longer table that still get a sentence each.
+const LEADING: usize = 3;
+
 /// The share of its values that a contender must take to all nodes to be called the cheapest or the
 /// fastest. Sending nothing would otherwise win. This is the lowest share that is shown as 99.0%.
-const RELIABLE: f64 = 0.9895;
+pub(super) const RELIABLE: f64 = 0.9895;
 
 /// The smallest number of runs that is suggested.
 const SUGGESTED_RUNS: u64 = 10;
@@ -81,9 +84,10 @@ impl Ranking<'_> {
         };
         if self.kind == RankingKind::Survey {
             writer.recommend(&finished);
-        }
-        if self.kind == RankingKind::Survey || finished.len() > MAX_DESCRIBED {
             writer.conclusion.results.push(tally(&finished));
+        } else if finished.len() > MAX_DESCRIBED {
+            writer.conclusion.results.push(tally(&finished));
+            writer.describe_each(&finished[..LEADING]);
         } else {
             writer.describe_each(&finished);
         }
@@ -205,7 +209,7 @@ impl Writer<'_> {
             .filter_map(|node| acknowledged(node))
             .fold(0.0, f64::max);
         let mut ranked = Vec::new();
-        let mut has_unreliable = false;
+        let mut unreliable = 0;
         for &node in &measured {
             match acknowledged(node) {
                 Some(share) if share < MIN_RELATIVE_AVAILABILITY * most => self.remark(format!(
@@ -214,13 +218,16 @@ impl Writer<'_> {
                     share * 100.0
                 )),
                 _ if reached_all(node).is_some_and(|share| share < RELIABLE) => {
-                    has_unreliable = true;
+                    unreliable += 1;
                 }
                 _ => ranked.push(node),
             }
         }
-        let mut among = if has_unreliable {
+        let mut among = if unreliable > 0 && ranked.len() + unreliable == nodes.len() {
             "Of the contenders that reached all nodes with at least 99% of the values, "
+        } else if unreliable > 0 {
+            "Of the contenders that can be ranked and that reached all nodes with at least 99% of \
+             the values, "
         } else if ranked.len() < nodes.len() {
             "Of the contenders that can be ranked, "
         } else {
@@ -248,6 +255,13 @@ impl Writer<'_> {
 
             let names = self.names(&leaders);
             if leaders.len() == 1 {
+                // The cheapest contender needs its number, even if it is far down in a long table.
+                let mut leading = nodes.iter().take(LEADING);
+                let is_described = nodes.len() <= MAX_DESCRIBED
+                    || leading.any(|node| node.test.name == leaders[0].test.name);
+                if matches!(metric, RankingMetric::Messages) && !is_described {
+                    self.describe_each(&leaders);
+                }
                 self.remark(format!("{among}{names} {}.", metric.describe_best(value)));
             } else {
                 self.has_ties = true;

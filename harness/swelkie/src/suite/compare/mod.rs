@@ -20,6 +20,7 @@ use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
+use self::conclusion::RELIABLE;
 use self::latency::{LatencySource, MAX, MEDIAN, Obstacle};
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
 
@@ -405,7 +406,13 @@ fn reach_by_run(node: &TestResults) -> Option<Vec<Proportion>> {
     Some(runs)
 }
 
+/// Returns `true` if `node` lost too many values to be called the cheapest or the fastest.
+fn is_unreliable(node: &TestResults) -> bool {
+    reached_all(node).is_some_and(|share| share < RELIABLE)
+}
+
 /// Orders nodes by their [`Standing`], then by the median of `metric`, by messages, and by name.
+/// Within a standing, the nodes that are less than [`RELIABLE`] come last.
 fn rank(
     a: &TestResults,
     b: &TestResults,
@@ -414,6 +421,7 @@ fn rank(
 ) -> Ordering {
     Standing::of(a)
         .cmp(&Standing::of(b))
+        .then_with(|| is_unreliable(a).cmp(&is_unreliable(b)))
         .then_with(|| compare_medians(a, b, metric, source))
         .then_with(|| compare_medians(a, b, RankingMetric::Messages, source))
         .then_with(|| a.test.name.cmp(&b.test.name))
