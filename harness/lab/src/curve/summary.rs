@@ -435,7 +435,8 @@ impl Curve {
 
     /// Explains what the fault schedule means for the figures, if there is a schedule.
     fn describe_faults(&self) -> Option<String> {
-        let name = &self.cell().faults.as_ref()?.name;
+        let file = self.cell().faults.as_ref()?;
+        let name = &file.name;
         if !self.all_runs().any(|run| run.met_fault) {
             return Some(format!("The faults of {name} had no effect on any run."));
         }
@@ -450,9 +451,15 @@ impl Curve {
         } else if self.rows().iter().all(|row| row.leaning == Side::Short) {
             text += " A node that restarts must also get every value. To stop a node for good, leave out `for`.";
         }
-        if self.baselines.is_some() {
-            text += " If a fault of the network has no `for`, it ends shortly before the final reads \
-                     of your node, but never for the built-in strategies. That favors a node that retries.";
+
+        let has_lasting_link_fault = file.spec.document().fault.iter().any(|table| {
+            !table.kind.get_ref().targets_processes()
+                && table.duration.is_none()
+                && table.until.is_none()
+        });
+        if has_lasting_link_fault {
+            text += " Faults of the network end shortly before the final reads, so a node that retries \
+                     often can still deliver its values then.";
         }
         Some(text)
     }
