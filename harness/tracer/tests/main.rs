@@ -16,6 +16,9 @@ use nix::sys::personality::{self, Persona};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 use swelkie_tracer::{Exit, Halt, Nondeterminism, Stream, Tracee, Tracer};
 
+/// What `calls.c` prints on Linux.
+const OUTPUT_OF_CALLS: &str = include_str!("programs/calls.txt");
+
 /// Compiles the program `name` in `tests/programs` into `out_dir`.
 fn compile(name: &str, out_dir: &Path) -> PathBuf {
     let source = Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -119,26 +122,12 @@ fn trace(program: &Path, status: i32) -> (Vec<(u64, Vec<u8>)>, u64) {
 }
 
 #[test]
-fn traced_output_is_deterministic_and_matches_native() {
-    const MAX_NATIVE_RUNS: usize = 10;
-
+fn traced_output_is_deterministic_and_as_expected() {
     let directory = tempfile::tempdir().unwrap();
     let program = compile("calls.c", directory.path());
     let (chunks, end) = trace(&program, 9);
     let text: Vec<u8> = chunks.iter().flat_map(|(_, chunk)| chunk.clone()).collect();
-
-    // The program orders its events with sleeps, which a busy machine disturbs in a native run.
-    let mut native = Vec::new();
-    for _ in 0..MAX_NATIVE_RUNS {
-        native = Command::new(&program).output().unwrap().stdout;
-        if native == text {
-            break;
-        }
-    }
-    assert_eq!(
-        String::from_utf8_lossy(&text),
-        String::from_utf8_lossy(&native)
-    );
+    assert_eq!(String::from_utf8_lossy(&text), OUTPUT_OF_CALLS);
 
     // The program sleeps for 2 seconds in total, and does little else.
     assert!((1_900_000_000..2_700_000_000).contains(&end), "{end}");
@@ -146,6 +135,25 @@ fn traced_output_is_deterministic_and_matches_native() {
         trace(&program, 9) == (chunks, end),
         "the second run differs from the first"
     );
+}
+
+#[test]
+#[ignore = "needs an idle machine"]
+fn nightly_native_output_is_as_expected() {
+    const MAX_RUNS: usize = 10;
+
+    let directory = tempfile::tempdir().unwrap();
+    let program = compile("calls.c", directory.path());
+
+    // The program orders its events with sleeps and measures them, which other processes can disturb.
+    let mut native = Vec::new();
+    for _ in 0..MAX_RUNS {
+        native = Command::new(&program).output().unwrap().stdout;
+        if native == OUTPUT_OF_CALLS.as_bytes() {
+            break;
+        }
+    }
+    assert_eq!(String::from_utf8_lossy(&native), OUTPUT_OF_CALLS);
 }
 
 /// Asserts that the program `name`, which prints its failed checks, prints none natively or traced.
