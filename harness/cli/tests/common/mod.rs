@@ -16,7 +16,8 @@ use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 use swelkie::internal::Plan;
-use swelkie::{Harness, RunSpec, RunSpecBuilder};
+use swelkie::{Concurrency, Harness, RunSpec, RunSpecBuilder};
+use swelkie_engine::Rate;
 use swelkie_store::report::Report;
 use swelkie_testing::test_size;
 
@@ -26,6 +27,35 @@ pub(crate) const OPENER: &str = if cfg!(target_os = "macos") {
 } else {
     "xdg-open"
 };
+
+/// A timeout that must not expire, even on a busy machine.
+///
+/// To show that something ends early, give it this timeout, and expect the end within half of it.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Calls `attempt` with the duration `first`, and then with ever longer ones until its result
+/// `was_enough`. Returns the result of the last attempt, even if that was not enough.
+///
+/// Use this if something has to happen before a timeout or a time limit that the test must wait out.
+/// An idle machine then waits only briefly, and a busy one gets as long as it needs. `was_enough`
+/// should reject only the results that a slow machine can explain, so that no other failure is hidden.
+pub(crate) fn with_enough_time<T>(
+    first: Duration,
+    mut attempt: impl FnMut(Duration) -> T,
+    was_enough: impl Fn(&T) -> bool,
+) -> T {
+    const GROWTH: u32 = 4;
+    const ENOUGH_FOR_ANY_MACHINE: Duration = Duration::from_secs(10);
+
+    let mut time = first;
+    loop {
+        let result = attempt(time);
+        if was_enough(&result) || time >= ENOUGH_FOR_ANY_MACHINE {
+            return result;
+        }
+        time *= GROWTH;
+    }
+}
 
 /// Returns the number of seeds with which to test each built-in node. `SWELKIE_SEEDS` overrides it.
 pub(crate) fn seed_count() -> u64 {
@@ -98,6 +128,8 @@ pub(crate) fn fault_kinds(names: &[&str]) -> Vec<swelkie::FaultKind> {
 pub(crate) struct Run {
     pub options: RunSpec,
     pub harness: Harness,
+    /// See [`Run::operations`].
+    live_operations: Option<usize>,
     directory: tempfile::TempDir,
 }
 
@@ -116,6 +148,7 @@ impl Run {
         Run {
             options,
             harness: Harness::default(),
+            live_operations: None,
             directory,
         }
     }
@@ -154,6 +187,28 @@ impl Run {
         self
     }
 
+    /// Ends the main phase of a live run after `count` operations, however long they take. A
+    /// simulation keeps its time limit, because it has the same operations on any machine.
+    pub(crate) fn operations(mut self, count: usize) -> Run {
+        self.live_operations = Some(count);
+        self
+    }
+
+    /// Gives a live run one operation on each node, all invoked at the same time.
+    pub(crate) fn one_operation_per_node(mut self) -> Run {
+        self.options.concurrency = Some(Concurrency::PerNode(1));
+        self.options.rate = Some(Rate::Max);
+        let count = self.options.nodes().len();
+        self.operations(count)
+    }
+
+    /// Keeps a busy machine from causing timeouts. The nodes must answer every request.
+    pub(crate) fn patient(mut self) -> Run {
+        self.options.init_timeout = Some(PATIENCE);
+        self.options.rpc_timeout = Some(PATIENCE);
+        self
+    }
+
     pub(crate) fn with(mut self, change: impl FnOnce(&mut RunSpec)) -> Run {
         change(&mut self.options);
         self
@@ -173,8 +228,16 @@ impl Run {
 
     /// Executes the run without checking the invariants of its files.
     pub(crate) fn report_unchecked(&self) -> Report {
-        let plan =
-            Plan::with_harness(&self.options, &self.harness).unwrap_or_else(|err| panic!("{err}"));
+        let mut options = self.options.clone();
+        let mut harness = self.harness.clone();
+        if let Some(count) = self.live_operations
+            && !options.sim()
+        {
+            options.time_limit = Some(PATIENCE);
+            harness.max_operations = count;
+        }
+
+        let plan = Plan::with_harness(&options, &harness).unwrap_or_else(|err| panic!("{err}"));
         let report = plan.run(&mut ()).unwrap_or_else(|err| panic!("{err}"));
         assert!(
             self.file("results.json").exists(),
@@ -270,12 +333,18 @@ const SLOW_STEP_LINES: [&str; 4] = [
     "rendering the report …\n",
 ];
 
+/// Returns `true` if a command prints `line` only because it is taking long.
+fn is_sign_of_life(line: &str) -> bool {
+    let is_lab_progress = line.starts_with("measuring ") && line.ends_with(" s elapsed\n");
+    is_lab_progress || SLOW_STEP_LINES.contains(&line)
+}
+
 /// Decodes output, without the [note](UNOPTIMIZED_NOTE) that depends on the build profile and the
-/// [lines](SLOW_STEP_LINES) that depend on the load of the machine.
+/// [lines](is_sign_of_life) that depend on the load of the machine.
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes)
         .split_inclusive('\n')
-        .filter(|line| !line.starts_with(UNOPTIMIZED_NOTE) && !SLOW_STEP_LINES.contains(line))
+        .filter(|line| !line.starts_with(UNOPTIMIZED_NOTE) && !is_sign_of_life(line))
         .collect()
 }
 

@@ -426,8 +426,8 @@ fn maelstrom_alias_prints_maelstrom_verdict_line() {
     assert!(!text(&native.stdout).contains("Everything"));
 
     // A shell node that takes a positional argument and omits fields in its lin-kv requests.
-    let line =
-        "test -w g-counter sum --node-count 2 --time-limit 1 --rate 20 --username root --bin";
+    let line = "test -w g-counter sum --node-count 2 --time-limit 1 --rate 20 --seed 1 --username root \
+                --bin";
     let program = crate::common::nodes_directory().join("counter.sh");
     let output = with_timeout(Command::new(&maelstrom))
         .args(line.split(' '))

@@ -46,7 +46,9 @@ fn live_run_survives_full_disk() {
 
     // A busy machine completes fewer operations per second, and takes longer to fill the disk.
     let fills_disk = [1, 4, 16].into_iter().any(|seconds| {
-        let line = format!("--builtin flood-retry --rate 400 --time-limit {seconds} --seed 1");
+        let line = format!(
+            "--builtin flood-retry --rate 400 --time-limit {seconds} --recovery 60 --seed 1"
+        );
         let output = run_with_ulimit(directory.path(), SMALL_DISK, &line);
         let printed = text(&[output.stdout, output.stderr].concat());
         assert_eq!(output.status.code(), Some(0), "{printed}");

@@ -80,8 +80,9 @@ fn results_have_the_verdicts_of_workload_and_run() {
 
 #[test]
 fn unsupported_operation_leaves_workload_valid() {
-    let flags =
-        "-w lin-kv --bin nodes/errors.py --node-count 1 --time-limit 1 --rate 100 -- cas 10";
+    // No operation has to wait for a free client, so a slow node receives all of them.
+    let flags = "-w lin-kv --bin nodes/errors.py --node-count 1 --time-limit 0.3 --rate 100 \
+                 --concurrency 40 --rpc-timeout 60 -- cas 10";
     let results = read(&maelstrom(flags, 1), "results.edn");
     assert!(results.contains(":workload {:valid? true}"), "{results}");
 }

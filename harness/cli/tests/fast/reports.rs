@@ -234,8 +234,12 @@ fn write_failure_does_not_change_verdict() {
     let script = format!("mkdir -p ../../../report.html; exec {}", node.display());
     let run = Run::program("broadcast", "/bin/sh", ["-c", &script])
         .nodes(2)
-        .with(|options| options.no_report = Some(false));
-    let run = run.with(|options| options.time_limit = Some(Duration::from_secs(1)));
+        .operations(10)
+        .patient()
+        .with(|options| {
+            options.no_report = Some(false);
+            options.rate = Some(swelkie_engine::Rate::Max);
+        });
     let report = run.report();
     assert_eq!(
         report.exit_status.code(),

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Stdio;
-use std::time::Duration;
 
-use crate::common::{command, redact, swelkie, text};
+use crate::common::{command, eventually, redact, swelkie, text};
 
 /// Runs a command that must succeed, and returns its stdout.
 fn stdout(directory: &Path, arguments: &[&str]) -> String {
@@ -367,7 +366,7 @@ fn runs_are_listed_newest_first_and_filtered() {
 fn distinguishes_running_from_killed() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let test = "test -q -w broadcast --builtin flood --time-limit 60 --rate 50 --latency 5 --seed 1 \
+    let test = "test -q -w broadcast --builtin flood --time-limit 600 --rate 50 --latency 5 --seed 1 \
                 --nemesis partition --nemesis-interval 200ms";
     let test: Vec<&str> = test.split_whitespace().collect();
     let mut harness = command(directory, &test)
@@ -378,13 +377,7 @@ fn distinguishes_running_from_killed() {
         let history = std::fs::read_to_string(directory.join("store/latest/history.jsonl"));
         history.is_ok_and(|history| history.lines().count() > 100)
     };
-    // Wait until there is enough history to follow a value, even on a slow machine.
-    for _ in 0..1000 {
-        if has_run() {
-            break;
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    eventually("enough history to follow a value", has_run);
     let running = stdout(directory, &["show", "--list"]);
     let summary = stdout(directory, &["show"]);
     harness.kill().expect("failed to kill swelkie");
@@ -398,8 +391,10 @@ fn distinguishes_running_from_killed() {
             && summary.contains("messages "),
         "{summary}"
     );
-    let killed = stdout(directory, &["show", "--list"]);
-    assert!(killed.contains(" killed "), "{killed}");
+    // The supervisor may briefly keep holding the lock.
+    eventually("the run is listed as killed", || {
+        stdout(directory, &["show", "--list"]).contains(" killed ")
+    });
     let summary = stdout(directory, &["show"]);
     assert!(
         summary.contains("Swelkie was killed") && summary.contains("\nmessages "),

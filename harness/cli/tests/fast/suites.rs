@@ -624,7 +624,8 @@ fn only_failed_runs_keep_records() {
 fn valid_live_runs_discard_logs_and_data() {
     let directory = tempfile::tempdir().unwrap();
     let line = format!(
-        "test -w broadcast --bin {}/gossip.py --node-count 2 --time-limit 1 --seed 1 --stress-count 2",
+        "test -w broadcast --bin {}/gossip.py --node-count 2 --time-limit 0.5 --rate 20 \
+         --concurrency 20 --seed 1 --stress-count 2",
         nodes_directory().display()
     );
     let arguments: Vec<&str> = line.split_whitespace().collect();

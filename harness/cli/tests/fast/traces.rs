@@ -7,21 +7,38 @@ use swelkie::TraceFormat;
 use swelkie_checkers::Validity;
 use swelkie_drivers::trace::SETUP;
 use swelkie_engine::Rate;
+use swelkie_store::report::Report;
 
-use crate::common::{Run, example, report_json, warning_text};
+use crate::common::{Run, example, report_json, warning_text, with_enough_time};
 
 fn live(workload: &str, spec: &str) -> Run {
-    Run::builtin(workload, spec).with(|options| {
-        options.time_limit = Some(Duration::from_secs(2));
-        options.rate = Some(Rate::PerSecond(40.0));
-    })
+    Run::builtin(workload, spec)
+        .patient()
+        .with(|options| options.rate = Some(Rate::PerSecond(40.0)))
 }
 
-fn with_faults(run: Run) -> Run {
-    run.with(|options| {
-        options.nemesis = Some(vec![FaultKind::Kill, FaultKind::Partition]);
-        options.nemesis_interval = Some(Duration::from_millis(500));
-    })
+/// Executes a live run under faults, for long enough to get a verdict.
+fn run_with_faults(workload: &str, spec: &str) -> Report {
+    let attempt = |time_limit| {
+        let run = live(workload, spec).with(|options| {
+            options.time_limit = Some(time_limit);
+            options.nemesis = Some(vec![FaultKind::Kill, FaultKind::Partition]);
+            options.nemesis_interval = Some(time_limit / 4);
+        });
+        run.report()
+    };
+    let report = with_enough_time(Duration::from_secs(1), attempt, |report| {
+        report.validity != Validity::Unknown
+    });
+    assert!(report.metrics.count_of("nodes.restarts") > 0);
+    report
+}
+
+/// Returns a schedule that restarts the first node that sends a message of type `kind`.
+fn restart_after(kind: &str) -> String {
+    format!(
+        "[[fault]]\nkind = 'restart'\ntargets = 'sender'\non = {{ sent = {{ type = '{kind}' }} }}"
+    )
 }
 
 fn text(run: &Run, name: &str) -> String {
@@ -61,7 +78,7 @@ fn shared_file_is_valid_in_every_mode() {
         "shared-file:access=new,sync=yes",
     ] {
         for workload in ["broadcast", "g-set"] {
-            let report = with_faults(live(workload, spec)).report();
+            let report = run_with_faults(workload, spec);
             assert_eq!(
                 report.validity,
                 Validity::Valid,
@@ -83,7 +100,7 @@ fn shared_file_is_valid_in_every_mode() {
 
 #[test]
 fn shared_file_starts_empty_in_each_run() {
-    let run = live("broadcast", "shared-file");
+    let run = live("broadcast", "shared-file").operations(10);
     for _ in 0..2 {
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -99,11 +116,16 @@ fn shared_file_starts_empty_in_each_run() {
 
 #[test]
 fn flame_graph_covers_all_nodes() {
-    let run = with_faults(live("broadcast", "shared-file:sync=yes")).with(|options| {
-        options.trace = Some(TraceFormat::Flame);
-        options.no_report = None;
-    });
+    // By its first reply to a client, the node has flushed the spans of its start.
+    let run = live("broadcast", "shared-file:sync=yes")
+        .operations(20)
+        .schedule(&restart_after("read_ok"))
+        .with(|options| {
+            options.trace = Some(TraceFormat::Flame);
+            options.no_report = None;
+        });
     let report = run.report();
+    assert_eq!(report.metrics.count_of("nodes.restarts"), 1);
     let svg = text(&run, "flame.svg");
     assert_is_xml(&svg);
     for span in [
@@ -138,12 +160,12 @@ fn flame_graph_covers_all_nodes() {
 
 #[test]
 fn flame_graph_of_a_program_includes_killed_incarnations() {
-    let restart = "[[fault]]\nkind = \"restart\"\ntargets = [\"n0\"]\nat = \"600ms\"\n";
     let run = Run::program("unique-ids", example("file_lock"), [""; 0])
-        .schedule(restart)
+        .operations(20)
+        .patient()
+        .schedule(&restart_after("generate_ok"))
         .with(|options| {
             options.trace = Some(TraceFormat::Flame);
-            options.time_limit = Some(Duration::from_secs(1));
             options.rate = Some(Rate::PerSecond(1000.0));
         });
     let report = run.report();
@@ -151,11 +173,28 @@ fn flame_graph_of_a_program_includes_killed_incarnations() {
 
     let description = &report.run.trace.as_ref().expect("traced").description;
     assert!(description.contains("by 5 nodes"), "{description}");
-    assert!(description.contains(": wait for lock "), "{description}");
-    assert_is_xml(&text(&run, "flame.svg"));
-    for file in ["trace/n0.1.folded", "trace/n0.2.folded"] {
-        assert!(text(&run, file).contains("handle"), "{file}");
-    }
+    assert!(description.contains(" wait for lock "), "{description}");
+
+    // The graph has the time of all five nodes, one of which has two recordings.
+    let files = std::fs::read_dir(run.file("trace")).unwrap();
+    let times: Vec<u64> = files
+        .map(|file| nanos_in_spans(&std::fs::read_to_string(file.unwrap().path()).unwrap()))
+        .collect();
+    assert!(times.len() == 6 && !times.contains(&0), "{times:?}");
+    let svg = text(&run, "flame.svg");
+    assert_is_xml(&svg);
+    let total = format!("all ({} ns", times.iter().sum::<u64>());
+    assert!(svg.replace(',', "").contains(&total), "{total}: {svg}");
+}
+
+/// Returns the time in the complete lines of a recording that have a span after the thread's name.
+fn nanos_in_spans(recording: &str) -> u64 {
+    recording
+        .split_inclusive('\n')
+        .filter(|line| line.contains("; "))
+        .filter_map(|line| line.strip_suffix('\n')?.rsplit_once(' '))
+        .map(|(_, nanos)| nanos.parse::<u64>().unwrap())
+        .sum()
 }
 
 #[test]
@@ -177,10 +216,8 @@ fn guide_and_example_have_the_recommended_setup() {
 fn program_without_spans_gets_advice() {
     let run = Run::script("echo", "bad.py", &["none"])
         .nodes(1)
-        .with(|options| {
-            options.trace = Some(TraceFormat::Flame);
-            options.time_limit = Some(Duration::from_millis(500));
-        });
+        .operations(1)
+        .with(|options| options.trace = Some(TraceFormat::Flame));
     let report = run.report();
     assert!(report.run.trace.is_none());
     assert!(warning_text(&report).contains(SETUP));

@@ -8,7 +8,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::files::{Message, RunFiles};
-use crate::common::{Run, report_json, swelkie, text};
+use crate::common::{Run, report_json, swelkie, text, with_enough_time};
 
 const MILLISECOND: u64 = 1_000_000;
 
@@ -294,33 +294,40 @@ fn unfired_faults_do_not_affect_an_invalid_run() {
     );
 }
 
-/// Runs `acknowledge.py` and kills it on `event`.
-fn kill_on(event: &str, argument: &str, sim: bool) -> Report {
+/// Creates a live run of `acknowledge.py` that kills it on `event`.
+fn kill_on(event: &str, argument: &str) -> Run {
     let kill = format!("[[fault]]\nkind = 'kill'\ntargets = 'sender'\nfor = '50ms'\non = {event}");
     let run = Run::script("g-set", "acknowledge.py", &[argument]).nodes(1);
-    let run = run.schedule(&kill).with(|options| {
-        options.sim = Some(sim);
+    run.schedule(&kill).with(|options| {
         options.rate = Some(Rate::PerSecond(50.0));
         options.recovery = Some(Duration::from_millis(200));
-    });
-    run.report()
+    })
 }
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn kill_lands_before_the_next_system_call() {
     let acknowledged = "{ sent = { type = 'add_ok' } }";
-    assert_validity(&kill_on(acknowledged, "early", true), Validity::Invalid);
-    assert_validity(&kill_on(acknowledged, "late", true), Validity::Valid);
-    assert_validity(
-        &kill_on(r"{ log = '^storing \d+$' }", "early", true),
-        Validity::Invalid,
-    );
+    for (event, argument, validity) in [
+        (acknowledged, "early", Validity::Invalid),
+        (acknowledged, "late", Validity::Valid),
+        (r"{ log = '^storing \d+$' }", "early", Validity::Invalid),
+    ] {
+        let run = kill_on(event, argument).with(|options| options.sim = Some(true));
+        assert_validity(&run.report(), validity);
+    }
 }
 
 #[test]
 fn log_trigger_fires_live() {
-    let report = kill_on(r"{ log = '^storing \d+$' }", "late", false);
+    let attempt = |time_limit| {
+        let run = kill_on(r"{ log = '^storing \d+$' }", "late").patient();
+        run.with(|options| options.time_limit = Some(time_limit))
+            .report()
+    };
+    let report = with_enough_time(Duration::from_millis(300), attempt, |report| {
+        !report.faults.is_empty()
+    });
     assert_eq!(report.faults[0].affected, 1, "{}", report_json(&report));
 }
 

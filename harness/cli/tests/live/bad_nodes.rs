@@ -7,9 +7,10 @@ use insta::assert_snapshot;
 use regex_lite::Regex;
 use swelkie_checkers::Validity;
 use swelkie_drivers::traced;
+use swelkie_protocol::units::exact_duration;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, redact, report_json};
+use crate::common::{PATIENCE, Run, redact, report_json, with_enough_time};
 
 /// Compares the results of [`diagnose`] with a snapshot, if they come from simulations.
 macro_rules! assert_simulated {
@@ -21,23 +22,44 @@ macro_rules! assert_simulated {
     }};
 }
 
+/// The first duration to try for a timeout that has to expire.
+const SHORT: Duration = Duration::from_millis(200);
+
+/// Creates a run of a few requests to a node that replies to each of them, or else exits.
 fn echo(mode: &str) -> Run {
     Run::script("echo", "bad.py", &[mode])
         .nodes(1)
+        .operations(3)
+        .patient()
         .with(|options| {
             options.rate = Some(swelkie_engine::Rate::PerSecond(20.0));
-            options.init_timeout = Some(Duration::from_secs(5));
-            options.rpc_timeout = Some(Duration::from_millis(500));
+            options.recovery = Some(SHORT);
         })
 }
 
-/// Like [`echo`], for a node that writes megabytes before it replies. A busy machine must not turn
-/// that into a timeout.
-fn slow_echo(mode: &str) -> Run {
-    echo(mode).with(|options| {
-        options.rpc_timeout = Some(Duration::from_secs(60));
-        options.recovery = Some(Duration::from_secs(60));
-    })
+/// Like [`echo`], for a node that leaves requests unanswered until their `timeout`.
+fn unanswered(mode: &str, timeout: Duration) -> Run {
+    echo(mode).with(|options| options.rpc_timeout = Some(timeout))
+}
+
+/// Returns the description of the `init-timeout` of a live node that has had the time to write
+/// `excerpt`, with a placeholder for the timeout.
+fn init_timeout_description(mode: &str, excerpt: &str) -> String {
+    let attempt = |timeout| {
+        let run = echo(mode).with(|options| options.init_timeout = Some(timeout));
+        let report = run.report();
+        assert_eq!(
+            (report.validity, report.exit_status.code()),
+            (Validity::Invalid, 1)
+        );
+        description(&report, "init-timeout").replace(&exact_duration(timeout), "[timeout]")
+    };
+    with_enough_time(SHORT, attempt, |text| text.contains(excerpt))
+}
+
+fn has_violation(report: &Report, kind: &str) -> bool {
+    let mut violations = report.violations.iter();
+    violations.any(|violation| violation.kind.as_str() == kind)
 }
 
 /// Returns the description of the first anomaly or protocol violation of `kind`.
@@ -74,21 +96,33 @@ fn redact_timing(text: &str) -> String {
 /// Asserts that both runs have `validity` and that both descriptions contain `excerpts`.
 /// Without the tracer, runs only live and returns that description.
 fn diagnose(mode: &str, validity: Validity, kind: &str, excerpts: &[&str]) -> String {
-    diagnose_with(echo, mode, validity, kind, excerpts)
+    let run = |sim| echo(mode).with(|options| options.sim = Some(sim)).report();
+    diagnose_with(run, mode, validity, kind, excerpts)
 }
 
-/// Like [`diagnose`], with the runs that `new_run` creates for the mode.
+/// Like [`diagnose`], for a node whose replies are `unexpected-reply`, so that its requests time out.
+fn diagnose_unexpected_reply(mode: &str, excerpts: &[&str]) -> String {
+    let kind = "unexpected-reply";
+    let run = |sim| {
+        let attempt = |timeout| {
+            let run = unanswered(mode, timeout);
+            run.with(|options| options.sim = Some(sim)).report()
+        };
+        with_enough_time(SHORT, attempt, |report| has_violation(report, kind))
+    };
+    diagnose_with(run, mode, Validity::Invalid, kind, excerpts)
+}
+
+/// Like [`diagnose`], with the reports that `execute` returns for each value of `RunSpec::sim`.
 fn diagnose_with(
-    new_run: fn(&str) -> Run,
+    execute: impl Fn(bool) -> Report,
     mode: &str,
     validity: Validity,
     kind: &str,
     excerpts: &[&str],
 ) -> String {
     let run = |sim| {
-        let report = new_run(mode)
-            .with(|options| options.sim = Some(sim))
-            .report();
+        let report = execute(sim);
         assert_eq!(
             report.validity,
             validity,
@@ -139,8 +173,7 @@ fn crash_reason_survives_long_stack_trace() {
         "Traceback: boom\\u{1b}]0;title",
         "goroutine 19999",
     ];
-    assert_simulated!(diagnose_with(
-        slow_echo,
+    assert_simulated!(diagnose(
         "long-crash",
         Validity::Invalid,
         "crashed",
@@ -170,15 +203,10 @@ fn segfault_reports_signal_name() {
 
 #[test]
 fn unanswered_init_times_out() {
-    // Leave Python enough time to start and write the stderr line that the diagnostic quotes.
-    let run =
-        echo("ignore-init").with(|options| options.init_timeout = Some(Duration::from_secs(3)));
-    let report = run.report();
-    assert_eq!(
-        (report.validity, report.exit_status.code()),
-        (Validity::Invalid, 1)
-    );
-    assert_snapshot!(description(&report, "init-timeout"));
+    assert_snapshot!(init_timeout_description(
+        "ignore-init",
+        "waiting for nothing"
+    ));
 }
 
 #[test]
@@ -188,8 +216,10 @@ fn wrong_init_replies_are_quoted() {
     let mut output = rejected("wrong-init", &["hello_ok", "init_ok"]);
     output += &rejected("error-init", &["no disk"]);
     output += &rejected("unrelated-init", &["n0", "in_reply_to"]);
-    let run = echo("dict-init").with(|options| options.init_timeout = Some(Duration::from_secs(2)));
-    output += &format!("dict-init: {}", description(&run.report(), "init-timeout"));
+    output += &format!(
+        "dict-init: {}",
+        init_timeout_description("dict-init", "Python dict")
+    );
     assert_simulated!(output);
 }
 
@@ -233,19 +263,22 @@ fn incomplete_line_before_exit_is_quoted() {
 #[test]
 fn missing_newline_explains_the_timeout() {
     let reply = "`{\"src\"";
-    let run = echo("no-newline-after-init");
-    let run = run.with(|options| options.init_timeout = Some(Duration::from_secs(2)));
-    let text = description(&run.report(), "init-timeout");
+    let text = init_timeout_description("no-newline-after-init", reply);
     assert!(text.contains("newline") && text.contains(reply), "{text}");
 
-    let run = echo("no-newline").with(|options| options.time_limit = Some(Duration::from_secs(2)));
-    let text = description(&run.report(), "incomplete-line");
+    let attempt = |timeout| {
+        // A line is reported once it has been incomplete for a second.
+        let recovery = Duration::from_secs(1) + timeout;
+        let run =
+            unanswered("no-newline", timeout).with(|options| options.recovery = Some(recovery));
+        (run.report(), run.files())
+    };
+    let (report, files) = with_enough_time(SHORT, attempt, |(report, _)| {
+        has_violation(report, "incomplete-line")
+    });
+    let text = description(&report, "incomplete-line");
     assert!(text.contains("newline") && text.contains(reply), "{text}");
-    let mut errors = run
-        .files()
-        .history
-        .into_iter()
-        .filter_map(|entry| entry.error);
+    let mut errors = files.history.into_iter().filter_map(|entry| entry.error);
     assert!(errors.any(|(kind, text)| kind == "timeout" && text.contains(reply)));
 }
 
@@ -269,7 +302,7 @@ fn invalid_utf8_and_nul_are_escaped() {
 
 #[test]
 fn oversized_line_is_dropped() {
-    let report = slow_echo("long-line").report();
+    let report = echo("long-line").report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     assert_snapshot!(description(&report, "line-too-long"));
 }
@@ -293,7 +326,10 @@ fn unknown_destination_is_escaped() {
 
 #[test]
 fn forged_source_is_reported_but_delivered() {
-    let report = echo("forged-src").nodes(3).report();
+    let report = echo("forged-src")
+        .nodes(3)
+        .one_operation_per_node()
+        .report();
     // Any of the nodes may be the first to be reported.
     let node = Regex::new(r"\bn\d\b").unwrap();
     assert_snapshot!(node.replace_all(&description(&report, "forged-src"), "[node]"));
@@ -305,12 +341,7 @@ fn forged_source_is_reported_but_delivered() {
 fn duplicate_and_misdirected_replies_are_reported() {
     assert_simulated!(
         diagnose("twice", Validity::Valid, "late-reply", &[])
-            + &diagnose(
-                "wrong-client",
-                Validity::Invalid,
-                "unexpected-reply",
-                &["c0", "in_reply_to"]
-            )
+            + &diagnose_unexpected_reply("wrong-client", &["c0", "in_reply_to"])
     );
 }
 
@@ -329,14 +360,13 @@ fn second_init_ok_is_tolerated_unlike_in_maelstrom() {
 
 #[test]
 fn bad_replies_state_what_was_expected() {
-    let cases: [(&str, &str, &[&str]); 4] = [
-        ("wrong-type", "malformed-reply", &["echo_ok", "ehco_ok"]),
-        ("missing-field", "malformed-reply", &["echo"]),
-        ("no-reply-to", "unexpected-reply", &["in_reply_to"]),
-        ("wrong-echo", "mismatch", &["something else"]),
+    let invalid = |mode, kind, excerpts: &[&str]| diagnose(mode, Validity::Invalid, kind, excerpts);
+    let output = [
+        invalid("wrong-type", "malformed-reply", &["echo_ok", "ehco_ok"]),
+        invalid("missing-field", "malformed-reply", &["echo"]),
+        diagnose_unexpected_reply("no-reply-to", &["in_reply_to"]),
+        invalid("wrong-echo", "mismatch", &["something else"]),
     ];
-    let output =
-        cases.map(|(mode, kind, excerpts)| diagnose(mode, Validity::Invalid, kind, excerpts));
     assert_simulated!(output.concat());
 }
 
@@ -346,19 +376,31 @@ fn stall_description(report: &Report) -> String {
     text.lines().next().unwrap().to_owned()
 }
 
-/// Creates a run in which many requests can time out after the second echo.
-fn short_timeout(mode: &str) -> Run {
-    echo(mode).with(|options| {
-        options.rpc_timeout = Some(Duration::from_millis(200));
-        options.time_limit = Some(Duration::from_secs(2));
-    })
+/// Creates a run whose node is paused from the start until its fifth request times out.
+fn paused(mode: &str) -> Run {
+    let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n";
+    Run::script("echo", "bad.py", &[mode])
+        .nodes(1)
+        .patient()
+        .schedule(pause)
+        .with(|options| {
+            options.rate = Some(swelkie_engine::Rate::PerSecond(20.0));
+            options.rpc_timeout = Some(SHORT);
+            options.time_limit = Some(5 * SHORT);
+            options.recovery = Some(SHORT);
+        })
 }
 
 #[test]
 fn hang_or_closed_stdout_is_unresponsive() {
     let mut output = String::new();
     for mode in ["hang", "close-stdout"] {
-        let report = short_timeout(mode).report();
+        // The node must answer its first request in time.
+        let attempt = |timeout| unanswered(mode, timeout).report();
+        let report = with_enough_time(SHORT, attempt, |report| {
+            report.metrics.count_of("ops.ok") > 0
+                && (mode == "hang" || has_violation(report, "stdout-closed"))
+        });
         assert_eq!(
             report.validity,
             Validity::Invalid,
@@ -379,7 +421,12 @@ fn hang_or_closed_stdout_is_unresponsive() {
 fn ineffective_partition_excuses_no_failure() {
     let partition = "[[fault]]\nkind = \"partition\"\ntargets = [\"n0\"]\nat = \"0s\"\n";
     let run = echo("wrong-type").nodes(2).schedule(partition);
-    let report = run.with(|options| options.sim = Some(true)).report();
+    let report = run
+        .with(|options| {
+            options.sim = Some(true);
+            options.recovery = Some(Duration::from_secs(3));
+        })
+        .report();
     assert_eq!(
         report.validity,
         Validity::Invalid,
@@ -391,13 +438,7 @@ fn ineffective_partition_excuses_no_failure() {
 
 #[test]
 fn paused_node_is_probed_after_the_run() {
-    let paused = |mode| {
-        let run = short_timeout(mode)
-            .schedule("[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n");
-        run.with(|options| options.time_limit = Some(Duration::from_secs(1)))
-            .report()
-    };
-    let report = paused("hang");
+    let report = paused("hang").report();
     assert_eq!(
         report.validity,
         Validity::Invalid,
@@ -405,7 +446,10 @@ fn paused_node_is_probed_after_the_run() {
         report_json(&report)
     );
     assert_snapshot!(redact_timing(&stall_description(&report)));
-    let report = paused("none");
+
+    // Recovery ends as soon as the node has answered a request in time.
+    let healthy = paused("none").with(|options| options.recovery = Some(PATIENCE));
+    let report = healthy.report();
     assert_ne!(
         report.validity,
         Validity::Invalid,
@@ -424,11 +468,7 @@ fn paused_node_is_probed_after_the_run() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn late_reply_does_not_mask_a_hang() {
     // The pause ends at the fifth timeout, so the late reply coincides with the next request.
-    let pause = "[[fault]]\nkind = \"pause\"\ntargets = \"all\"\nat = \"0s\"\n";
-    let run = short_timeout("hang").schedule(pause).with(|options| {
-        options.sim = Some(true);
-        options.time_limit = Some(Duration::from_secs(1));
-    });
+    let run = paused("hang").with(|options| options.sim = Some(true));
     assert_snapshot!(redact_timing(&stall_description(&run.report())));
 }
 
@@ -450,7 +490,7 @@ fn nodes_ignoring_eof_and_sigterm_are_killed() {
 
 #[test]
 fn stderr_flood_is_drained_to_the_log() {
-    let run = slow_echo("stderr-flood");
+    let run = echo("stderr-flood");
     let report = run.report();
     assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
     assert_eq!(run.bytes("nodes/n0.stderr.log").len(), 6_000_000);
@@ -460,7 +500,6 @@ fn stderr_flood_is_drained_to_the_log() {
 fn flooding_peers_reports_overload() {
     let run = echo("flood-peers").nodes(2).with(|options| {
         options.queue_limit = Some(20 << 20);
-        options.time_limit = Some(Duration::from_secs(20));
         options.latency = Some(Duration::from_secs(60));
     });
     let report = run.report();
@@ -489,11 +528,7 @@ fn slow_reader_gets_a_definite_verdict() {
 #[ignore = "needs Node.js"]
 fn maelstrom_incompatibilities_fail_strict_runs() {
     let run = Run::script("broadcast", "extra_fields.js", &[]).nodes(7);
-    let run = run.with(|options| {
-        options.strict = Some(true);
-        // Seven interpreters start at once, perhaps on a busy machine.
-        options.init_timeout = Some(Duration::from_secs(120));
-    });
+    let run = run.patient().with(|options| options.strict = Some(true));
     let report = run.report();
     let mut found: Vec<(&str, &str)> = report
         .anomalies
@@ -530,7 +565,7 @@ fn every_init_timeout_is_reported() {
     // `cat` echoes the request; `sleep` writes nothing at all.
     for (program, args) in [("cat", vec![]), ("sleep", vec!["60"])] {
         let mut run = Run::program("echo", program, args).nodes(20);
-        run.options.init_timeout = Some(Duration::from_millis(200));
+        run.options.init_timeout = Some(SHORT);
         assert_eq!(
             run.report_unchecked().headline,
             "init-timeout ×20",

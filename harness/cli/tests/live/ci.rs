@@ -54,6 +54,10 @@ fn commands(output: &Output) -> Vec<String> {
     let mut found = Vec::new();
     for stream in [&output.stdout, &output.stderr] {
         for line in text(stream).split(['\n', '\r']) {
+            // A busy machine can add this warning to any live run.
+            if line.contains("::the harness stalled") {
+                continue;
+            }
             let command = line.trim_start().strip_prefix("::");
             if let Some((command, _)) = command.and_then(|rest| rest.split_once("::")) {
                 found.push(command.split(' ').next().unwrap_or_default().to_owned());

@@ -1,18 +1,17 @@
 //! End-to-end runs of real processes, mostly node programs like those that users write.
-//!
-//! Timing assertions use the run's own milestones and wide margins, because the machine may be
-//! busy.
 
 use std::time::Duration;
 
-use swelkie::{RunSpec, TopologyChoice};
+use swelkie::{Concurrency, RunSpec, TopologyChoice};
 use swelkie_checkers::{Anomaly, Validity};
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::files::{CONTROL, RunFiles};
-use crate::common::{Run, command, nodes_directory, redact, report_json, text};
+use crate::common::{
+    PATIENCE, Run, command, nodes_directory, redact, report_json, text, with_enough_time,
+};
 
 /// Returns a live run of a program in `tests/nodes`: 2 s at 20 operations per second.
 fn script(workload: &str, script: &str) -> Run {
@@ -29,13 +28,16 @@ fn default_options(options: &mut RunSpec) {
     options.time_limit = Some(Duration::from_secs(2));
     options.rate = Some(Rate::PerSecond(20.0));
     options.latency = Some(Duration::from_millis(5));
+    options.init_timeout = Some(PATIENCE);
+    // Recovery ends as soon as the nodes have converged.
+    options.recovery = Some(PATIENCE);
 }
 
-fn with_nemesis(run: Run, kinds: &[&str]) -> Run {
+fn with_nemesis(run: Run, kinds: &[&str], time_limit: Duration) -> Run {
     run.with(|options| {
-        options.time_limit = Some(Duration::from_secs(3));
+        options.time_limit = Some(time_limit);
         options.nemesis = Some(crate::common::fault_kinds(kinds));
-        options.nemesis_interval = Some(Duration::from_millis(400));
+        options.nemesis_interval = Some(time_limit / 8);
     })
 }
 
@@ -46,15 +48,40 @@ fn execute(run: &Run) -> (Report, RunFiles) {
 /// Executes `run` and asserts that it is valid.
 fn assert_valid(run: &Run) -> (Report, RunFiles) {
     let (report, files) = execute(run);
-    assert_eq!(
-        report.validity,
-        Validity::Valid,
-        "{:?}: {}",
-        run.options,
-        report_json(&report)
-    );
-    assert_eq!(report.exit_status.code(), 0);
+    assert_passed(&report);
     (report, files)
+}
+
+#[track_caller]
+fn assert_passed(report: &Report) {
+    assert_eq!(
+        (report.validity, report.exit_status.code()),
+        (Validity::Valid, 0),
+        "{}",
+        report_json(report)
+    );
+}
+
+/// Asserts that a run from `new_run` is valid although faults of all `kinds` have had an effect.
+fn assert_survives(new_run: impl Fn() -> Run, kinds: &[&str]) -> RunFiles {
+    let has_effects = |report: &Report| {
+        kinds.iter().all(|kind| {
+            let mut faults = report.faults.iter();
+            faults.any(|fault| fault.name.contains(kind) && fault.affected > 0)
+        })
+    };
+    let (report, files) = with_enough_time(
+        Duration::from_millis(1500),
+        |time_limit| execute(&with_nemesis(new_run(), kinds, time_limit)),
+        |(report, _)| match report.validity {
+            Validity::Valid => has_effects(report),
+            Validity::Invalid => true,
+            Validity::Unknown => false,
+        },
+    );
+    assert_passed(&report);
+    assert!(has_effects(&report), "{:?}", report.faults);
+    files
 }
 
 /// Returns the startup record that each incarnation of `persistent.py` on n0 wrote to stderr.
@@ -68,15 +95,7 @@ fn incarnations(run: &Run) -> Vec<serde_json::Value> {
 
 #[test]
 fn python_gossip_survives_partitions() {
-    let (report, files) = assert_valid(&with_nemesis(
-        script("broadcast", "gossip.py"),
-        &["partition"],
-    ));
-    assert!(
-        report.faults.iter().any(|fault| fault.affected > 0),
-        "{:?}",
-        report.faults
-    );
+    let files = assert_survives(|| script("broadcast", "gossip.py"), &["partition"]);
     assert!(files.metric("net.dropped.partition") > 0.0);
 }
 
@@ -87,21 +106,29 @@ fn javascript_seq_kv_counter_is_valid() {
     assert!(report.violations.is_empty(), "{:?}", report.violations);
 }
 
-/// Returns a run whose operations end before the node's first retry, and whose recovery phase
-/// lasts 2 s, long enough for the retries to arrive.
-fn short_run(workload: &str, program: &str) -> Run {
-    script(workload, program).nodes(3).with(|options| {
-        options.time_limit = Some(Duration::from_millis(500));
-        options.rate = Some(Rate::PerSecond(40.0));
-        options.agreement = None;
-        options.recovery = Some(Duration::from_secs(2));
+/// Executes a few operations on a node that repeats its messages after a second. The final reads go
+/// on for long enough to see the repetitions.
+fn run_until_retries_arrive(workload: &str, program: &str) -> Report {
+    let attempt = |recovery| {
+        let run = script(workload, program).nodes(3).operations(10).patient();
+        let run = run.with(|options| {
+            options.rate = Some(Rate::PerSecond(40.0));
+            // The first attempt tests the default, which is also 2 s.
+            options.agreement = (recovery > Duration::from_secs(2)).then_some(recovery);
+            options.recovery = Some(recovery);
+        });
+        run.report()
+    };
+    with_enough_time(Duration::from_secs(2), attempt, |report| {
+        let mut anomalies = report.anomalies.iter();
+        report.validity != Validity::Valid && anomalies.all(|anomaly| anomaly.kind != "lost")
     })
 }
 
 #[test]
 #[ignore = "needs Perl"]
 fn double_counted_retry_is_invalid() {
-    let (report, _) = execute(&short_run("g-counter", "double_count.pl"));
+    let report = run_until_retries_arrive("g-counter", "double_count.pl");
     assert_eq!(
         report.validity,
         Validity::Invalid,
@@ -121,7 +148,7 @@ fn double_counted_retry_is_invalid() {
 
 #[test]
 fn duplicated_retry_is_invalid() {
-    let (report, _) = execute(&short_run("broadcast", "duplicate_values.py"));
+    let report = run_until_retries_arrive("broadcast", "duplicate_values.py");
     assert_eq!(
         report.validity,
         Validity::Invalid,
@@ -168,6 +195,8 @@ fn lost_value_names_the_partition() {
 fn lost_value_names_the_nodes() {
     let run = script("broadcast", "local_set.py")
         .nodes(3)
+        .operations(10)
+        .patient()
         .with(|options| options.recovery = Some(Duration::from_millis(300)));
     let (report, files) = execute(&run);
     let lost = first_lost(&report);
@@ -194,27 +223,15 @@ fn lost_value_names_the_nodes() {
 
 #[test]
 fn flood_retry_survives_live_faults() {
-    let (report, files) = assert_valid(&with_nemesis(
-        builtin("broadcast", "flood-retry"),
-        &["kill", "partition", "pause"],
-    ));
-    let affected = |kind: &str| {
-        report
-            .faults
-            .iter()
-            .filter(|fault| fault.name.contains(kind))
-            .map(|fault| fault.affected)
-            .sum::<u64>()
-    };
-    for kind in ["kill", "partition", "pause"] {
-        assert!(affected(kind) > 0, "{kind}: {:?}", report.faults);
-    }
+    let kinds = ["kill", "partition", "pause"];
+    let files = assert_survives(|| builtin("broadcast", "flood-retry"), &kinds);
     assert!(files.metric("nodes.restarts") > 0.0);
 }
 
 #[test]
 fn services_are_available_during_init() {
-    let (_, files) = assert_valid(&script("unique-ids", "id_blocks.py").nodes(3));
+    let run = script("unique-ids", "id_blocks.py").nodes(3);
+    let (_, files) = assert_valid(&run.one_operation_per_node().patient());
     for node in &files.nodes {
         let sent = files
             .messages
@@ -239,14 +256,25 @@ fn services_are_available_during_init() {
     assert_eq!(blocks, [0, 1, 2].into());
 }
 
-const KILL_ONCE: &str =
-    "[[fault]]\nkind = \"kill\"\nat = \"600ms\"\nfor = \"200ms\"\ntargets = \"n0\"\n";
+/// Returns a run of `persistent.py`, which is killed as soon as it has acknowledged a value.
+fn killed_once() -> Run {
+    let kill = r#"
+        [[fault]]
+        kind = "kill"
+        targets = "n0"
+        on = { sent = { type = "broadcast_ok" } }
+        for = "50ms"
+    "#;
+    script("broadcast", "persistent.py")
+        .nodes(1)
+        .operations(10)
+        .patient()
+        .schedule(kill)
+}
 
 #[test]
 fn data_directory_survives_restart() {
-    let run = script("broadcast", "persistent.py")
-        .nodes(1)
-        .schedule(KILL_ONCE);
+    let run = killed_once();
     assert_valid(&run);
     let records = incarnations(&run);
     assert_eq!(records.len(), 2, "{records:?}");
@@ -257,13 +285,10 @@ fn data_directory_survives_restart() {
 
 #[test]
 fn wipe_loses_acknowledged_values() {
-    let run = script("broadcast", "persistent.py")
-        .nodes(1)
-        .schedule(KILL_ONCE)
-        .with(|options| {
-            options.wipe = Some(true);
-            options.recovery = Some(Duration::from_millis(300));
-        });
+    let run = killed_once().with(|options| {
+        options.wipe = Some(true);
+        options.recovery = Some(Duration::from_millis(300));
+    });
     let (report, _) = execute(&run);
     let records = incarnations(&run);
     assert_eq!(
@@ -289,14 +314,11 @@ fn wipe_loses_acknowledged_values() {
 
 #[test]
 fn node_receives_environment_and_arguments() {
-    let run = script("broadcast", "persistent.py")
-        .nodes(1)
-        .schedule(KILL_ONCE)
-        .with(|options| {
-            options.env = Some(vec![swelkie::Variable::new("COLOR", "blue ü")]);
-            options.args = Some(vec!["--verbose".into(), "two words".into()]);
-            options.home = Some(true);
-        });
+    let run = killed_once().with(|options| {
+        options.env = Some(vec![swelkie::Variable::new("COLOR", "blue ü")]);
+        options.args = Some(vec!["--verbose".into(), "two words".into()]);
+        options.home = Some(true);
+    });
     assert_valid(&run);
     let data = std::fs::canonicalize(run.file("nodes/n0/data")).expect("a directory");
     let records = incarnations(&run);
@@ -347,31 +369,31 @@ fn cluster_can_mix_programs() {
     }
 }
 
-fn assert_diagnoses_unflushed_stdout(sim: bool) {
+/// Returns the description of the `init-timeout` of a node that never flushes its stdout.
+fn diagnose_unflushed_stdout(sim: bool, timeout: Duration) -> String {
     let run = script("echo", "buffered.py").nodes(2).with(|options| {
-        options.init_timeout = Some(Duration::from_secs(2));
+        options.init_timeout = Some(timeout);
         options.sim = Some(sim);
     });
-    let (report, _) = execute(&run);
+    let mut report = run.report();
     assert_eq!(report.exit_status.code(), 1, "{}", report_json(&report));
-    let anomaly = &report.anomalies[0];
-    assert_eq!(anomaly.kind, "init-timeout");
-    // Only the simulated run has a deterministic explanation.
-    assert!(anomaly.text.contains("flush"), "{}", anomaly.text);
-    if sim {
-        insta::assert_snapshot!("diagnoses_unflushed_stdout", anomaly.text);
-    }
+    assert_eq!(report.anomalies[0].kind, "init-timeout");
+    report.anomalies.remove(0).text
 }
 
 #[test]
 fn diagnoses_unflushed_stdout() {
-    assert_diagnoses_unflushed_stdout(false);
+    let is_diagnosed = |text: &String| text.contains("its stdout is buffered");
+    let attempt = |timeout| diagnose_unflushed_stdout(false, timeout);
+    let text = with_enough_time(Duration::from_millis(200), attempt, is_diagnosed);
+    assert!(is_diagnosed(&text), "{text}");
 }
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn diagnoses_unflushed_stdout_in_simulation() {
-    assert_diagnoses_unflushed_stdout(true);
+    let text = diagnose_unflushed_stdout(true, Duration::from_secs(2));
+    insta::assert_snapshot!("diagnoses_unflushed_stdout", text);
 }
 
 #[test]
@@ -380,9 +402,6 @@ fn hundred_processes_flood_random_regular_graph() {
     let run = builtin("broadcast", "flood").nodes(100).with(|options| {
         let shape = "random-regular(4)".parse().expect("a shape");
         options.topology = Some(TopologyChoice::Shape(shape));
-        // On a busy machine, a hop between so many processes can take seconds.
-        options.init_timeout = Some(Duration::from_secs(30));
-        options.recovery = Some(Duration::from_secs(60));
         // High enough that every node's client gets an operation.
         options.rate = Some(Rate::PerSecond(50.0));
     });
@@ -410,13 +429,18 @@ fn valid_run_ends_soon_after_time_limit() {
         builtin("echo", "echo"),
     ];
     for run in runs {
+        let run = run.patient().with(|options| {
+            options.time_limit = Some(Duration::from_millis(500));
+            // No operation has to wait for a free client.
+            options.concurrency = Some(Concurrency::PerNode(10));
+        });
         let (report, _) = assert_valid(&run);
         assert!(report.violations.is_empty(), "{:?}", report.violations);
         let start = report.milestones.zero.expect("operations started");
         let elapsed = report.milestones.end - start;
         let limit = run.options.time_limit();
         assert!(
-            limit <= elapsed && elapsed < limit + Duration::from_millis(1500),
+            limit <= elapsed && elapsed < limit + PATIENCE / 2,
             "{:?} took {elapsed:?} of {limit:?}",
             run.options.target()
         );

@@ -198,11 +198,9 @@ fn simulation_is_deterministic() {
 #[test]
 fn live_run_completes() {
     let script = "start(); rpc('a'); receive(); start_final_phase(); rpc('b')";
-    let run = scripted(script).with(|options| {
+    let run = scripted(script).operations(1).patient().with(|options| {
         options.sim = Some(false);
-        options.rpc_timeout = None;
         options.recovery = Some(Duration::from_secs(60));
-        options.time_limit = Some(Duration::from_secs(2));
     });
     run.report_unchecked().assert_valid();
     assert_eq!(column(&operations(&run).1, "/f"), json!(["a", "b"]));

@@ -10,7 +10,7 @@ use swelkie_drivers::traced;
 use swelkie_store::report::Report;
 
 use crate::common::warning_text;
-use crate::common::{Run, nodes_directory, report_json, swelkie, text};
+use crate::common::{Run, nodes_directory, report_json, swelkie, text, with_enough_time};
 
 /// The arguments that make `asserting.py` report on stderr, and in the Antithesis file.
 const CHANNELS: [&str; 2] = ["stderr", "sdk"];
@@ -26,7 +26,7 @@ fn modes() -> &'static [bool] {
 }
 
 fn configure(run: Run, sim: bool) -> Run {
-    run.nodes(1).with(|options| {
+    run.nodes(1).patient().with(|options| {
         options.sim = Some(sim);
         options.strict = Some(true);
         options.time_limit = Some(Duration::from_millis(300));
@@ -137,18 +137,25 @@ fn long_lines_are_never_valid() {
 fn silent_node_reports_on_time() {
     for &sim in modes() {
         for channel in CHANNELS {
-            let run = asserting(&["timer", channel], sim).with(|options| {
-                options.rate = Some(swelkie_engine::Rate::PerSecond(0.0));
-                options.time_limit = Some(Duration::from_millis(1500));
-            });
-            let report = run.report();
+            let attempt = |time_limit| {
+                let run = asserting(&["timer", channel], sim).with(|options| {
+                    options.rate = Some(swelkie_engine::Rate::PerSecond(0.0));
+                    options.time_limit = Some(time_limit);
+                });
+                run.report()
+            };
+            let is_reported_before_the_end = |report: &Report| {
+                let time = report.anomalies.first().and_then(|anomaly| anomaly.time);
+                time.is_some_and(|time| time < report.milestones.end.nanos())
+            };
+            let report =
+                with_enough_time(Duration::from_secs(1), attempt, is_reported_before_the_end);
             assert_fails(&report, "on-time");
-            let zero = report.milestones.zero.unwrap().nanos();
-            let time = report.anomalies[0].time.unwrap();
+            assert!(is_reported_before_the_end(&report), "{channel}");
             if sim {
+                let zero = report.milestones.zero.unwrap().nanos();
+                let time = report.anomalies[0].time.unwrap();
                 assert_eq!((time - zero) / 10_000_000, 30, "{channel}");
-            } else {
-                assert!(time < report.milestones.end.nanos(), "{channel}");
             }
         }
     }

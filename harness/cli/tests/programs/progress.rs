@@ -286,9 +286,10 @@ fn live_run_is_unknown() {
         r#"fault = [{ kind = "restart", targets = "all", on = { sent = { type = "echo_ok" } } }]"#;
     let run = stalling("echo", "--restart")
         .schedule(trigger)
+        .operations(10)
+        .patient()
         .with(|options| {
             options.sim = Some(false);
-            options.time_limit = Some(Duration::from_secs(1));
             options.recovery = Some(Duration::from_millis(200));
         });
     assert_excused(&run, "a live run waits only for");

@@ -11,7 +11,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 use swelkie_testing::test_size;
 
-use crate::common::{Run, report_json, seed_count, swelkie, text};
+use crate::common::{Run, report_json, seed_count, swelkie, text, with_enough_time};
 
 fn kinds(report: &Report) -> Vec<&str> {
     report
@@ -21,28 +21,33 @@ fn kinds(report: &Report) -> Vec<&str> {
         .collect()
 }
 
-/// Runs a Python store for two seconds.
-fn script(program: &str, arguments: &[&str], nodes: usize) -> Report {
-    let run = Run::script("lin-kv", program, arguments).nodes(nodes);
-    let run = run.with(|options| {
-        options.time_limit = Some(Duration::from_secs(2));
-        options.rate = Some(Rate::PerSecond(200.0));
-        options.seed = Some(Seed(5));
+/// Runs a Python store in real time, and asserts that the run has the `expected` validity.
+#[track_caller]
+fn assert_store_is(expected: Validity, program: &str, arguments: &[&str], nodes: usize) -> Report {
+    let attempt = |time_limit| {
+        let run = Run::script("lin-kv", program, arguments)
+            .nodes(nodes)
+            .patient();
+        let run = run.with(|options| {
+            options.time_limit = Some(time_limit);
+            options.rate = Some(Rate::PerSecond(200.0));
+            options.seed = Some(Seed(5));
+        });
+        run.report()
+    };
+
+    // With few operations, a run may test nothing or miss an anomaly, but it cannot invent one.
+    let report = with_enough_time(Duration::from_secs(1), attempt, |report| {
+        [expected, Validity::Invalid].contains(&report.validity)
     });
-    run.report()
+    assert_eq!(report.validity, expected, "{}", report_json(&report));
+    report
 }
 
 #[test]
 fn unreplicated_store_is_valid_only_alone() {
-    let report = script("store.py", &[], 1);
-    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-    let report = script("store.py", &[], 3);
-    assert_eq!(
-        report.validity,
-        Validity::Invalid,
-        "{}",
-        report_json(&report)
-    );
+    assert_store_is(Validity::Valid, "store.py", &[], 1);
+    let report = assert_store_is(Validity::Invalid, "store.py", &[], 3);
     assert!(
         kinds(&report).contains(&"not-linearizable"),
         "{}",
@@ -76,23 +81,17 @@ fn explains_stale_read() {
 #[test]
 #[ignore = "slow"]
 fn proxy_inherits_consistency_of_its_service() {
-    let report = script("proxy.py", &[], 5);
-    assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
-    let report = script("proxy.py", &["lww-kv"], 5);
-    assert_eq!(
-        report.validity,
-        Validity::Invalid,
-        "{}",
-        report_json(&report)
-    );
+    assert_store_is(Validity::Valid, "proxy.py", &[], 5);
+    assert_store_is(Validity::Invalid, "proxy.py", &["lww-kv"], 5);
 }
 
 #[test]
 fn terminal_shows_anomaly_with_timeline() {
     let directory = tempfile::tempdir().unwrap();
     let store = crate::common::nodes_directory().join("store.py");
-    let line =
-        "test -w lin-kv --node-count 1 --time-limit 2 --rate 200 --seed 5 --unique-values --bin";
+    // With a single client, no write can overlap a stale read. The run stops at the first anomaly.
+    let line = "test -w lin-kv --node-count 1 --concurrency 1 --time-limit 60 --rpc-timeout 60 \
+                --rate 200 --seed 5 --unique-values --bin";
     let mut arguments: Vec<&str> = line.split(' ').collect();
     arguments.extend([store.to_str().unwrap(), "--", "stale"]);
     let output = swelkie(directory.path(), &arguments);

@@ -129,7 +129,12 @@ fn built_in_simulation_is_compared_with_its_records() {
 fn live_node_is_fed_and_its_first_different_output_is_reported() {
     let project = tempfile::tempdir().unwrap();
     write_node(project.path(), "echo saved > file");
-    run(project.path(), &format!("{RUN} --node-count 1"), 0);
+    // No operation has to wait for a free client, so a slow node receives all of them.
+    run(
+        project.path(),
+        &format!("{RUN} --node-count 1 --concurrency 20"),
+        0,
+    );
     let before = snapshot(&project.path().join("store"));
 
     let same = run(project.path(), "replay --node n0", 0);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use swelkie::{Keep, NodePath};
+use swelkie::{Concurrency, Keep, NodePath};
 use swelkie_checkers::Validity::{self, Invalid, Valid};
 use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
@@ -18,6 +18,16 @@ fn live(workload: &str, script: &str, args: &[&str]) -> Run {
             options.rate = Some(Rate::PerSecond(50.0));
             options.recovery = options.has_final_reads().then_some(Duration::from_secs(1));
         })
+}
+
+/// Creates a live run of `broadcast` whose 20 operations are all invoked at the same time.
+fn burst(script: &str, args: &[&str]) -> Run {
+    let run = live("broadcast", script, args).operations(20).patient();
+    run.with(|options| {
+        options.concurrency = Some(Concurrency::Clients(20));
+        options.rate = Some(Rate::Max);
+        options.recovery = Some(Duration::from_millis(200));
+    })
 }
 
 fn simulated(workload: &str, args: &[&str]) -> Run {
@@ -42,8 +52,7 @@ fn assert_no_warning(run: &Run, validity: Validity) {
 
 #[test]
 fn live_run_names_the_file_even_if_its_records_are_discarded() {
-    let run = live("broadcast", "one_file.py", &["values.txt"])
-        .with(|options| options.keep = Some(Keep::None));
+    let run = burst("one_file.py", &["values.txt"]).with(|options| options.keep = Some(Keep::None));
     assert_warns(&run, "values.txt");
 }
 
@@ -91,7 +100,7 @@ fn other_failures_get_no_warning() {
 fn initial_data_does_not_count_as_written() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("settings"), "the same for all").unwrap();
-    let run = live("broadcast", "local_set.py", &[]).with(|options| {
+    let run = burst("local_set.py", &[]).with(|options| {
         options.initial_data = Some(vec![NodePath::new(directory.path())]);
     });
     assert_no_warning(&run, Invalid);

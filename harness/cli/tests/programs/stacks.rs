@@ -7,10 +7,13 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, report_json, runtimes, text};
+use crate::common::{PATIENCE, Run, report_json, runtimes, text, with_enough_time};
 
 /// A script that runs its arguments as a child process.
 const WRAPPER: [&str; 4] = ["/bin/sh", "-c", "\"$@\"; exit $?", "wrapper"];
+
+/// The shortest timeout for requests.
+const TIMEOUT: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Copy)]
 enum Clock {
@@ -19,17 +22,19 @@ enum Clock {
 }
 
 /// Creates a run of one node, which `command` starts behind a wrapper script.
-fn wrapped_run(command: &[String], clock: Clock) -> Run {
+fn wrapped_run(command: &[String], clock: Clock, timeout: Duration) -> Run {
     Run::program("echo", &command[0], &command[1..])
         .nodes(1)
+        .operations(5)
         .with(|options| {
             options.sim = Some(matches!(clock, Clock::Virtual));
             options.wrap = Some(WRAPPER.map(Into::into).to_vec());
             options.seed = Some(Seed(1));
             options.rate = Some(Rate::PerSecond(40.0));
-            options.rpc_timeout = Some(Duration::from_millis(200));
             options.time_limit = Some(Duration::from_secs(1));
-            options.recovery = Some(Duration::from_millis(200));
+            options.init_timeout = Some(PATIENCE);
+            options.rpc_timeout = Some(timeout);
+            options.recovery = Some(timeout);
         })
 }
 
@@ -46,8 +51,14 @@ fn only_anomaly(report: &Report) -> &str {
 fn assert_first_stack(source: &str, clock: Clock, expected: &[&str]) {
     let directory = tempfile::tempdir().unwrap();
     let command = runtimes::prepare(source, directory.path());
-    let run = wrapped_run(&command, clock);
-    let report = run.report();
+    let attempt = |timeout| {
+        let run = wrapped_run(&command, clock, timeout);
+        (run.report(), run)
+    };
+    // Before it hangs, the node must answer in time. A late reply is a violation.
+    let (report, run) = with_enough_time(TIMEOUT, attempt, |(report, _)| {
+        report.metrics.count_of("ops.ok") > 0 && report.violations.is_empty()
+    });
 
     let anomaly = only_anomaly(&report);
     let first_stack: Vec<&str> = anomaly
@@ -106,7 +117,11 @@ fn unknown_runtime_is_not_signaled() {
         read init
         echo '{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'
         while read request; do :; done"#;
-    let run = wrapped_run(&["/bin/sh", "-c", script].map(String::from), Clock::Real);
+    let run = wrapped_run(
+        &["/bin/sh", "-c", script].map(String::from),
+        Clock::Real,
+        TIMEOUT,
+    );
     let report = run.report();
 
     assert_eq!(report.anomalies[0].kind, "unresponsive");

@@ -1,5 +1,6 @@
 //! Recovery, and the verdict on nodes that do not answer.
 
+use std::fs::{self, File};
 use std::time::Duration;
 
 use swelkie_checkers::Validity;
@@ -8,7 +9,10 @@ use swelkie_engine::Rate;
 use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, nodes_directory, report_json, swelkie, text};
+use crate::common::project::Project;
+use crate::common::{
+    Run, command, eventually, nodes_directory, report_json, text, with_enough_time,
+};
 
 fn simulated(workload: &str, script: &str, arguments: &[&str]) -> Run {
     Run::script(workload, script, arguments).with(|options| {
@@ -79,12 +83,18 @@ fn timer_only_node_is_unresponsive() {
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn traceback_of_unresponsive_node_is_quoted() {
     for sim in [true, false] {
-        let run = unresponsive(&["panics"]).with(|options| {
-            options.sim = Some(sim);
-            options.time_limit = Some(Duration::from_secs(2));
-            options.recovery = Some(Duration::from_secs(1));
+        let attempt = |time_limit| {
+            let run = unresponsive(&["panics"]).with(|options| {
+                options.sim = Some(sim);
+                options.time_limit = Some(time_limit);
+                options.recovery = Some(Duration::from_secs(1));
+            });
+            run.report()
+        };
+        // The node panics at its fourth request.
+        let report = with_enough_time(Duration::from_secs(1), attempt, |report| {
+            !report.anomalies.is_empty()
         });
-        let report = run.report();
 
         // In real time, the timer of n0 can happen to fire just after each ping from its peer.
         let anomaly = &report.anomalies[0];
@@ -125,22 +135,37 @@ fn node_that_stops_reading_is_shown_its_last_line() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn busy_waiting_is_noted_once() {
-    let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("polling_echo.py");
-    // The note comes with the progress, so the runs that poll must take some real time.
     for (mode, expected) in [("polls", 1), ("clock", 1), ("blocks", 0)] {
-        let command = format!(
-            "test -w echo --sim --node-count 2 --time-limit 10 --seed 1 --no-report --bin {} -- {mode}",
-            node.display()
-        );
-        let output = swelkie(directory.path(), &Vec::from_iter(command.split(' ')));
-        let stderr = text(&output.stderr);
-        assert!(output.status.success(), "{mode}: {stderr}");
-        assert_eq!(
-            stderr.matches("busy-waiting").count(),
-            expected,
-            "{mode}: {stderr}"
-        );
+        // The note comes with the progress, which is updated in real time. The run therefore goes on
+        // until the test ends it.
+        let project = Project::new();
+        let line = "test -w echo --sim --node-count 1 --time-limit 1000000 --seed 1 --bin";
+        let mut child = command(project.root(), &Vec::from_iter(line.split(' ')))
+            .arg(&node)
+            .args(["--", mode])
+            .stderr(File::create(project.path("stderr")).unwrap())
+            .spawn()
+            .unwrap();
+        let notes = || project.read("stderr").matches("busy-waiting").count();
+        let events = || {
+            let history = fs::read_to_string(project.path("store/latest/history.jsonl"));
+            history.map_or(0, |history| history.lines().count())
+        };
+
+        // That many events take about ten seconds of virtual time.
+        eventually("the note, or many operations", || {
+            notes() > 0 || events() > 100
+        });
+        // The history is written with each update of the progress, which could repeat the note.
+        for _ in 0..2 {
+            let before = events();
+            eventually("another update", || events() > before);
+        }
+        child.kill().unwrap();
+        child.wait().unwrap();
+
+        assert_eq!(notes(), expected, "{mode}: {}", project.read("stderr"));
     }
 }
 

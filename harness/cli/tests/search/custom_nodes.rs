@@ -65,7 +65,8 @@ fn assert_contains(printed: &str, expected: &str) {
 #[test]
 fn strategy_runs_as_processes() {
     Project::new().run(
-        "test -w broadcast --builtin relay --node-count 2 --time-limit 1 --rate 20 --seed 1",
+        "test -w broadcast --builtin relay --node-count 2 --time-limit 0.5 --rate 20 \
+         --concurrency 20 --seed 1",
         0,
     );
 }
@@ -110,8 +111,9 @@ fn stored_run_needs_the_program_that_has_its_node() {
 fn panic_is_a_crash_with_message_and_location() {
     for driver in ["--sim", ""] {
         let project = Project::new();
+        // The crash ends the run.
         let test =
-            "test -w echo --builtin fragile --node-count 1 --time-limit 1 --rate 50 --seed 1";
+            "test -w echo --builtin fragile --node-count 1 --time-limit 60 --rate 50 --seed 1";
         let printed = project.run(&format!("{test} {driver}"), 1);
 
         assert_contains(&printed, "exited with status 101");

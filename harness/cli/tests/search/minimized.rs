@@ -2,11 +2,12 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::time::Duration;
 
 use serde_json::Value;
 
 use crate::common::project::Project;
-use crate::common::runtimes;
+use crate::common::{runtimes, with_enough_time};
 
 /// Returns the schedule of the run to which `test --shrink` minimizes the run with `flags`.
 fn minimized_schedule(project: &Project, flags: &str) -> Value {
@@ -76,11 +77,24 @@ fn removed_latency_does_not_return_as_the_default() {
 
 #[test]
 fn live_race_is_minimized_in_simulation() {
-    let spec = minimized_spec(
-        "-w txn-list-append --builtin broken-lost-update --node-count 2 --concurrency 4n \
-         --rate 2000 --time-limit 0.2 --recovery 0.5",
-    );
-    assert_eq!(spec["sim"], true);
+    let attempt = |time_limit: Duration| {
+        let project = Project::new();
+        let shrunk = project.run(&format!(
+            "test --seed 1 --shrink -w txn-list-append --builtin broken-lost-update --node-count 2 \
+             --concurrency 4n --rate 2000 --time-limit {} --recovery 0.5",
+            time_limit.as_secs_f64()
+        ));
+        let results: Value =
+            serde_json::from_str(&project.read("store/latest/results.json")).unwrap();
+        (shrunk, results)
+    };
+
+    // A busy machine may complete too few transactions to lose an update.
+    let (shrunk, results) = with_enough_time(Duration::from_millis(200), attempt, |(shrunk, _)| {
+        shrunk.status == 1
+    });
+    assert_eq!(shrunk.status, 1, "{shrunk}");
+    assert_eq!(results["spec"]["sim"], true);
 }
 
 #[test]

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 use std::process::{Output, Stdio};
+use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use swelkie_store::report::Report;
 
-use crate::common::{command, eventually, redact, swelkie, text};
+use crate::common::{command, eventually, redact, swelkie, text, with_enough_time};
 
 #[test]
 fn shrinks_to_one_fault_on_two_nodes() {
@@ -107,11 +108,17 @@ fn hunt_passes_correct_node() {
 #[test]
 fn hunt_with_only_undecided_runs_is_incomplete() {
     let temp = tempfile::tempdir().unwrap();
-    let flags = "hunt -w echo --builtin echo --seed 1 --time-limit 0 --budget 100ms";
-    let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
-    let stdout = text(&run.stdout);
-    assert_eq!(run.status.code(), Some(2), "{stdout}");
-    assert!(stdout.contains("undecided (no-operations)"), "{stdout}");
+    let attempt = |budget: Duration| {
+        let flags =
+            format!("hunt -w echo --builtin echo --seed 1 --time-limit 0 --budget {budget:?}");
+        let run = swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
+        let stdout = text(&run.stdout);
+        assert_eq!(run.status.code(), Some(2), "{stdout}");
+        stdout
+    };
+    let has_reason = |stdout: &String| stdout.contains("undecided (no-operations)");
+    let stdout = with_enough_time(Duration::from_millis(100), attempt, has_reason);
+    assert!(has_reason(&stdout), "{stdout}");
 }
 
 #[test]
@@ -235,7 +242,7 @@ fn exhausted_budget_does_not_blame_the_node() {
     let temp = tempfile::tempdir().unwrap();
     // A canceled run cannot lose a value, because it has no final reads.
     let flags = "test -w broadcast --builtin broken-never-gossip --node-count 2 --time-limit 1 \
-                 --rate 50 --recovery 200ms";
+                 --rate 50 --concurrency 20 --recovery 200ms --seed 1";
     swelkie(temp.path(), &flags.split_whitespace().collect::<Vec<_>>());
     let run = swelkie(temp.path(), &["shrink", "--budget", "1us"]);
     let stderr = text(&run.stderr);

@@ -213,12 +213,14 @@ fn kill_tolerance_guarantees_are_exact() {
 
 /// Checks a short live run of a strategy.
 fn check_live(entry: &NodeEntry) -> Result<(), String> {
-    let run = Run::builtin("broadcast", entry.name).with(|options| {
-        options.rate = Some(Rate::PerSecond(40.0));
-        options.time_limit = Some(Duration::from_secs(1));
-        options.latency = Some(Duration::from_millis(1));
-        options.recovery = Some(Duration::from_secs(5));
-    });
+    let run = Run::builtin("broadcast", entry.name)
+        .patient()
+        .with(|options| {
+            options.rate = Some(Rate::PerSecond(40.0));
+            options.time_limit = Some(Duration::from_secs(1));
+            options.latency = Some(Duration::from_millis(1));
+            options.recovery = Some(Duration::from_secs(5));
+        });
     let report = run.report();
     // A probabilistic strategy may lose values, but must have no other anomaly.
     let lost = |kind: &str| matches!(kind, "lost" | "never-read");

@@ -4,11 +4,12 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use swelkie_store::archive::Archive;
 
-use crate::common::{command, swelkie, text};
+use crate::common::{command, swelkie, text, with_enough_time};
 
 /// Runs a hunt and returns its JSON.
 fn hunt(directory: &Path, flags: &str) -> Value {
@@ -132,9 +133,17 @@ fn unfinished_shrinking_is_labeled() {
         directory.path(),
         "[ -e seen ] && sleep 600; touch seen; echo bad; exit 1",
     );
-    let flags = "-w echo --builtin echo --node-count 1 --rate 5 --time-limit 1 --fail-fast \
-                 --budget 3 --jobs 1 --checker ./check";
-    let results = hunt(directory.path(), flags);
+    let attempt = |budget: Duration| {
+        let _ = fs::remove_file(directory.path().join("seen"));
+        let flags = format!(
+            "-w echo --builtin echo --node-count 1 --rate 5 --time-limit 1 --fail-fast \
+             --budget {budget:?} --jobs 1 --checker ./check"
+        );
+        hunt(directory.path(), &flags)
+    };
+    let results = with_enough_time(Duration::from_secs(1), attempt, |results| {
+        !causes(results).is_empty()
+    });
     let command = only_finding(&results)["shrink_command"].as_str().unwrap();
 
     write_checker(directory.path(), "echo bad; exit 1");
@@ -359,7 +368,7 @@ fn live_hunt_reports_how_often_a_finding_reproduces() {
     let directory = tempfile::tempdir().unwrap();
     // Every read of this node is wrong, so the final read fails however slow the machine is.
     let flags = "-w broadcast --builtin broken-invents-value --live --node-count 1 \
-                 --time-limit 100ms --recovery 200ms --nemesis pause --stress-count 1";
+                 --time-limit 100ms --recovery 200ms --rpc-timeout 60 --nemesis pause --stress-count 1";
     let results = hunt(directory.path(), flags);
     let finding = only_finding(&results);
     assert_eq!(finding["reproduced"], json!({"failed": 5, "runs": 5}));

@@ -435,6 +435,9 @@ fn interrupted_hunt_stores_its_finding_without_another_run() {
     assert_eq!(comparison.first, None);
 }
 
+/// The real time that [`Expensive`] needs for a late read, in milliseconds.
+static READ_MILLIS: AtomicU64 = AtomicU64::new(0);
+
 /// A set that stays empty. It needs much real time for a read after half a minute.
 #[derive(Default)]
 struct Expensive(Time);
@@ -446,7 +449,7 @@ impl Node for Expensive {
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
         if cx.now() > self.0 {
-            std::thread::sleep(Duration::from_millis(100));
+            std::thread::sleep(Duration::from_millis(READ_MILLIS.load(Ordering::Relaxed)));
         }
         let body: Value = message.body.parse().unwrap();
         if body["type"] == "read" {
@@ -460,11 +463,19 @@ impl Node for Expensive {
 #[test]
 fn failure_that_the_budget_leaves_unconfirmed_is_named() {
     let store = tempfile::tempdir().unwrap();
-    let mut options = options::<Expensive>();
-    options.search.budget = Some(Duration::from_secs(3));
-    let hunt = hunt_of(fault_free("g-set"), &store, options);
-    let mut hunt = hunt.run(&()).unwrap();
-    assert!(hunt.findings.is_empty());
+
+    // A busy machine needs a larger budget to get to the failure. No budget suffices to confirm it.
+    let mut hunts = [1, 4, 16, 64].into_iter().map(|seconds| {
+        READ_MILLIS.store(100 * seconds, Ordering::Relaxed);
+        let mut options = options::<Expensive>();
+        options.search.budget = Some(Duration::from_secs(seconds));
+        let hunt = hunt_of(fault_free("g-set"), &store, options)
+            .run(&())
+            .unwrap();
+        assert!(hunt.findings.is_empty());
+        hunt
+    });
+    let mut hunt = hunts.find(|hunt| !hunt.unconfirmed.is_empty()).unwrap();
     let (key, command) = hunt.unconfirmed.first_key_value().unwrap();
     assert!(key.starts_with("lost"));
     assert!(command.starts_with("swelkie test -w g-set "), "{command}");

@@ -7,8 +7,8 @@ use swelkie_protocol::Seed;
 use swelkie_testing::test_size;
 
 use super::{SEED, execute, simulated};
-use crate::common::Run;
 use crate::common::files::RunFiles;
+use crate::common::{PATIENCE, Run};
 
 const RANDOM_KINDS: [&str; 13] = [
     "partition",
@@ -117,6 +117,7 @@ fn live_run_and_replay_match_simulation() {
             options.time_limit = Some(Duration::from_secs(2));
             options.nemesis_interval = Some(Duration::from_millis(300));
             options.concurrency = Some(swelkie::Concurrency::PerNode(20));
+            options.recovery = Some(PATIENCE);
         })
     };
     let simulation = shorten(with_nemesis(&kinds), false);
@@ -129,12 +130,13 @@ fn live_run_and_replay_match_simulation() {
     assert_eq!(recorded_schedule(&simulation), recorded_schedule(&live));
     assert_eq!(recorded_schedule(&live), recorded_schedule(&replay));
     for files in [&observed, &replayed] {
-        // In a live run, the number of operations depends on the wall clock.
+        // A live run skips operations while it is late. It catches up on 200 ms of each delay, and
+        // its clock stops during a delay of over 500 ms, so at least 40 % of them remain.
         let generated = files.generated();
         let expected = expected.generated();
         let shared = generated.len().min(expected.len());
         assert!(
-            shared > 40 && shared * 10 > expected.len() * 7,
+            shared > 20 && shared * 4 > expected.len(),
             "{} of {}",
             generated.len(),
             expected.len()

@@ -15,6 +15,7 @@ use swelkie::RunSpec;
 use swelkie_protocol::Seed;
 use swelkie_report::page::{Badge, Fact, Page, PageKind};
 
+use crate::common::project::Project;
 use crate::common::{OPENER, program, redact, set_signal_action, text};
 use client::{Server, only_run, wait_for};
 
@@ -33,7 +34,7 @@ fn simulate(store: &Path, seed: u64, change: impl FnOnce(&mut RunSpec)) -> PathB
 }
 
 /// Starts a live run of a built-in node in the background.
-fn start_live_run(store: &Path, seconds: &str) -> Child {
+fn start_live_run(store: &Path, flags: &[&str]) -> Child {
     program()
         .args([
             "test",
@@ -45,7 +46,8 @@ fn start_live_run(store: &Path, seconds: &str) -> Child {
             "--seed",
             "1",
         ])
-        .args(["--rate", "50", "--node-count", "3", "--time-limit", seconds])
+        .args(["--rate", "50", "--node-count", "3"])
+        .args(flags)
         .args([
             "--nemesis",
             "pause",
@@ -560,7 +562,19 @@ fn peak_memory_kb(server: &Server) -> u64 {
 fn shows_progress_until_run_finishes() {
     let directory = temp_dir();
     let server = Server::start(directory.path());
-    let mut child = start_live_run(directory.path(), "5");
+
+    // The run cannot finish until the test lets its checker exit.
+    let gate = Project::new();
+    gate.write_script("check", r#"until [ -e "$0.done" ]; do sleep 0.05; done"#);
+    let checker = gate.path("check");
+    let flags = [
+        "--time-limit=2",
+        "--recovery=60",
+        "--agreement=0",
+        "--checker",
+        checker.to_str().unwrap(),
+    ];
+    let mut child = start_live_run(directory.path(), &flags);
     let run = wait_for("a run", || only_run(directory.path(), "broadcast"));
     let base = url_path(&run);
     let page = wait_for("a fault", || {
@@ -571,6 +585,8 @@ fn shows_progress_until_run_finishes() {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(server.page("/?verdict=in-progress").contains(&base));
+
+    gate.write("check.done", "");
     child.wait().expect("swelkie should exit");
     let page = server.page(&base);
     assert!(
@@ -582,7 +598,7 @@ fn shows_progress_until_run_finishes() {
 #[test]
 fn shows_partial_results_of_killed_run() {
     let directory = temp_dir();
-    let mut child = start_live_run(directory.path(), "60");
+    let mut child = start_live_run(directory.path(), &["--time-limit", "600"]);
     let run = wait_for("messages", || {
         let run = only_run(directory.path(), "broadcast")?;
         let length = fs::metadata(run.join("messages.jsonl")).ok()?.len();

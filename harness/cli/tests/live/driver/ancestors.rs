@@ -25,7 +25,9 @@ fn echo(directory: &Path, mode: &str, extra_args: &[&str]) -> Command {
 
 /// Runs the command, and returns its exit status and its combined stdout and stderr.
 fn run(directory: &Path, mode: &str) -> (i32, String) {
-    let limits = ["--time-limit", "1", "--init-timeout", "1.5"];
+    // A timeout that is shorter than the stall would expire if the clock kept running.
+    let init_timeout = if mode == "suspend" { "1.5" } else { "60" };
+    let limits = ["--time-limit", "1", "--init-timeout", init_timeout];
     // Use a file, because reading a pipe would block until every process of the run has exited.
     let output_path = directory.join("output");
     let file = File::create(&output_path).unwrap();

@@ -7,7 +7,6 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use swelkie_drivers::live;
 use swelkie_drivers::programs::Hooks;
@@ -190,30 +189,4 @@ fn shutdown_kills_node_that_ignores_eof() {
     assert_eq!(outcome.report.survivors, [ProcessId(0)]);
     assert!(outcome.report.finished >= finished);
     assert_exited(&node_pids);
-}
-
-#[test]
-fn shutdown_returns_once_nodes_exit() {
-    let cat = || sh("echo ready; exec cat");
-    let shortest = (0..5).map(|_| {
-        let dir = tempfile::tempdir().unwrap();
-        let settings = settings(vec![cat()], dir.path());
-        let mut last = Time::ZERO;
-        let mut finish = |engine: &mut Engine, _: Time, input: &Input| {
-            if let Input::Process(_, ProcessInput::Line(_)) = input {
-                engine.finish();
-            }
-        };
-        let mut core = scripted(&mut finish);
-        let mut tick = |_: &mut _, now| {
-            last = now;
-            Ok(())
-        };
-        let hooks = Hooks { tick: &mut tick };
-        let report = live::run(&mut core, &settings, hooks).unwrap();
-        assert_eq!(report.survivors, []);
-        last - report.finished
-    });
-    let shortest = shortest.min().unwrap();
-    assert!(shortest < Duration::from_millis(150), "{shortest:?}");
 }

@@ -6,7 +6,7 @@ use swelkie_drivers::programs::NodeCommand;
 use swelkie_engine::{IncarnationId, Input, Output, ProcessId, ProcessInput};
 
 use super::script::*;
-use crate::common::with_sessions_if_hardened;
+use crate::common::{PATIENCE, with_sessions_if_hardened};
 
 #[test]
 fn reports_exit_code_or_signal() {
@@ -98,7 +98,7 @@ fn kill_discards_only_the_incomplete_line() {
 #[test]
 fn sigterm_can_be_handled_or_escalated() {
     let handles_sigterm = "trap 'echo bye; exit 5' TERM; echo ready; while :; do sleep 0.01; done";
-    let ignores_sigterm = "trap '' TERM; echo ready; while :; do sleep 0.01; done";
+    let ignores_sigterm = "trap 'echo ignored' TERM; echo ready; while :; do sleep 0.01; done";
     let default_action = "echo ready; exec sleep 1000";
     for (script, expected) in [
         (handles_sigterm, "n0/0 exited 5"),
@@ -111,11 +111,8 @@ fn sigterm_can_be_handled_or_escalated() {
                     engine.push_output(Output::Terminate {
                         process: ProcessId(0),
                     });
-                    engine.set_deadline(now + Duration::from_secs(2));
                 }
-                Input::Deadline if now.nanos() > 1_000_000_000 => {
-                    engine.kill(0);
-                }
+                Input::Process(_, ProcessInput::Line(line)) if line == "ignored" => engine.kill(0),
                 _ => {}
             }
             until_exit(engine, now, input);
@@ -271,5 +268,5 @@ fn short_lived_child_does_not_delay_exit() {
     let outcome = run(vec![sh("sleep 0.01 & exit 6")], until_exit);
     let elapsed = outcome.log[1].0 - outcome.log[0].0;
     assert_eq!(outcome.events()[1], "n0/0 exited 6");
-    assert!(elapsed < Duration::from_secs(10), "{elapsed:?}");
+    assert!(elapsed < PATIENCE / 2, "{elapsed:?}");
 }

@@ -7,6 +7,7 @@ use swelkie_drivers::programs::{self, Hooks, NodeCommand};
 use swelkie_engine::{Input, ProcessInput};
 
 use super::script::*;
+use crate::common::PATIENCE;
 
 #[test]
 fn messages_round_trip_as_lines() {
@@ -14,7 +15,7 @@ fn messages_round_trip_as_lines() {
         program: "/bin/cat".into(),
         ..NodeCommand::default()
     };
-    let outcome = run(vec![cat], |engine, _, input| match input {
+    let core = scripted(|engine, _, input| match input {
         Input::Process(_, ProcessInput::Started) => {
             engine.deliver(0, "c1", r#"{"type":"a", "n":1.00}"#);
             engine.deliver(0, "c\"2", "{}");
@@ -23,6 +24,9 @@ fn messages_round_trip_as_lines() {
             engine.finish();
         }
         _ => {}
+    });
+    let outcome = run_core(core, vec![cat], |settings| {
+        settings.shutdown_timeout = PATIENCE;
     });
     let expected = [
         "n0/0 started",

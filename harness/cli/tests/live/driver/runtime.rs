@@ -1,14 +1,11 @@
 //! Tests of live runs that are started inside and outside a tokio runtime.
 
-use std::time::Duration;
-
 use super::script::{run, sh};
 use crate::common::Run;
 
 fn run_echo() {
-    let run = Run::builtin("echo", "echo").nodes(2);
-    let run = run.with(|options| options.time_limit = Some(Duration::from_millis(200)));
-    run.report().assert_valid();
+    let run = Run::builtin("echo", "echo").nodes(2).patient();
+    run.one_operation_per_node().report().assert_valid();
 }
 
 #[test]

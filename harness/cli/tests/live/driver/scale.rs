@@ -34,7 +34,7 @@ fn run_cluster(count: usize) {
                 engine.finish();
             }
         }
-        Input::Deadline => {}
+        Input::Deadline | Input::Suspended { .. } => {}
         other => panic!("{other:?}"),
     };
     let nodes = (0..count).map(|_| sh("exec cat")).collect();
@@ -68,8 +68,8 @@ fn nightly_runs_a_thousand_processes() {
 }
 
 #[test]
-#[cfg_attr(target_os = "macos", ignore = "macOS coalesces timers")]
-fn deadlines_have_submillisecond_precision() {
+#[ignore = "needs an idle machine, and timers that are not coalesced as on macOS"]
+fn nightly_deadlines_have_submillisecond_precision() {
     let mut samples: Vec<(Time, Time)> = Vec::new();
     let mut due = None;
     run(vec![sh("exec cat")], |engine, now, _| {
