@@ -138,8 +138,8 @@ fn traced_output_is_deterministic_and_as_expected() {
 }
 
 #[test]
-#[ignore = "needs an idle machine"]
-fn nightly_native_output_is_as_expected() {
+#[ignore = "depends on real time"]
+fn native_output_is_as_expected() {
     const MAX_RUNS: usize = 10;
 
     let directory = tempfile::tempdir().unwrap();
