@@ -80,4 +80,4 @@ pub use keys::KeyConfig;
 pub use properties::{FinalState, Independence, Keys, Properties, SearchHints};
 pub use reply::{MalformedReply, ReplyFields, ReplyValue};
 pub use script::AdoptError;
-pub use workload::{GeneratorContext, Invocation, Reply, Workload};
+pub use workload::{GeneratorContext, Inconsistency, Invocation, Reply, Workload};

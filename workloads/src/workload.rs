@@ -73,6 +73,15 @@ pub struct Reply<'a, 'b> {
     pub values: &'a mut ValueTable,
 }
 
+/// A claim in a reply that cannot be true.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Inconsistency {
+    /// The index of the operation in the history.
+    pub operation: usize,
+    /// A description of the claim, as a phrase that follows the node's name.
+    pub claim: String,
+}
+
 /// A generator of client operations, with the protocol and the checker for them.
 ///
 /// See the [crate documentation](crate) for the order in which the engine calls these methods.
@@ -178,11 +187,11 @@ pub trait Workload: Send {
     /// Returns an error if the reply has the wrong type, or if a field is missing or malformed.
     fn interpret<'b>(&mut self, reply: Reply<'_, 'b>) -> Result<ReplyValue<'b>, MalformedReply>;
 
-    /// Describes a claim in a well-formed reply that cannot be true, as a phrase that follows the
-    /// node's name. This is a protocol violation, but the operation still succeeds.
-    fn inconsistency(&self, invocation: &Invocation, body: &ReplyFields) -> Option<String> {
-        let _ = (invocation, body);
-        None
+    /// Returns the well-formed replies that claim something that cannot be true, in completion
+    /// order. Each is a protocol violation, although its operation has succeeded.
+    fn inconsistencies(&self, history: &History) -> Vec<Inconsistency> {
+        let _ = history;
+        Vec::new()
     }
 
     /// Notifies the workload that an operation has completed, so that the generator can adapt.

@@ -3,7 +3,6 @@
 //! A node may keep either the highest commit of a key or the last. Offset 0 counts as no commit,
 //! because many programs report it for a key that has none.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use swelkie_checkers::liveness::{MIN_UNANSWERED, timed_out};
@@ -11,6 +10,7 @@ use swelkie_checkers::{History, MetricExample, Outcome, Verdict, ViolationKind};
 use swelkie_protocol::text::short;
 
 use super::{ASSIGN, FORGOTTEN_COMMITS, INVENTED_COMMITS, Offsets, POLL, parse, polled_offsets};
+use crate::workload::Inconsistency;
 
 const FORGOTTEN_WARNING: &str = "forgotten-commits";
 
@@ -82,19 +82,13 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
         });
     }
 
-    // A poll that was in flight when the run ended may have committed any offset.
-    let mut polls = history.operations.iter().filter(|each| each.f == POLL);
-    let pending = polls.find(|poll| poll.outcome == Outcome::Pending);
-    let invented: Vec<String> = listings
-        .iter()
-        .filter(|listing| pending.is_none_or(|poll| listing.span.end < poll.prior_completions))
-        .filter_map(|listing| describe_invented(history, listing, &commits))
-        .collect();
+    let invented = find_invented(history, &commits, &listings);
     verdict.metrics.count(INVENTED_COMMITS, invented.len());
-    if let Some(text) = invented.first() {
+    if let Some(first) = invented.first() {
+        let origin = history.describe_origin(first.operation);
         verdict.examples.push(MetricExample {
             metric: INVENTED_COMMITS,
-            text: text.clone(),
+            text: format!("{origin} {}", first.claim),
             warning: None,
             violation: Some(ViolationKind::InconsistentReply),
         });
@@ -201,30 +195,57 @@ impl<'a> Forgotten<'a> {
     }
 }
 
-/// Describes an offset of `listing` that is above every commit that the node could have received.
-fn describe_invented(history: &History, listing: &Listing, commits: &Commits) -> Option<String> {
+/// Returns the replies that list an offset above every commit that their node could have received.
+pub(super) fn invented(history: &History) -> Vec<Inconsistency> {
+    let (commits, listings) = collect(history);
+    find_invented(history, &commits, &listings)
+}
+
+fn find_invented(history: &History, commits: &Commits, listings: &[Listing]) -> Vec<Inconsistency> {
+    // A poll that was in flight when the run ended may have committed any offset.
+    let mut polls = history.operations.iter().filter(|each| each.f == POLL);
+    let pending = polls.find(|poll| poll.outcome == Outcome::Pending);
+    listings
+        .iter()
+        .filter(|listing| pending.is_none_or(|poll| listing.span.end < poll.prior_completions))
+        .filter_map(|listing| {
+            Some(Inconsistency {
+                operation: listing.operation,
+                claim: describe_invented(listing, commits)?,
+            })
+        })
+        .collect()
+}
+
+/// Describes the first invented offset of `listing`, as a phrase that follows the node's name.
+fn describe_invented(listing: &Listing, commits: &Commits) -> Option<String> {
     for (key, &reported) in &listing.offsets {
-        // Of equal commits, this finds the first, which is the most likely to precede the reply.
         let highest = commits
             .get(key)
             .into_iter()
             .flatten()
             .filter(|commit| !listing.span.precedes(commit.span))
-            .min_by_key(|commit| Reverse(commit.offset));
+            .map(|commit| commit.offset)
+            .max();
 
         // Programs use 0 or -1 for a key without a commit.
-        if reported <= 0 || highest.is_some_and(|commit| reported <= commit.offset) {
+        if reported <= 0 || Some(reported) <= highest {
             continue;
         }
-        let reply = describe_reply(history, listing, key);
-        return Some(match highest {
-            Some(commit) => format!(
-                "{reply}, but the highest commit was offset {}, on {}",
-                commit.offset,
-                history.describe_origin(commit.operation)
+        let expected = match highest {
+            Some(highest) if highest == reported - 1 => format!(
+                "the highest offset that a client had committed was {highest}; report the offset \
+                 of `commit_offsets` as it is, not the next one to read"
             ),
-            None => format!("{reply}, but no client had committed that key"),
-        });
+            Some(highest) => {
+                format!("the highest offset that a client had committed was {highest}")
+            }
+            None => "no client had committed that key; omit the key or report 0".to_owned(),
+        };
+        return Some(format!(
+            "answered list_committed_offsets with offset {reported} for key {}, but {expected}",
+            short(key)
+        ));
     }
     None
 }

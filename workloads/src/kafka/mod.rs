@@ -33,7 +33,6 @@ use swelkie_checkers::{
     liveness, stats,
 };
 use swelkie_protocol::Body;
-use swelkie_protocol::text::short;
 
 use crate::headline::{FinalReads, all_counted};
 use crate::keys::{KeyConfig, KeyPool, Write};
@@ -42,7 +41,7 @@ use crate::properties::{FinalState, Keys, Properties, SearchHints};
 use crate::recorded::Schema;
 use crate::reply::{MalformedReply, ReplyFields, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, natural, require_null};
-use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
+use crate::workload::{GeneratorContext, Inconsistency, Invocation, Reply, Workload};
 use final_reader::FinalReader;
 
 /// One in this many operations is a `crash`.
@@ -520,29 +519,8 @@ impl Workload for Kafka {
         Ok(ReplyValue::from_json(json))
     }
 
-    fn inconsistency(&self, invocation: &Invocation, body: &ReplyFields) -> Option<String> {
-        if invocation.f != ASSIGN {
-            return None;
-        }
-        let reported = reported_offsets(body).ok()?;
-
-        // Many programs report their map's default, 0, for a key without a commit.
-        let (key, offset) = reported
-            .into_iter()
-            .find(|(key, offset)| *offset != 0 && !self.is_committed(key, *offset))?;
-
-        let expected = match self.commits.get(&key) {
-            Some(&sent) if offset == sent.saturating_add(1) => format!(
-                "the highest offset that a client has committed is {sent}; report the offset of \
-                 `commit_offsets` as it is, not the next one to read"
-            ),
-            Some(sent) => format!("the highest offset that a client has committed is {sent}"),
-            None => "no client has committed that key; omit the key or report 0".to_owned(),
-        };
-        let key = short(key);
-        Some(format!(
-            "reported committed offset {offset} for key {key}, but {expected}"
-        ))
+    fn inconsistencies(&self, history: &History) -> Vec<Inconsistency> {
+        commits::invented(history)
     }
 
     fn completed(&mut self, operation: &Operation) {

@@ -171,9 +171,6 @@ impl Operations {
                 values: &mut self.history.values,
             })
             .map_err(|error| malformed(now, reply, f, error.to_string(), cx))?;
-        if let Some(claim) = self.workload.inconsistency(invocation, reply.fields) {
-            cx.record_violation(now, node, ViolationKind::InconsistentReply, || claim);
-        }
 
         if let Some(request) = self.workload.follow_up(invocation, &output) {
             pending.result = Some(HeldResult {
@@ -210,6 +207,16 @@ impl Operations {
         self.succeed(now, reply.slot, result.value, Some(&result.json), cx);
         check_reply_schema(now, reply.packet, reply.fields, None, cx);
         Ok(())
+    }
+
+    /// Records the replies whose claims the history of a finished run refutes.
+    pub(crate) fn report_inconsistencies(&self, cx: &mut Context) {
+        for inconsistency in self.workload.inconsistencies(&self.history) {
+            let operation = &self.history.operations[inconsistency.operation];
+            let time = Time(operation.end_time());
+            let kind = ViolationKind::InconsistentReply;
+            cx.record_violation(time, operation.node, kind, || inconsistency.claim);
+        }
     }
 
     fn ignore(&mut self, now: Time, packet: &Packet, cx: &mut Context) -> ReplyOutcome {
