@@ -154,6 +154,8 @@ named_kinds! {
         NeverSucceeded = "never-succeeded",
         /// a node stopped answering.
         Unresponsive = "unresponsive",
+        /// a node stopped answering one kind of request, which other nodes still serve.
+        StoppedAnswering = "stopped-answering",
         /// too few operations succeeded, or none did through a majority.
         Unavailable = "unavailable",
         /// the final state of a node is unknown.

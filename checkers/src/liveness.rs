@@ -189,6 +189,15 @@ fn check_nodes(
     }
 }
 
+/// Returns `true` if the requests with these indices, which a node never answered, are enough to
+/// conclude a hang. Requests that a fault may have affected do not count.
+#[must_use]
+pub fn proves_hang(history: &History, unanswered: &[usize]) -> bool {
+    let mut unaffected = unanswered.to_vec();
+    unaffected.retain(|&index| !history.operations[index].is_affected());
+    is_unresponsive(history, &unaffected)
+}
+
 /// Returns `true` if enough requests went unanswered, for long enough, to conclude a hang.
 fn is_unresponsive(history: &History, unanswered: &[usize]) -> bool {
     if unanswered.len() < MIN_UNANSWERED {

@@ -153,6 +153,27 @@ impl LinKv {
         }
     }
 
+    /// Returns an attempt at a probe. It accesses `spare_key` unless it is a read of a given key.
+    fn probe_key(
+        &mut self,
+        kind: ProbeKind,
+        spare_key: u64,
+        cx: &mut GeneratorContext,
+    ) -> Invocation {
+        match kind {
+            ProbeKind::ReadKey(key) => read(key),
+            ProbeKind::WriteKey(_) | ProbeKind::Write => {
+                invocation(WRITE, spare_key, self.next_value(cx))
+            }
+            ProbeKind::CompareAndSet => {
+                let value = self.next_value(cx);
+                let expected = self.probed_value.as_deref().unwrap_or("0");
+                invocation(CAS, spare_key, format_args!("[{expected},{value}]"))
+            }
+            ProbeKind::Read | ProbeKind::Auxiliary | ProbeKind::FollowUp => read(spare_key),
+        }
+    }
+
     fn next_value(&mut self, cx: &mut GeneratorContext) -> u64 {
         match &mut self.last_unique {
             Some(last_unique) => {
@@ -319,19 +340,12 @@ impl Workload for LinKv {
     }
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
-        let spare_key = self.probed_key.unwrap_or(self.next_key);
-        match kind {
-            ProbeKind::ReadKey(key) => read(key),
-            ProbeKind::WriteKey(_) | ProbeKind::Write => {
-                invocation(WRITE, spare_key, self.next_value(cx))
-            }
-            ProbeKind::CompareAndSet => {
-                let value = self.next_value(cx);
-                let expected = self.probed_value.as_deref().unwrap_or("0");
-                invocation(CAS, spare_key, format_args!("[{expected},{value}]"))
-            }
-            ProbeKind::Read | ProbeKind::Auxiliary => read(spare_key),
-        }
+        self.probe_key(kind, self.probed_key.unwrap_or(self.next_key), cx)
+    }
+
+    fn probe_other_key(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
+        self.next_key += 1;
+        self.probe_key(kind, self.next_key, cx)
     }
 
     fn keys(&self, operation: &Operation) -> Vec<u64> {

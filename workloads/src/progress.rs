@@ -37,6 +37,9 @@ pub enum ProbeKind {
     Read,
     /// Any request that is [auxiliary](Role::Auxiliary).
     Auxiliary,
+    /// The [follow-up request](Workload::follow_up) of any operation. Each attempt needs a new
+    /// process, because it may have to repeat a read.
+    FollowUp,
 }
 
 impl ProbeKind {
@@ -91,7 +94,8 @@ impl Probe {
             ProbeKind::Write
             | ProbeKind::CompareAndSet
             | ProbeKind::Read
-            | ProbeKind::Auxiliary => None,
+            | ProbeKind::Auxiliary
+            | ProbeKind::FollowUp => None,
         }
     }
 
@@ -107,6 +111,27 @@ impl Probe {
             ProbeKind::CompareAndSet => true,
             ProbeKind::ReadKey(_) | ProbeKind::Read => role.reads(),
             ProbeKind::Auxiliary => role == Role::Auxiliary,
+            ProbeKind::FollowUp => workload.requests(operation).follow_up.is_some(),
+        }
+    }
+
+    /// Returns `true` if the request of `attempt` that the probe is about has succeeded.
+    #[must_use]
+    pub fn is_served_by(&self, attempt: &Operation, workload: &dyn Workload) -> bool {
+        match self.kind {
+            // An operation is `ok` even if its follow-up request has failed.
+            ProbeKind::FollowUp => attempt.cause.is_none() && self.is_like(attempt, workload),
+            _ => is_success(attempt, workload),
+        }
+    }
+
+    /// Returns the type of the request of `attempt` that the probe is about, such as `send`.
+    #[must_use]
+    pub fn request(&self, attempt: &Operation, workload: &dyn Workload) -> &'static str {
+        let requests = workload.requests(attempt);
+        match requests.follow_up {
+            Some(follow_up) if self.kind == ProbeKind::FollowUp => follow_up,
+            _ => requests.main,
         }
     }
 }
@@ -142,7 +167,29 @@ pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
             has_worked(probe, workload, history)
         }
     });
+
+    // The final reads have sent follow-up requests through every node, and usually settle the matter.
+    probes.retain(|probe| {
+        probe.kind != ProbeKind::FollowUp || has_failed_everywhere(probe, workload, history)
+    });
     probes
+}
+
+/// Returns `true` if the final reads have sent requests like `probe`, and the last one through each
+/// node has failed.
+fn has_failed_everywhere(probe: &Probe, workload: &dyn Workload, history: &History) -> bool {
+    let latest_first = history.operations.iter().rev();
+    let mut failed_nodes = BTreeSet::new();
+    for read in latest_first.take_while(|operation| operation.phase != Phase::Main) {
+        if failed_nodes.contains(&read.node) || !probe.is_like(read, workload) {
+            continue;
+        }
+        if probe.is_served_by(read, workload) {
+            return false;
+        }
+        failed_nodes.insert(read.node);
+    }
+    !failed_nodes.is_empty()
 }
 
 /// Returns a probe for each kind of operation that was attempted in `history`, but has never worked.
@@ -152,6 +199,7 @@ pub fn unproven_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
     probes.retain(|probe| {
         let mut operations = history.operations.iter();
         probe.key().is_none()
+            && probe.kind != ProbeKind::FollowUp
             && operations.any(|operation| probe.is_like(operation, workload))
             && !has_worked(probe, workload, history)
     });
@@ -162,8 +210,9 @@ pub fn unproven_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
 #[must_use]
 pub fn has_worked(probe: &Probe, workload: &dyn Workload, history: &History) -> bool {
     let mut operations = history.operations.iter();
-    operations
-        .any(|operation| is_success(operation, workload) && probe.is_like(operation, workload))
+    operations.any(|operation| {
+        probe.is_like(operation, workload) && probe.is_served_by(operation, workload)
+    })
 }
 
 /// Returns `true` if an operation shows that the cluster works: it is `ok`, or its error describes

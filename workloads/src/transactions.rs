@@ -67,6 +67,8 @@ pub(crate) struct Transactions {
     frontends: Vec<usize>,
     /// The number of writes that the progress phase has attempted.
     probe_writes: u64,
+    /// The number of keys that probes have used in addition to the first unused one.
+    other_keys: u64,
     /// The keys of adopted transactions, which replace the pools, and the values written to each.
     adopted: BTreeMap<u64, BTreeSet<u64>>,
     /// The acknowledged appends that no final read has returned, as keys and values.
@@ -117,6 +119,7 @@ impl Transactions {
             long_lived: (long_lived.count > 0).then(|| KeyPool::new(long_lived)),
             frontends: vec![0],
             probe_writes: 0,
+            other_keys: 0,
             adopted: BTreeMap::new(),
             unread: BTreeSet::new(),
             rereads: Vec::new(),
@@ -176,6 +179,21 @@ impl Transactions {
             return last + 1;
         }
         self.external_key(Lifetime::Short, self.short_lived.used())
+    }
+
+    /// Returns an attempt at a probe. It accesses `new_key` unless it is a read of a given key.
+    ///
+    /// Models without real-time order would let a write to an old key justify an earlier read.
+    fn probe_key(&mut self, kind: ProbeKind, new_key: u64) -> Invocation {
+        let step = match kind {
+            ProbeKind::ReadKey(key) => read_step(key),
+            ProbeKind::Read | ProbeKind::Auxiliary | ProbeKind::FollowUp => read_step(new_key),
+            ProbeKind::WriteKey(_) | ProbeKind::Write | ProbeKind::CompareAndSet => {
+                self.probe_writes += 1;
+                self.write_step(new_key, self.probe_writes)
+            }
+        };
+        invocation(&[step])
     }
 
     /// Returns the key at `index` among all keys that were ever active, long-lived keys first.
@@ -311,17 +329,16 @@ impl Workload for Transactions {
     }
 
     fn probe(&mut self, kind: ProbeKind, _cx: &mut GeneratorContext) -> Invocation {
-        // Models without real-time order would let a write to an old key justify an earlier read.
-        let new_key = self.unused_key();
-        let step = match kind {
-            ProbeKind::ReadKey(key) => read_step(key),
-            ProbeKind::Read | ProbeKind::Auxiliary => read_step(new_key),
-            ProbeKind::WriteKey(_) | ProbeKind::Write | ProbeKind::CompareAndSet => {
-                self.probe_writes += 1;
-                self.write_step(new_key, self.probe_writes)
-            }
+        self.probe_key(kind, self.unused_key())
+    }
+
+    fn probe_other_key(&mut self, kind: ProbeKind, _cx: &mut GeneratorContext) -> Invocation {
+        self.other_keys += 1;
+        let key = match self.adopted.keys().next_back() {
+            Some(_) => self.unused_key() + self.other_keys,
+            None => self.external_key(Lifetime::Short, self.short_lived.used() + self.other_keys),
         };
-        invocation(&[step])
+        self.probe_key(kind, key)
     }
 
     fn keys(&self, operation: &Operation) -> Vec<u64> {

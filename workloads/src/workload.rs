@@ -137,6 +137,12 @@ pub trait Workload: Send {
     /// with the rest of the history. It must then be unable to justify an earlier result.
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation;
 
+    /// Like [`Workload::probe`], but avoids the keys of earlier attempts where the workload has
+    /// keys. A node that fails such attempts too is not merely blocked on one key.
+    fn probe_other_key(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
+        self.probe(kind, cx)
+    }
+
     /// Returns the keys that an operation accesses, if the workload has probes for single keys.
     fn keys(&self, operation: &Operation) -> Vec<u64> {
         let _ = operation;

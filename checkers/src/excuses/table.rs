@@ -33,7 +33,11 @@ pub(super) const CLASSES: &[(Class, &[AnomalyKind])] = &[
     ),
     (
         Silence,
-        &[AnomalyKind::Unresponsive, AnomalyKind::NoFinalRead],
+        &[
+            AnomalyKind::Unresponsive,
+            AnomalyKind::StoppedAnswering,
+            AnomalyKind::NoFinalRead,
+        ],
     ),
     (Stall, &[AnomalyKind::NoProgress]),
     (

@@ -41,8 +41,7 @@ impl Circumstances {
             majority_must_suffice: config.options.majority_phase,
         };
 
-        let mut permanent_faults = config.network.permanent_faults.iter();
-        if permanent_faults.any(|(_, fault)| loses_messages(fault)) {
+        if has_lossy_network(config) {
             let text = "the network loses messages even without faults";
             let help = "move the loss from the schedule's `[network]` into a fault, which heals";
             all.add(
@@ -66,6 +65,11 @@ impl Circumstances {
             }
             _ => periods.push(new),
         }
+    }
+
+    /// Returns `true` if a circumstance of this `kind` has been recorded for `node`.
+    pub(crate) fn has(&self, kind: CircumstanceKind, node: usize) -> bool {
+        self.periods.contains_key(&(kind, Some(node)))
     }
 
     /// Returns `true` if a circumstance so far would excuse that `node` is silent during `period`.
@@ -222,21 +226,27 @@ pub(crate) fn survey_silent_node(
 
     let name = cx.directory.node_name(node).clone();
     if fleet.has_adapter(node) {
-        let text = format!("the adapter of {name} may have hung instead of its server");
-        let help = "give the adapter's client library a timeout below --rpc-timeout";
-        note(
-            cx,
-            CircumstanceKind::SilentAdapter,
-            node,
-            period,
-            text,
-            help,
-        );
+        note_silent_adapter(period, node, cx);
     } else if responds_to_peers {
         let text = format!("{name} still responded to its peers");
         let responds = Circumstance::new(CircumstanceKind::RespondsToPeers, nanos(period), text);
         cx.circumstances.add(responds.with_node(node));
     }
+}
+
+/// Records that the adapter of `node` has left requests unanswered during `period`.
+pub(crate) fn note_silent_adapter(period: RangeInclusive<Time>, node: usize, cx: &mut Context) {
+    let name = cx.directory.node_name(node);
+    let text = format!("the adapter of {name} may have hung instead of its server");
+    let help = "give the adapter's client library a timeout below --rpc-timeout";
+    note(
+        cx,
+        CircumstanceKind::SilentAdapter,
+        node,
+        period,
+        text,
+        help,
+    );
 }
 
 /// Records the present state of the nodes. Call this whenever a failure of liveness is concluded.
@@ -321,6 +331,12 @@ pub(crate) fn is_failing(history: &History, node: usize) -> bool {
     let mut operations = history.operations.iter();
     let latest = operations.rfind(|each| each.node == node && each.completed.is_some());
     latest.is_some_and(|operation| operation.outcome != Outcome::Ok)
+}
+
+/// Returns `true` if the network loses messages even without faults.
+pub(crate) fn has_lossy_network(config: &Config) -> bool {
+    let mut permanent_faults = config.network.permanent_faults.iter();
+    permanent_faults.any(|(_, fault)| loses_messages(fault))
 }
 
 fn loses_messages(fault: &LinkFault) -> bool {

@@ -108,7 +108,7 @@ pub mod storm;
 mod violations;
 
 pub use circulation::Circulation;
-pub use clients::{LateConvergence, ProgressRecord};
+pub use clients::{LastAnswer, LateConvergence, ProgressRecord, StuckMember};
 pub use config::{
     Config, EngineOptions, Interface, JournalConfig, NetworkConfig, NodeConfig, Rate, Recovery,
 };

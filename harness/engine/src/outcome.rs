@@ -11,7 +11,7 @@ use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
 
 use crate::circulation::Circulation;
-use crate::clients::{LateConvergence, ProgressRecord};
+use crate::clients::{LateConvergence, ProgressRecord, StuckMember};
 use crate::engine::MajorityRecord;
 use crate::lifecycle::{Membership, NodeExit, WriteOff};
 use crate::messaging::{Directory, Traffic};
@@ -141,4 +141,12 @@ pub struct Progress {
     pub faults: Vec<String>,
     /// A simulated process that has been busy-waiting for most of the run, if there is one.
     pub busy_waiter: Option<NodeId>,
+}
+
+impl FinishedRun {
+    /// Returns the member that was found to have stopped answering a kind of request, if any.
+    #[must_use]
+    pub fn stuck_member(&self) -> Option<&StuckMember> {
+        self.progress.as_ref()?.stuck_member.as_ref()
+    }
 }

@@ -105,6 +105,11 @@ impl ViolationLog {
         violation.count += 1;
     }
 
+    /// Forgets the violation of this `kind` by `node`, which a graver finding has replaced.
+    pub(crate) fn withdraw(&mut self, kind: ViolationKind, node: usize) {
+        self.entries.remove(&(kind, node));
+    }
+
     /// Closes the violations of `node` that first occurred at or after `since`. The next occurrence
     /// of their kinds is a new violation.
     pub(crate) fn close(&mut self, node: usize, since: Time) {

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::liveness::{MIN_UNANSWERED, timed_out};
 use swelkie_checkers::{History, MetricExample, Outcome, Verdict, ViolationKind};
 use swelkie_protocol::text::short;
 
@@ -92,32 +91,6 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
             warning: None,
             violation: Some(ViolationKind::InconsistentReply),
         });
-    }
-}
-
-/// Warns about each node whose last commits all timed out. No count of operations shows that, because
-/// a poll is `ok` even without its commit.
-pub(super) fn warn_about_timeouts(history: &History, verdict: &mut Verdict) {
-    for node in 0..history.nodes.len() {
-        // Only a poll that returned messages is followed by a commit. The latest comes first.
-        let timeouts: Vec<usize> = history
-            .operations
-            .iter()
-            .enumerate()
-            .rev()
-            .filter(|(_, poll)| poll.node == node && poll.f == POLL)
-            .filter(|(_, poll)| !polled_offsets(&poll.output).is_empty())
-            .take_while(|(_, poll)| timed_out(poll))
-            .map(|(index, _)| index)
-            .collect();
-        if timeouts.len() >= MIN_UNANSWERED {
-            let text = format!(
-                "commit_offsets timed out {} times in a row, first on {}",
-                timeouts.len(),
-                history.describe_origin(timeouts[timeouts.len() - 1]),
-            );
-            verdict.warn("commit-timeouts", text);
-        }
     }
 }
 

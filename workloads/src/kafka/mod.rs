@@ -110,6 +110,8 @@ pub(crate) struct Kafka {
     sends: usize,
     /// The final reader of each node.
     final_readers: BTreeMap<usize, FinalReader>,
+    /// The key of the latest attempt at the probe of commits.
+    probed_commit: Option<String>,
 }
 
 impl Kafka {
@@ -124,6 +126,7 @@ impl Kafka {
             expected: BTreeMap::new(),
             sends: 0,
             final_readers: BTreeMap::new(),
+            probed_commit: None,
         }
     }
 
@@ -157,6 +160,33 @@ impl Kafka {
         let positions = self.clients.entry(process).or_default();
         let next = *positions.entry(key.clone()).or_insert(0);
         poll(&Offsets::from([(key, next)]))
+    }
+
+    /// Returns a `poll` that should find messages, so that a commit follows. `process` must be new.
+    ///
+    /// Consecutive attempts use different keys if they can, because one key may be blocked.
+    fn probe_commit(&mut self, process: u64) -> Invocation {
+        let previous = self.probed_commit.take();
+        // A node may refuse a commit that does not advance the offset.
+        let uncommitted = self.expected.iter().find_map(|(key, offsets)| {
+            let is_other_key = Some(key) != previous.as_ref();
+            (is_other_key && !self.is_committed(key, *offsets.last()?)).then_some(key)
+        });
+        let following = self
+            .expected
+            .keys()
+            .find(|&key| Some(key) > previous.as_ref());
+        let key = match uncommitted.or(following) {
+            Some(key) => key.clone(),
+            None => self.first_key().to_owned(),
+        };
+        self.probed_commit = Some(key.clone());
+
+        // Some poll has returned the message at the committed offset.
+        let start = self.commits.get(&key).copied().unwrap_or(0);
+        let positions = Offsets::from([(key.clone(), start)]);
+        self.clients.insert(process, positions);
+        self.probe_poll(key, process)
     }
 
     /// Returns a key with acknowledged messages, if there is one.
@@ -420,8 +450,17 @@ impl Workload for Kafka {
             kind: ProbeKind::Auxiliary,
             description: "a list_committed_offsets",
         };
-        if !has_worked(&listing, self, history) {
+        let has_final_reads = !self.final_readers.is_empty();
+        if has_final_reads || !has_worked(&listing, self, history) {
             probes.push(listing);
+        }
+        // Before the final reads, no poll is certain to find a message that it could commit.
+        if has_final_reads {
+            probes.push(Probe {
+                f: POLL,
+                kind: ProbeKind::FollowUp,
+                description: "a commit_offsets",
+            });
         }
         probes
     }
@@ -436,6 +475,19 @@ impl Workload for Kafka {
             ProbeKind::ReadKey(key) => self.probe_poll(key.to_string(), cx.process),
             ProbeKind::Read => self.probe_poll(self.first_key().to_owned(), cx.process),
             ProbeKind::Auxiliary => invocation(ASSIGN, &json!([self.first_key()])),
+            ProbeKind::FollowUp => self.probe_commit(cx.process),
+        }
+    }
+
+    fn probe_other_key(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
+        let highest_key = self.highest_messages.keys().next_back();
+        let key = highest_key.map_or(0, |highest| highest + 1);
+        self.highest_messages.insert(key, 0);
+        match kind {
+            ProbeKind::Write => self.probe_send(key),
+            ProbeKind::Read => self.probe_poll(key.to_string(), cx.process),
+            ProbeKind::Auxiliary => invocation(ASSIGN, &json!([key.to_string()])),
+            _ => self.probe(kind, cx),
         }
     }
 
@@ -613,7 +665,6 @@ impl Workload for Kafka {
         }
 
         commits::check(history, &mut verdict);
-        commits::warn_about_timeouts(history, &mut verdict);
         verdict
     }
 

@@ -23,6 +23,12 @@ pub(super) fn of_run(run: &FinishedRun) -> Vec<Circumstance> {
         }
     }
 
+    // Responding to its peers excuses a node because it may be a follower, which this one is not.
+    if let Some(stuck) = run.stuck_member() {
+        circumstances.retain(|each| {
+            each.kind != CircumstanceKind::RespondsToPeers || each.node != Some(stuck.node)
+        });
+    }
     if run.end_reason.is_early() {
         let end = run.milestones.end;
         let text = format!("the run ended early, at {end}");

@@ -112,12 +112,8 @@ fn list_hangs_before_losses(anomalies: &mut [Anomaly]) {
         return;
     };
     // The first anomaly must remain one that determines the validity.
-    anomalies[first_loss..].sort_by_key(|anomaly| {
-        (
-            anomaly.inconclusive,
-            anomaly.kind != AnomalyKind::Unresponsive,
-        )
-    });
+    anomalies[first_loss..]
+        .sort_by_key(|anomaly| (anomaly.inconclusive, !stalls::is_hang(anomaly)));
 }
 
 /// Returns an anomaly with what the records of its node show, and with its excuse.
@@ -169,7 +165,7 @@ fn add_stall_evidence(
     node: usize,
     anomaly: &mut Anomaly,
 ) {
-    if let Some(faults) = stalls::describe_faults(anomaly, node, &run.history, &run.faults) {
+    if let Some(faults) = stalls::describe_faults(anomaly, node, run) {
         let _ = write!(anomaly.text, ". {faults}");
     }
     if let Some(Some(panic)) = journal.panics.get(node) {
@@ -181,7 +177,7 @@ fn add_stall_evidence(
         );
         anomaly.crash = panic.crash.clone().map(Box::new);
     }
-    if anomaly.kind != AnomalyKind::Unresponsive {
+    if !stalls::is_hang(anomaly) {
         return;
     }
 

@@ -33,6 +33,7 @@ mod sockets;
 mod stalls;
 mod stderr;
 mod storm;
+mod stuck;
 mod takedowns;
 mod termination;
 mod unfired;

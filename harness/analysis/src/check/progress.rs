@@ -77,7 +77,9 @@ pub(super) fn was_unanswered(run: &FinishedRun) -> bool {
 fn was_silent(record: &ProgressRecord) -> bool {
     record.operations.iter().all(|operation| {
         let cause = operation.cause.as_ref();
-        cause.is_some_and(|cause| cause.kind == CauseKind::Timeout)
+        // An operation is `ok` if only its follow-up request has timed out.
+        operation.outcome != Outcome::Ok
+            && cause.is_some_and(|cause| cause.kind == CauseKind::Timeout)
     })
 }
 
@@ -176,28 +178,29 @@ impl<'a> Stall<'a> {
         }
     }
 
-    fn is_stalled(&self, operation: &Operation) -> bool {
-        let stalled = &self.record.stalled;
-        stalled
-            .iter()
-            .any(|probe| self.is_instance(probe, operation))
+    /// Returns the stalled probe of which `operation` is an instance, if there is one.
+    fn stalled_probe(&self, operation: &Operation) -> Option<&Probe> {
+        let mut stalled = self.record.stalled.iter();
+        stalled.find(|probe| self.is_instance(probe, operation))
     }
 
     /// Returns the failed attempts of the stalled probes, with their indices.
     fn attempts(&self) -> impl DoubleEndedIterator<Item = (usize, &'a Operation)> {
         self.requests.iter().copied().filter(|&(index, operation)| {
-            index >= self.record.first_operation
-                && !is_success(operation, &*self.run.workload)
-                && self.is_stalled(operation)
+            index >= self.record.first_stalled
+                && self
+                    .stalled_probe(operation)
+                    .is_some_and(|probe| !probe.is_served_by(operation, &*self.run.workload))
         })
     }
 
-    /// Returns the last success before the phase of an operation like a stalled probe.
+    /// Returns the last success before those attempts of an operation like a stalled probe.
     fn last_success(&self) -> Option<(usize, &'a Operation)> {
         self.requests.iter().copied().rfind(|&(index, operation)| {
-            index < self.record.first_operation
-                && is_success(operation, &*self.run.workload)
-                && self.is_stalled(operation)
+            index < self.record.first_stalled
+                && self
+                    .stalled_probe(operation)
+                    .is_some_and(|probe| probe.is_served_by(operation, &*self.run.workload))
         })
     }
 
@@ -267,9 +270,12 @@ impl<'a> Stall<'a> {
             return vec!["last success: none on these keys".to_owned()];
         };
         let completed = operation.completed.unwrap_or(operation.invoked);
+        let request = match self.stalled_probe(operation) {
+            Some(probe) => probe.request(operation, &*self.run.workload),
+            None => operation.f,
+        };
         let success = format!(
-            "last success: {} on {} at {} (operation {index})",
-            operation.f,
+            "last success: {request} on {} at {} (operation {index})",
             self.run.nodes[operation.node],
             timestamp(completed),
         );

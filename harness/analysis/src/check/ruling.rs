@@ -71,6 +71,19 @@ impl<'a> Ruling<'a> {
             _ => true,
         });
 
+        // Naming the request that a node ignores says more than that its last ones went unanswered.
+        let stuck = assessments.iter().find(|each| {
+            each.anomaly.kind == AnomalyKind::StoppedAnswering
+                && each.validity() == Validity::Invalid
+        });
+        if let Some(stuck) = stuck {
+            reasons.retain(|each| {
+                each.anomaly.class != Class::Silence
+                    || each.anomaly.node != stuck.anomaly.node
+                    || each.anomaly.kind == AnomalyKind::StoppedAnswering
+            });
+        }
+
         // A run that has found a bug has tested something, however few operations it had.
         if validity == Validity::Invalid {
             reasons.retain(|each| {

@@ -3,8 +3,8 @@
 //! The list does not blame a fault. A node can stall long after the fault that confused it, or
 //! during one that has nothing to do with it.
 
-use swelkie_checkers::{Anomaly, AnomalyKind, History, liveness};
-use swelkie_engine::{FaultRecord, UnreadInput};
+use swelkie_checkers::{Anomaly, AnomalyKind, Operation, liveness};
+use swelkie_engine::{FaultRecord, FinishedRun, UnreadInput};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 
@@ -14,27 +14,37 @@ use crate::faults::format_faults;
 pub(super) fn is_stall(anomaly: &Anomaly) -> bool {
     matches!(
         anomaly.kind,
-        AnomalyKind::Unresponsive | AnomalyKind::Unavailable | AnomalyKind::NoFinalRead
+        AnomalyKind::Unresponsive
+            | AnomalyKind::StoppedAnswering
+            | AnomalyKind::Unavailable
+            | AnomalyKind::NoFinalRead
+    )
+}
+
+/// Returns `true` for the kinds of anomaly that report a node that has hung, entirely or in part.
+pub(super) fn is_hang(anomaly: &Anomaly) -> bool {
+    matches!(
+        anomaly.kind,
+        AnomalyKind::Unresponsive | AnomalyKind::StoppedAnswering
     )
 }
 
 /// Returns a sentence about the faults between the last reply of `node` and the unanswered requests
 /// of `anomaly`, or else about the nearest fault. Returns `None` if no fault has started.
-pub(super) fn describe_faults(
-    anomaly: &Anomaly,
-    node: usize,
-    history: &History,
-    faults: &[FaultRecord],
-) -> Option<String> {
-    let last_reply = liveness::last_reply(history, node).and_then(|reply| reply.completed);
-    let since = Time(last_reply.unwrap_or(0));
+pub(super) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun) -> Option<String> {
+    let history = &run.history;
+    let faults = &run.faults;
+    let since = match run.stuck_member() {
+        Some(stuck) if anomaly.kind == AnomalyKind::StoppedAnswering => stuck.last_answer.time,
+        _ => Time(liveness::last_reply(history, node).map_or(0, Operation::end_time)),
+    };
     let until = Time(anomaly.time?);
 
     let started = faults
         .iter()
         .filter_map(|fault| Some((fault.start?, fault)));
     let (first_start, first) = started.min_by_key(|&(start, _)| start)?;
-    if until < first_start && anomaly.kind == AnomalyKind::Unresponsive {
+    if until < first_start && is_hang(anomaly) {
         // A request that was still pending may have been waiting for a message that the fault dropped.
         let request = history.operation(*anomaly.operations.first()?);
         return Some(if request.end_time() < first_start.nanos() {

@@ -10,7 +10,7 @@ use swelkie_checkers::{
 use swelkie_engine::{EndReason, FinishedRun};
 use swelkie_workloads::progress::with_revealed;
 
-use super::{Requirements, circumstances, progress};
+use super::{Requirements, circumstances, progress, stuck};
 
 /// The result of [`check`].
 pub(super) struct WorkloadCheck {
@@ -40,6 +40,9 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
 
     let mut verdict = checked.merge(counted);
     suggest_no_cas(run, &mut verdict);
+    if let Some(anomaly) = stuck::check(run, &verdict) {
+        verdict.add_anomaly(Validity::Invalid, anomaly);
+    }
     for stall in progress::check(run)
         .into_iter()
         .chain(progress::check_majority(run))

@@ -6,6 +6,7 @@ The first argument selects n0's behavior from then on:
   ignores   discards its input         stops     answers pings for 2 s, then stops reading
   panics    loses its worker thread    forwards  drops one request and has n1 answer the others
 With the second argument `untagged`, pongs have no `in_reply_to`; with `sparse`, most are also omitted.
+With `follower`, n0 never answers a client.
 With `wrapped`, pings and pongs are untagged and share one type, as when a node wraps a Raft library.
 """
 import itertools, json, sys, threading, time
@@ -27,7 +28,7 @@ def work():
         src, body, age = message["src"], message["body"], time.monotonic() - started
         body = body.get("payload", body)
         requests += body["type"] == "echo"
-        failing = node_id == "n0" and requests > 3 and not (mode == "recovers" and age > 8)
+        failing = node_id == "n0" and (requests > 3 or "follower" in sys.argv) and not (mode == "recovers" and age > 8)
         if node_id == "n0" and body["type"] == "echo":
             send("n1", type="note", msg_id=next(ids))
         if failing and mode == "panics":

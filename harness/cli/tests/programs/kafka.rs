@@ -248,7 +248,7 @@ fn final_polls_tell_a_loss_from_a_hang_and_from_a_slow_node() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn unanswered_commits_cause_a_warning() {
+fn unanswered_commits_are_a_lack_of_progress() {
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("late_log.py");
     let line = "test -w kafka --sim --node-count 1 --rate 500 --time-limit 1 --seed 1 --no-store";
@@ -256,7 +256,10 @@ fn unanswered_commits_cause_a_warning() {
     arguments.extend(["--bin", node.to_str().unwrap(), "stops-committing"]);
 
     let stdout = text(&swelkie(directory.path(), &arguments).stdout);
-    assert!(stdout.contains("commit_offsets timed out"), "{stdout}");
+    assert!(
+        stdout.contains("no-progress: a commit_offsets never succeeded"),
+        "{stdout}"
+    );
 }
 
 #[test]

@@ -88,6 +88,37 @@ fn simulated_python_shows_the_lock() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_that_ignores_one_kind_of_request_shows_the_lock() {
+    let run = Run::script("g-counter", "deadlock/adds.py", &[])
+        .nodes(3)
+        .with(|options| {
+            options.sim = Some(true);
+            options.seed = Some(Seed(1));
+            options.rate = Some(Rate::PerSecond(40.0));
+            options.time_limit = Some(Duration::from_secs(2));
+            options.recovery = Some(Duration::from_secs(1));
+        });
+    let report = run.report();
+
+    // The stuck node comes before the wrong sums, which it may have caused.
+    let anomaly = &report.anomalies[0];
+    assert_eq!(
+        anomaly.kind,
+        "stopped-answering",
+        "{}",
+        report_json(&report)
+    );
+    assert!(
+        anomaly
+            .text
+            .contains("handle at adds.py:15: lock.acquire()"),
+        "{}",
+        anomaly.text
+    );
+}
+
+#[test]
 #[ignore = "needs Go"]
 fn go_shows_the_lock() {
     let expected = [

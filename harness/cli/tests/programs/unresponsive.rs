@@ -54,9 +54,9 @@ fn reply_from_another_node_counts() {
 
 #[test]
 #[ignore = "slow"]
-fn node_that_responds_to_peers_is_excused() {
+fn follower_that_responds_to_peers_is_excused() {
     for pongs in ["tagged", "untagged", "sparse", "wrapped"] {
-        let run = unresponsive(&["responds", pongs]);
+        let run = unresponsive(&["responds", pongs, "follower"]);
         let report = assert_verdict(&run, Validity::Unknown, &["unresponsive"]);
         assert_eq!(
             report.anomalies[0].excuse,
@@ -66,12 +66,21 @@ fn node_that_responds_to_peers_is_excused() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn node_that_has_served_with_its_peers_is_no_follower() {
+    // With this seed, n1 gets its first request before n0 has answered its last one.
+    let run = unresponsive(&["responds"]).with(|options| options.seed = Some(Seed(3)));
+    let report = assert_verdict(&run, Validity::Invalid, &["unresponsive"]);
+    assert_eq!(report.anomalies[0].excuse, None);
+}
+
+#[test]
 #[ignore = "slow"]
 fn timer_only_node_is_unresponsive() {
     for mode in ["ignores", "stops"] {
         for pongs in ["tagged", "untagged", "wrapped"] {
             assert_verdict(
-                &unresponsive(&[mode, pongs]),
+                &unresponsive(&[mode, pongs, "follower"]),
                 Validity::Invalid,
                 &["unresponsive"],
             );

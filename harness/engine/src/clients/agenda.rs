@@ -6,7 +6,14 @@
 //!                └► the phase is over
 //! ```
 //!
-//! A run with faults then ends with a `Survey` of each member.
+//! A run with faults continues with a `Survey` of each member. Last come the members that may have
+//! [stopped answering](super::answers) a kind of request, until one is found that has:
+//!
+//! ```text
+//!   Answer ─ ignored ─► Witness ─ succeeds ─► LastChance ─ ignored ─► the member is stuck
+//!                          │ fails
+//!                          └► no member serves that kind of request
+//! ```
 //!
 //! One serving node shows that the cluster works, but says nothing about the others. They are asked
 //! only afterwards, when a missing leader no longer explains their silence or their errors.
@@ -40,6 +47,12 @@ pub(super) enum Goal {
     Recheck,
     /// That a member serves the operations which all members served before the faults.
     Service,
+    /// That a member answers a kind of request which all members have answered, if only with an error.
+    Answer,
+    /// That the request which a member has ignored succeeds through another member.
+    Witness,
+    /// Whether that member answers now. The whole cluster may have been out until the `Witness`.
+    LastChance,
 }
 
 /// Probes that are attempted through some nodes, one at a time. Neither list is empty.
@@ -59,20 +72,29 @@ impl Trial {
         })
     }
 
-    /// Returns `true` if `attempt` is all that the trial asks of its probe.
+    /// Returns `true` if the attempt with the index `op` is all that the trial asks of `probe`.
+    /// `first_attempt` is the index of the trial's first attempt.
     pub(super) fn is_passed_by(
         &self,
-        attempt: &Operation,
+        op: usize,
+        probe: &Probe,
+        first_attempt: usize,
         operations: &Operations,
         fleet: &Fleet,
     ) -> bool {
+        let history = &operations.history().operations;
+        let attempt = &history[op];
         match self.goal {
             // An adapter replies even if the request has ended its server.
             Goal::Reply | Goal::Recheck => {
                 has_reply(attempt, operations) && fleet.is_stable(attempt.node)
             }
-            Goal::Survey | Goal::Progress | Goal::Coverage | Goal::Service => {
-                is_success(attempt, operations.workload())
+            Goal::Answer | Goal::LastChance => {
+                let start = Time(history[first_attempt].invoked);
+                operations.answers().is_working(op, probe, start)
+            }
+            Goal::Survey | Goal::Progress | Goal::Coverage | Goal::Service | Goal::Witness => {
+                probe.is_served_by(attempt, operations.workload())
             }
         }
     }
@@ -182,10 +204,15 @@ fn roll_call(
     let deserves_recheck = !worked_at_once && !has_final_state;
     let unresponsive = liveness::unresponsive_nodes(history);
 
-    // The last probe is a read, if the workload has one.
     let mut each_kind = [&main.probes, unproven].concat();
     each_kind.retain(|probe| probe.key().is_none());
-    let last = &main.probes[main.probes.len() - 1..];
+    // One request is enough to show that a member is alive. It is a read, if the workload has one.
+    let read = main
+        .probes
+        .iter()
+        .rposition(|probe| probe.kind == ProbeKind::Read);
+    let position = read.unwrap_or(main.probes.len() - 1);
+    let last = &main.probes[position..=position];
 
     let mut trials = Vec::new();
     for &node in &main.nodes {
@@ -227,6 +254,7 @@ fn service_trials(
     let expected: Vec<(Probe, BTreeSet<usize>)> = main
         .probes
         .iter()
+        .filter(|probe| probe.kind.writes() || probe.kind == ProbeKind::Read)
         .filter(|probe| probe.key().is_none() && was_served_by_all(probe, operations, cluster))
         .map(|probe| (*probe, still_serving(probe, last_fault, operations)))
         .collect();
@@ -291,9 +319,71 @@ fn still_serving(probe: &Probe, since: Time, operations: &Operations) -> BTreeSe
     serving
 }
 
-/// Returns `true` if a reply of its node completed `operation`.
+/// Returns a trial for each kind of request that all `members` have answered, and each member that has
+/// not shown since the last fault that it still does. The `unresponsive` members need no more proof.
+pub(super) fn answer_trials(
+    now: Time,
+    members: &[usize],
+    unresponsive: &[usize],
+    operations: &Operations,
+    cluster: &Cluster,
+) -> Vec<Trial> {
+    // A member may wait for one that is gone, or may itself have been removed.
+    let fleet = &cluster.fleet;
+    let membership = fleet.membership();
+    if fleet.lost_members().next().is_some() || membership.uncertain().next().is_some() {
+        return Vec::new();
+    }
+
+    let mut founders: BTreeSet<usize> = members.iter().copied().collect();
+    founders.retain(|&node| membership.is_founder(node));
+    let answers = operations.answers();
+    let mut probes = operations.workload().probes(operations.history());
+    probes.retain(|probe| probe.key().is_none() && answers.answered_by_all(probe, &founders));
+
+    let last_fault = cluster.nemesis.last_active(now);
+    let mut trials = Vec::new();
+    for &node in members {
+        // A member that has lost its data may be unable to take part.
+        if unresponsive.contains(&node) || fleet.was_wiped(node) {
+            continue;
+        }
+        for &probe in &probes {
+            let standing = answers.standing(&probe, node);
+            // The final reads have sent all the follow-up requests that a member gives occasion for.
+            let is_untested = standing.working_at < last_fault && probe.kind != ProbeKind::FollowUp;
+            // A joiner that has never answered may have a role of its own.
+            if standing.last_answer.is_some() && (is_untested || !standing.ignored.is_empty()) {
+                trials.extend(Trial::new(Goal::Answer, vec![probe], vec![node]));
+            }
+        }
+    }
+    trials
+}
+
+/// Returns the trials that follow once `node` has failed its [`Goal::Answer`] for `probe`.
+pub(super) fn confirmation(
+    probe: Probe,
+    node: usize,
+    members: &[usize],
+    operations: &Operations,
+) -> [Trial; 2] {
+    let mut others = members.to_vec();
+    others.retain(|&other| other != node);
+    // The members that ignore such requests too are tried last.
+    others.sort_by_cached_key(|&other| operations.answers().standing(&probe, other).ignored.len());
+
+    [(Goal::Witness, others), (Goal::LastChance, vec![node])].map(|(goal, nodes)| Trial {
+        goal,
+        probes: vec![probe],
+        nodes,
+    })
+}
+
+/// Returns `true` if the node of `operation` replied in time to its main request.
 fn has_reply(operation: &Operation, operations: &Operations) -> bool {
     match operation.cause_kind() {
+        _ if operation.outcome == Outcome::Ok => true,
         Some(CauseKind::NodeDown) => false,
         // A `timeout` error from the node precedes the client's own timeout.
         Some(CauseKind::Timeout) => {

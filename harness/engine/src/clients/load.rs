@@ -7,11 +7,10 @@
 use std::time::Duration;
 
 use rand::RngExt as _;
-use swelkie_checkers::Phase;
 use swelkie_protocol::{Rng, Seed, Time};
-use swelkie_workloads::progress::{Probe, is_success};
+use swelkie_workloads::progress::Probe;
 
-use super::operations::Operations;
+use super::operations::{Operations, ProbedKey};
 use crate::cluster::Cluster;
 use crate::config::{Config, Rate};
 use crate::context::Context;
@@ -132,20 +131,26 @@ impl Load {
             _ => self.pending[self.rng.random_range(0..self.pending.len())],
         };
 
-        let invocation = operations.generate_probe(slot, probe.kind);
-        let op = operations.invoke(now, slot, invocation, Phase::Progress, cluster, cx);
+        let op = operations.invoke_probe(now, slot, probe.kind, ProbedKey::Usual, cluster, cx);
         self.in_flight.push(Attempt { slot, op, probe });
     }
 
     /// Evaluates the attempts that have completed. Returns `true` if the load is over.
-    pub(super) fn advance(&mut self, now: Time, operations: &Operations) -> bool {
+    ///
+    /// `has_passed` tells whether the attempt with a given index is all that its probe needs.
+    pub(super) fn advance(
+        &mut self,
+        now: Time,
+        operations: &Operations,
+        has_passed: impl Fn(usize, &Probe) -> bool,
+    ) -> bool {
         let history = &operations.history().operations;
         let completed = self
             .in_flight
             .extract_if(.., |attempt| history[attempt.op].completed.is_some());
         for Attempt { slot, op, probe } in completed {
             self.free_slots.push(slot);
-            if is_success(&history[op], operations.workload()) && self.pending.contains(&probe) {
+            if self.pending.contains(&probe) && has_passed(op, &probe) {
                 self.pending.retain(|&other| other != probe);
                 self.next_invocation = self.next_invocation.max(now);
                 self.end = now + self.config.duration;

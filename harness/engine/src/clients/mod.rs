@@ -9,10 +9,12 @@
 //! - [`convergence`] detects convergence that Maelstrom would not have waited for.
 //! - [`progress`] then requires the cluster to work again, retrying as [`prober`] decides.
 //! - [`agenda`] decides what that phase asks of each member.
+//! - [`answers`] finds the members that have stopped answering one kind of request.
 //! - [`load`] keeps a stalled cluster busy before the progress phase gives up.
 //! - [`responsiveness`] detects whether a node that ignores clients still responds to its peers.
 
 mod agenda;
+mod answers;
 mod convergence;
 mod load;
 mod operations;
@@ -25,6 +27,7 @@ mod responsiveness;
 mod script;
 mod slots;
 
+pub use answers::{LastAnswer, StuckMember};
 pub use convergence::LateConvergence;
 pub(crate) use operations::{Operations, ReplyOutcome};
 pub(crate) use pacer::Pacer;

@@ -22,15 +22,16 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use swelkie_checkers::{Anomaly, History, Operation, Phase, liveness};
+use swelkie_checkers::{Anomaly, History, Operation, liveness};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{self, Probe, ProbeKind};
 
 use super::agenda::{self, Goal, Trial};
+use super::answers::StuckMember;
 use super::load::{Load, LoadConfig};
-use super::operations::Operations;
+use super::operations::{Operations, ProbedKey};
 use super::prober::{Persistence, Prober, Step};
 use crate::circumstances;
 use crate::cluster::Cluster;
@@ -59,12 +60,16 @@ pub struct ProgressRecord {
     pub base_timeout: Duration,
     /// The index in the history of the first of `operations`.
     pub first_operation: usize,
+    /// The index in the history from which no attempt at the `stalled` probes has succeeded.
+    pub first_stalled: usize,
     /// The operations of the phase, in order. A majority phase has them only if it gave up.
     pub operations: Vec<Operation>,
     /// Some probes that failed to the end. Empty if the phase succeeded or was cut short.
     pub stalled: Vec<Probe>,
     /// Like `stalled`, but with the probes that were not tried to the end.
     pub unfinished: Vec<Probe>,
+    /// The first member that was found to have stopped answering a kind of request.
+    pub stuck_member: Option<StuckMember>,
     /// The violations that the operations revealed, if they are not part of the run's history. See
     /// [`progress::split_off_probes`].
     pub revealed: Vec<Anomaly>,
@@ -74,6 +79,7 @@ pub struct ProgressRecord {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProgressConfig {
     is_simulated: bool,
+    has_lossy_network: bool,
     /// See [`ProgressRecord::base_timeout`].
     base_timeout: Duration,
     max_timeout: Duration,
@@ -87,6 +93,7 @@ impl ProgressConfig {
     pub(crate) fn new(config: &Config) -> ProgressConfig {
         ProgressConfig {
             is_simulated: config.simulated,
+            has_lossy_network: circumstances::has_lossy_network(config),
             base_timeout: config.progress_timeout(),
             max_timeout: config.options.max_progress_wait,
             recovery_timeout: config.recovery.timeout,
@@ -104,10 +111,15 @@ impl ProgressConfig {
         let enough_to_judge = Persistence::Sweeps(liveness::MIN_UNANSWERED as u32);
         let (timeout, persistence) = match trial.goal {
             Goal::Survey | Goal::Recheck => (Duration::ZERO, Persistence::UntilTimeout),
-            Goal::Coverage => (Duration::ZERO, Persistence::Sweeps(1)),
-            Goal::Progress | Goal::Service if self.is_simulated => (timeout, Persistence::THOROUGH),
+            Goal::Coverage | Goal::LastChance => (Duration::ZERO, Persistence::Sweeps(1)),
+            Goal::Progress | Goal::Service | Goal::Answer | Goal::Witness if self.is_simulated => {
+                (timeout, Persistence::THOROUGH)
+            }
+            // Bad luck alone can lose the messages of a few attempts in a row.
+            Goal::Answer if self.has_lossy_network => (timeout, Persistence::THOROUGH),
             Goal::Progress => (timeout, Persistence::UntilTimeout),
-            Goal::Reply | Goal::Service => (timeout, enough_to_judge),
+            Goal::Witness => (timeout, Persistence::Sweeps(1)),
+            Goal::Reply | Goal::Service | Goal::Answer => (timeout, enough_to_judge),
         };
         let Trial { probes, nodes, .. } = trial.clone();
         Prober::new(now, probes, nodes, timeout, persistence)
@@ -156,6 +168,10 @@ pub(crate) struct ProgressPhase {
     /// length of the phase does not grow with the number of members that are stuck.
     member_deadline: Option<Time>,
     has_failed_member: bool,
+    /// `true` once the trials of [`Goal::Answer`] have been added to the agenda.
+    has_answer_trials: bool,
+    /// The key of the latest attempt of the trial.
+    last_key: ProbedKey,
     /// The client slot of each node.
     slots: Vec<usize>,
     status: Status,
@@ -278,9 +294,11 @@ impl ProgressPhase {
                 nodes,
                 base_timeout: config.base_timeout,
                 first_operation,
+                first_stalled: first_operation,
                 operations: Vec::new(),
                 stalled: Vec::new(),
                 unfinished: Vec::new(),
+                stuck_member: None,
                 revealed: Vec::new(),
             },
             prober: config.prober(now, &trial, config.timeout(cluster)),
@@ -289,6 +307,8 @@ impl ProgressPhase {
             agenda,
             member_deadline: None,
             has_failed_member: false,
+            has_answer_trials: false,
+            last_key: ProbedKey::Usual,
             slots: operations.add_clients(cx),
             status: Status::Waiting(now),
         })
@@ -301,12 +321,18 @@ impl ProgressPhase {
         self.has_failed_member || self.record.stalled.iter().any(has_worked)
     }
 
+    /// Returns the node that was found to have stopped answering a kind of request, if any.
+    pub(crate) fn stuck_node(&self) -> Option<usize> {
+        self.record.stuck_member.as_ref().map(|stuck| stuck.node)
+    }
+
     /// Describes what the phase is waiting for, if that can take long, such as `n1 to reply`.
     pub(crate) fn describe_wait(&self, directory: &Directory) -> Option<String> {
         let node = directory.node_name(self.prober.node());
         let operation = self.prober.probe().description;
         match self.trial.goal {
-            Goal::Progress => Some(format!("{operation} to succeed")),
+            Goal::Progress | Goal::Witness => Some(format!("{operation} to succeed")),
+            Goal::Answer | Goal::LastChance => Some(format!("{node} to answer {operation}")),
             Goal::Reply => Some(format!("{node} to reply")),
             Goal::Service => Some(format!("{node} to serve {operation}")),
             Goal::Survey | Goal::Coverage | Goal::Recheck => None,
@@ -335,9 +361,30 @@ impl ProgressPhase {
             return;
         }
 
-        let slot = self.slots[self.prober.node()];
-        let invocation = operations.generate_probe(slot, self.prober.probe().kind);
-        let op = operations.invoke(now, slot, invocation, Phase::Progress, cluster, cx);
+        let node = self.prober.node();
+        let probe = self.prober.probe();
+
+        // A member that ignores requests may be blocked on a single key, so every other attempt
+        // avoids the keys of the run.
+        let is_ignoring = self.trial.goal == Goal::Answer
+            && !operations
+                .answers()
+                .standing(&probe, node)
+                .ignored
+                .is_empty();
+        self.last_key = match self.last_key {
+            ProbedKey::Usual if is_ignoring => ProbedKey::Other,
+            _ => ProbedKey::Usual,
+        };
+
+        let op = operations.invoke_probe(
+            now,
+            self.slots[node],
+            probe.kind,
+            self.last_key,
+            cluster,
+            cx,
+        );
         self.status = Status::Probing(op);
     }
 
@@ -359,7 +406,10 @@ impl ProgressPhase {
 
         let hung = self.hung_nodes(now, &step, operations, cluster, cx);
         let can_try_load = self.config.is_simulated
-            && matches!(self.trial.goal, Goal::Progress | Goal::Service)
+            && matches!(
+                self.trial.goal,
+                Goal::Progress | Goal::Service | Goal::Answer | Goal::Witness
+            )
             && !matches!(self.status, Status::UnderLoad { .. });
         match (step, self.trial.goal) {
             // A hang is then like a crash.
@@ -374,7 +424,10 @@ impl ProgressPhase {
             }
             (Step::AttemptAt(time), goal) => {
                 // The other goals have no timeout.
-                let must_pass = matches!(goal, Goal::Progress | Goal::Service | Goal::Reply);
+                let must_pass = matches!(
+                    goal,
+                    Goal::Progress | Goal::Service | Goal::Reply | Goal::Answer | Goal::Witness
+                );
                 cx.was_shortened |= must_pass
                     && time >= self.prober.deadline()
                     && self.config.timeout(cluster) == self.config.max_timeout;
@@ -386,7 +439,7 @@ impl ProgressPhase {
                 self.status = Status::UnderLoad { load, stalled };
                 return false;
             }
-            (Step::GiveUp(stalled), Goal::Progress) => {
+            (Step::GiveUp(stalled), Goal::Progress | Goal::Witness) => {
                 self.give_up(now, stalled, operations.history());
                 circumstances::survey(now, operations.history(), &cluster.fleet, cx);
                 return true;
@@ -396,15 +449,25 @@ impl ProgressPhase {
                 self.member_deadline = Some(now + EXTENSION);
                 self.agenda.push_front(self.trial.clone());
             }
-            (Step::GiveUp(_), Goal::Reply | Goal::Service)
+            (Step::GiveUp(_), Goal::Reply | Goal::Service | Goal::Answer)
                 if cluster.fleet.is_damaged(self.trial.nodes[0]) =>
             {
                 let node = self.trial.nodes[0];
-                self.agenda.retain(|trial| trial.nodes != [node]);
+                // The other members may need this one in order to answer.
+                self.agenda
+                    .retain(|trial| trial.nodes != [node] && trial.goal != Goal::Answer);
+                self.has_answer_trials = true;
                 cx.emit(Effect::WriteOff { node });
             }
             (Step::GiveUp(stalled), Goal::Reply | Goal::Service) => {
                 self.give_up_on_member(now, stalled[0], operations, cx);
+            }
+            (Step::GiveUp(stalled), Goal::Answer) => self.confirm(stalled[0], operations),
+            (Step::GiveUp(stalled), Goal::LastChance) => {
+                // Each further member would take as long, and change nothing about the verdict.
+                if self.blame_member(now, stalled[0], operations, cluster, cx) {
+                    return true;
+                }
             }
             (Step::Done, Goal::Progress) if self.occasion != Occasion::Round => {
                 let first = self.record.first_operation;
@@ -418,6 +481,15 @@ impl ProgressPhase {
             (Step::Done, _) | (Step::GiveUp(_), Goal::Survey | Goal::Coverage | Goal::Recheck) => {}
         }
 
+        // Every earlier trial can show that a member answers, so these are planned last.
+        if self.agenda.is_empty() && self.occasion == Occasion::End && !self.has_answer_trials {
+            self.has_answer_trials = true;
+            let unresponsive =
+                operations.unresponsive_nodes(now, self.config.recovery_timeout, cluster, cx);
+            let members = &self.record.nodes;
+            self.agenda =
+                agenda::answer_trials(now, members, &unresponsive, operations, cluster).into();
+        }
         self.start_next_trial(now, operations, cluster)
     }
 
@@ -427,11 +499,12 @@ impl ProgressPhase {
             return true;
         };
         let timeout = match self.member_deadline {
-            Some(deadline) => deadline.since(now),
-            None => self.config.timeout(cluster),
+            Some(deadline) if trial.goal != Goal::Witness => deadline.since(now),
+            _ => self.config.timeout(cluster),
         };
         self.prober = self.config.prober(now, &trial, timeout);
         self.trial = trial;
+        self.last_key = ProbedKey::Usual;
         self.first_attempt = operations.history().operations.len();
         self.status = Status::Waiting(now);
         false
@@ -464,20 +537,24 @@ impl ProgressPhase {
 
     /// Returns the next step once the current attempt or the load is over.
     fn next_step(&mut self, now: Time, operations: &Operations, cluster: &Cluster) -> Option<Step> {
+        let has_passed = |op, probe: &Probe| {
+            self.trial
+                .is_passed_by(op, probe, self.first_attempt, operations, &cluster.fleet)
+        };
         match &mut self.status {
             Status::Waiting(_) => None,
             Status::Probing(op) => {
                 let attempt = &operations.history().operations[*op];
                 if attempt.completed.is_none() {
                     None
-                } else if self.trial.is_passed_by(attempt, operations, &cluster.fleet) {
+                } else if has_passed(*op, &self.prober.probe()) {
                     Some(self.prober.on_success(now))
                 } else {
                     Some(self.prober.on_failure(now))
                 }
             }
             Status::UnderLoad { load, stalled } => {
-                if !load.advance(now, operations) {
+                if !load.advance(now, operations, has_passed) {
                     None
                 } else if load.pending() == self.prober.pending() {
                     Some(Step::GiveUp(std::mem::take(stalled)))
@@ -540,6 +617,45 @@ impl ProgressPhase {
         let node = self.trial.nodes[0];
         self.agenda.retain(|trial| trial.nodes != [node]);
         operations.mark_absent(node);
+    }
+
+    /// Schedules the trials that confirm that the member of the current trial ignores `probe`.
+    fn confirm(&mut self, probe: Probe, operations: &Operations) {
+        // The attempts prove nothing if the network has lost them, or if the member was down.
+        let node = self.trial.nodes[0];
+        if !operations.answers().is_stuck(&probe, node) {
+            return;
+        }
+
+        self.record.first_stalled = self.first_attempt;
+        let trials = agenda::confirmation(probe, node, &self.record.nodes, operations);
+        for trial in trials.into_iter().rev() {
+            self.agenda.push_front(trial);
+        }
+    }
+
+    /// Records that the member of the current trial has stopped answering `probe`. Returns `false`
+    /// if the evidence does not suffice.
+    fn blame_member(
+        &mut self,
+        now: Time,
+        probe: Probe,
+        operations: &Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> bool {
+        let node = self.trial.nodes[0];
+        let Some(stuck) = operations.answers().evidence(probe, node) else {
+            return false;
+        };
+
+        if cluster.fleet.has_adapter(node) {
+            circumstances::note_silent_adapter(now..=now, node, cx);
+        } else {
+            cx.violations.withdraw(ViolationKind::NotServing, node);
+        }
+        self.record.stuck_member = Some(stuck);
+        true
     }
 
     /// Records the failure of the phase.

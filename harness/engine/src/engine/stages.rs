@@ -547,9 +547,9 @@ impl Engine {
         self.outputs.push_back(Output::Finished);
     }
 
-    /// Returns the nodes that the verdict will call `unresponsive`. There are none until the run
-    /// has ended, if it ended before the nodes had their full time to recover, or if the workload
-    /// has no checker.
+    /// Returns the nodes that the verdict will call `unresponsive`, or that have stopped answering
+    /// a kind of request. There are none until the run has ended, if it ended before the nodes had
+    /// their full time to recover, or if the workload has no checker.
     #[must_use]
     pub fn unresponsive_nodes(&self) -> Vec<usize> {
         let Some(reason) = &self.stages.end_reason else {
@@ -560,7 +560,19 @@ impl Engine {
         if ended_before_recovery || !self.operations.workload().schema().is_checked() {
             return Vec::new();
         }
-        liveness::unresponsive_nodes(self.operations.history())
+
+        // Drivers show the stacks of the first few nodes only.
+        let mut nodes = liveness::unresponsive_nodes(self.operations.history());
+        if let Some(stuck) = self
+            .stages
+            .progress
+            .as_ref()
+            .and_then(ProgressPhase::stuck_node)
+        {
+            nodes.retain(|&node| node != stuck);
+            nodes.insert(0, stuck);
+        }
+        nodes
     }
 
     /// Returns `true` if the run has ended because it was interrupted.

@@ -4,6 +4,7 @@ use serde_json::json;
 use swelkie_checkers::Outcome;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_engine::{Config, EndReason, Interface, Output, ProcessId, ProcessKind};
+use swelkie_workloads::registry;
 
 use crate::driver::{Reaction, circumstances_at, run, seconds};
 use crate::operator::{ADD, obey, with_spare};
@@ -40,6 +41,29 @@ fn faults_spare_adapters_and_their_requests() {
             .operations
             .iter()
             .all(|operation| operation.outcome == Outcome::Ok)
+    );
+}
+
+#[test]
+fn adapter_that_stops_answering_may_have_hung_itself() {
+    let mut config = servers(&[]);
+    config.workload = registry::build("g-counter", &registry::Options::default()).unwrap();
+    let run = run(config, |delivery| {
+        if delivery.is("read") {
+            Reaction::Reply(json!({"type": "read_ok", "value": 0}))
+        } else if !delivery.is("add") {
+            obey(delivery)
+        } else if delivery.node == 1 && delivery.time > seconds(2) {
+            Reaction::Ignore
+        } else {
+            Reaction::Reply(json!({"type": "add_ok"}))
+        }
+    });
+
+    assert_eq!(run.outcome.stuck_member().unwrap().node, 1);
+    assert_eq!(
+        circumstances_at(&run.outcome, run.outcome.milestones.end),
+        [(CircumstanceKind::SilentAdapter, Some(1))]
     );
 }
 

@@ -1,5 +1,6 @@
 //! Tests of complete simulated runs, with purpose-built nodes or at chosen interruption times.
 
+mod answering;
 mod archive;
 mod circulation;
 mod early_stop;

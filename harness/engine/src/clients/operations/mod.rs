@@ -20,6 +20,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{
     Cause, CauseKind, History, NodeRecord, Operation, Outcome, Phase, Value, canonical, liveness,
 };
@@ -29,6 +30,7 @@ use swelkie_protocol::{Body, ErrorCode, Rng, Time};
 use swelkie_workloads::progress::{ProbeKind, is_success};
 use swelkie_workloads::{GeneratorContext, Invocation, Workload};
 
+use super::answers::{Answers, Timeouts};
 use super::programs::answer;
 use super::responsiveness::PeerMonitors;
 use super::slots::{PendingOperation, Slots};
@@ -56,6 +58,7 @@ pub(crate) struct Operations {
     timeout: Duration,
     /// Number of operations that completed as `ok`, `fail` and `info`.
     completed: [u64; 3],
+    timeouts: Timeouts,
     peers: PeerMonitors,
     /// `true` once replies no longer change which nodes count as responsive.
     is_liveness_fixed: bool,
@@ -91,6 +94,7 @@ impl Operations {
             refusing: config.options.sticky_clients.then(BTreeSet::new),
             timeout: config.rpc_timeout,
             completed: [0; 3],
+            timeouts: Timeouts::default(),
             peers: PeerMonitors::default(),
             is_liveness_fixed: false,
             revived: BTreeSet::new(),
@@ -104,6 +108,14 @@ impl Operations {
 
     pub(crate) fn history(&self) -> &History {
         &self.history
+    }
+
+    pub(super) fn answers(&self) -> Answers<'_> {
+        Answers {
+            history: &self.history,
+            timeouts: &self.timeouts,
+            workload: &*self.workload,
+        }
     }
 
     pub(crate) fn slots(&self) -> &Slots {
@@ -178,9 +190,24 @@ impl Operations {
         })
     }
 
-    /// Asks the workload for an attempt of `slot` at a probe.
-    pub(super) fn generate_probe(&mut self, slot: usize, kind: ProbeKind) -> Invocation {
-        self.with_generator(slot, |workload, generator| workload.probe(kind, generator))
+    /// Invokes an attempt of the idle `slot` at a probe, and returns its index in the history.
+    pub(super) fn invoke_probe(
+        &mut self,
+        now: Time,
+        slot: usize,
+        kind: ProbeKind,
+        key: ProbedKey,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> usize {
+        if kind == ProbeKind::FollowUp {
+            self.slots.retire(slot, &mut cx.directory);
+        }
+        let invocation = self.with_generator(slot, |workload, generator| match key {
+            ProbedKey::Usual => workload.probe(kind, generator),
+            ProbedKey::Other => workload.probe_other_key(kind, generator),
+        });
+        self.invoke(now, slot, invocation, Phase::Progress, cluster, cx)
     }
 
     fn with_generator<T>(
@@ -344,6 +371,11 @@ impl Operations {
         let state = self.slots.get(slot);
         let node = state.node;
         let is_in_network = cluster.has_message_between([state.client, state.node_endpoint()]);
+
+        if let Some(pending) = &state.pending {
+            self.timeouts
+                .on_timeout(pending.op, state.client, state.last_msg_id);
+        }
 
         // A node that ignores its clients may still be responding to its peers.
         self.peers.watch(node);
@@ -597,6 +629,34 @@ impl Operations {
         nodes
     }
 
+    /// Returns the nodes that are `unresponsive`, except for those that may be followers.
+    pub(super) fn unresponsive_nodes(
+        &self,
+        now: Time,
+        recovery_timeout: Duration,
+        cluster: &Cluster,
+        cx: &Context,
+    ) -> Vec<usize> {
+        let silent = self
+            .peers
+            .silent_nodes(now, self.peer_timeout(recovery_timeout));
+        let mut nodes = liveness::unresponsive_nodes(&self.history);
+        nodes.retain(|&node| {
+            let responds_to_peers = silent.contains(&(node, true))
+                || cx
+                    .circumstances
+                    .has(CircumstanceKind::RespondsToPeers, node);
+            // The silence of an adapter has an excuse of its own.
+            !responds_to_peers || cluster.fleet.has_adapter(node)
+        });
+        nodes
+    }
+
+    /// Returns the time for which a node must ignore its peers before it no longer responds to them.
+    fn peer_timeout(&self, recovery_timeout: Duration) -> Duration {
+        (recovery_timeout / 2).max(self.timeout)
+    }
+
     /// Records that `node` has ignored the progress phase, although it had no reason to.
     pub(super) fn mark_absent(&mut self, node: usize) {
         // The history lacks the replies since liveness was fixed, and would call the node silent.
@@ -617,9 +677,6 @@ impl Operations {
 
     /// Records the circumstances of the nodes that ignore their clients. Later replies change
     /// nothing, and a later call concerns only the nodes that have ignored the progress phase too.
-    ///
-    /// A node no longer responds to its peers if it has ignored them for half of `recovery_timeout`,
-    /// or for the timeout of a request if that is longer.
     pub(crate) fn fix_liveness(
         &mut self,
         now: Time,
@@ -630,7 +687,7 @@ impl Operations {
         let is_first_call = !std::mem::replace(&mut self.is_liveness_fixed, true);
 
         let fleet = &cluster.fleet;
-        let timeout = (recovery_timeout / 2).max(self.timeout);
+        let timeout = self.peer_timeout(recovery_timeout);
         for (node, responds_to_peers) in self.peers.silent_nodes(now, timeout) {
             let since = Time(self.history.nodes[node].last_served);
             let is_judged_now = is_first_call || self.history.absentees.contains(&node);
@@ -639,6 +696,14 @@ impl Operations {
             }
         }
     }
+}
+
+/// The key of an attempt at a probe.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ProbedKey {
+    Usual,
+    /// See [`Workload::probe_other_key`].
+    Other,
 }
 
 /// A request that a client program has written.

@@ -247,8 +247,12 @@ impl Operations {
         // A late reply cannot answer a request that is invoked at this same instant.
         self.mark_served(packet.src, now.nanos().saturating_sub(1));
 
-        // An adapter only passes on the timeout of its client library.
         let header = packet.payload.body.header();
+        if let Some(in_reply_to) = header.as_ref().ok().and_then(|header| header.in_reply_to()) {
+            self.timeouts.on_late_reply(now, packet.dest, in_reply_to);
+        }
+
+        // An adapter only passes on the timeout of its client library.
         let is_error = header.is_ok_and(|header| header.kind == "error");
         let is_node = cx.directory.is_node(packet.src);
         if is_error && is_node && cx.directory.adapter(packet.src.index()).is_some() {

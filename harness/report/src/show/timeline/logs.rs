@@ -29,8 +29,12 @@ const MAX_SEARCHED: u64 = 32 << 20;
 pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
     // The history cannot show why a node has fallen silent, so its log is needed most.
     let mut anomalies = archive.report.anomalies.iter();
-    let silence =
-        anomalies.find(|each| each.kind == AnomalyKind::Unresponsive && !each.inconclusive);
+    let silence = anomalies.find(|each| {
+        matches!(
+            each.kind,
+            AnomalyKind::Unresponsive | AnomalyKind::StoppedAnswering
+        ) && !each.inconclusive
+    });
     let Some(anomaly) = silence.or_else(|| first_anomaly(&archive.report)) else {
         return Ok(Vec::new());
     };

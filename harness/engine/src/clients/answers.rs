@@ -1,0 +1,333 @@
+//! Finds members that have stopped answering one kind of request.
+//!
+//! If all members were answering a kind of request during the same period, then none of them is a
+//! follower that leaves such requests to a leader. Each must then still answer them once the faults
+//! have healed. An error is an answer, and so is a reply after the client's timeout.
+//!
+//! ```text
+//!   n0   ok   ok   ok   ok   ok   ok   ok   ok      n0   ok   ok   ok   ··   ··   ··
+//!   n1      ok   ok   ··   ··   ··   ··   ··        n1      ··   ··   ok   ok   ok   ok
+//!        n1 has stopped answering                        n1 has replaced n0 as the leader
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rustc_hash::FxHashMap;
+use swelkie_checkers::coverage::Role;
+use swelkie_checkers::{CauseKind, History, Nanos, Operation, Outcome, liveness};
+use swelkie_network::Endpoint;
+use swelkie_protocol::Time;
+use swelkie_workloads::Workload;
+use swelkie_workloads::progress::{Probe, ProbeKind};
+
+/// The number of times in a row that every member must answer, if some have missed requests before.
+/// A single change of the leader can make it look as if all had answered once, or even twice.
+const MIN_ROUNDS: u32 = 3;
+
+/// The evidence that a member has stopped answering one kind of request.
+///
+/// Operations are given as indices for [`History::operation`].
+#[derive(Clone, Debug)]
+pub struct StuckMember {
+    /// The index of the node.
+    pub node: usize,
+    /// The kind of request.
+    pub probe: Probe,
+    /// The last such request that the member answered.
+    pub last_answer: LastAnswer,
+    /// The later ones, which it never answered. There are enough to prove a hang.
+    pub ignored: Vec<usize>,
+    /// The last request of another kind that it answered, if that came after the first of `ignored`.
+    pub other_answer: Option<usize>,
+    /// A request of the same kind that succeeded through another member in the meantime.
+    pub success_elsewhere: usize,
+}
+
+/// The last reply to a kind of request, whether or not the client was still waiting.
+#[derive(Clone, Copy, Debug)]
+pub struct LastAnswer {
+    /// The index of the operation.
+    pub operation: usize,
+    /// The time at which the reply arrived.
+    pub time: Time,
+}
+
+/// The operations that have timed out at their clients, and the replies that arrived later.
+///
+/// The history records neither those replies, nor whether a `timeout` was an error from the node.
+#[derive(Default)]
+pub(super) struct Timeouts {
+    /// The time of the late reply to each such operation, if there was one, by index in the history.
+    replies: BTreeMap<usize, Option<Time>>,
+    /// The operations without a reply, by the client and the `msg_id` of their last request.
+    unanswered: FxHashMap<(Endpoint, u64), usize>,
+    /// The time of the latest of `replies`.
+    last_reply: Option<Time>,
+}
+
+impl Timeouts {
+    pub(super) fn on_timeout(&mut self, op: usize, client: Endpoint, msg_id: u64) {
+        self.replies.insert(op, None);
+        self.unanswered.insert((client, msg_id), op);
+    }
+
+    /// Records a reply that `client` was not waiting for. It may also be a duplicate.
+    pub(super) fn on_late_reply(&mut self, now: Time, client: Endpoint, in_reply_to: u64) {
+        if let Some(op) = self.unanswered.remove(&(client, in_reply_to)) {
+            self.replies.insert(op, Some(now));
+            self.last_reply = Some(now);
+        }
+    }
+}
+
+/// How one member has lately treated one kind of request.
+pub(super) struct Standing {
+    pub last_answer: Option<LastAnswer>,
+    /// The latest time at which the member is known not to have been stuck.
+    pub working_at: Time,
+    /// The indices of the requests since then, which have all timed out.
+    pub ignored: Vec<usize>,
+}
+
+/// A view of a history that tells which requests were answered.
+#[derive(Clone, Copy)]
+pub(super) struct Answers<'a> {
+    pub history: &'a History,
+    pub timeouts: &'a Timeouts,
+    pub workload: &'a dyn Workload,
+}
+
+impl Answers<'_> {
+    /// Returns `true` if the client has waited in vain for the last request of an operation, or
+    /// could not send it.
+    fn is_missed(&self, op: usize) -> bool {
+        self.timeouts.replies.contains_key(&op)
+            || self.history.operations[op].cause_kind() == Some(&CauseKind::NodeDown)
+    }
+
+    /// Returns `true` if the operation has sent a request like `probe`, and got a reply in time.
+    fn is_answered(&self, op: usize, probe: &Probe) -> bool {
+        let operation = &self.history.operations[op];
+        // An operation is `ok` even if its follow-up request has failed.
+        let has_result = operation.outcome == Outcome::Ok && probe.kind != ProbeKind::FollowUp;
+        probe.is_like(operation, self.workload)
+            && operation.completed.is_some()
+            && (has_result || !self.is_missed(op))
+    }
+
+    /// Returns `true` if the history shows a period in which all `members` were answering requests
+    /// like `probe`, and in which one such request succeeded.
+    pub(super) fn answered_by_all(&self, probe: &Probe, members: &BTreeSet<usize>) -> bool {
+        if members.len() < 2 {
+            return false;
+        }
+        // The first search is usually the shorter one, because it ends at its first match.
+        self.answered_in_rounds(probe, members)
+            || (self.answered_from_the_start(probe, members) && !self.has_resumed(probe))
+    }
+
+    /// Returns `true` if some node has ignored a request without a fault, and has later answered
+    /// requests like `probe`. The nodes may then take turns, so that a few answers prove nothing.
+    fn has_resumed(&self, probe: &Probe) -> bool {
+        // The time at which a client first gave up on each node.
+        let mut gave_up = BTreeMap::new();
+        for (op, operation) in self.history.operations.iter().enumerate() {
+            let is_later = gave_up
+                .get(&operation.node)
+                .is_some_and(|&time| operation.invoked >= time);
+            if is_later && self.is_answered(op, probe) {
+                return true;
+            }
+
+            let is_affected = operation.cause.as_ref().is_some_and(|cause| cause.affected);
+            if self.timeouts.replies.get(&op) == Some(&None) && !is_affected {
+                gave_up
+                    .entry(operation.node)
+                    .or_insert(operation.end_time());
+            }
+        }
+        false
+    }
+
+    /// Looks for [`MIN_ROUNDS`] rounds in a row in which every member answered.
+    ///
+    /// A missed request of any kind starts the search anew. A follower may not have been asked for a
+    /// `write` only because its client was waiting in vain for a `cas`.
+    fn answered_in_rounds(&self, probe: &Probe, members: &BTreeSet<usize>) -> bool {
+        let mut rounds = 0;
+        let mut round_start = 0;
+        let mut round_end = 0;
+        let mut answering = BTreeSet::new();
+        let mut has_succeeded = false;
+
+        for (op, operation) in self.requests_to(members) {
+            if self.is_missed(op) {
+                rounds = 0;
+                answering.clear();
+                has_succeeded = false;
+                continue;
+            }
+            // Rounds must not overlap, or a new leader's backlog could fill several of them.
+            if operation.invoked < round_start || !self.is_answered(op, probe) {
+                continue;
+            }
+
+            // All members may answer with errors while they have no leader. A success counts only
+            // if a whole round follows it.
+            if rounds + 1 < MIN_ROUNDS {
+                has_succeeded |= probe.is_served_by(operation, self.workload);
+            }
+            if answering.insert(operation.node) {
+                round_end = round_end.max(operation.end_time());
+            }
+            if answering.len() < members.len() {
+                continue;
+            }
+
+            rounds += 1;
+            if rounds == MIN_ROUNDS && has_succeeded {
+                return true;
+            }
+            rounds %= MIN_ROUNDS;
+            round_start = round_end;
+            answering.clear();
+        }
+        false
+    }
+
+    /// Looks for a period at the start of the run, which may be as brief as one request.
+    ///
+    /// Each member must have answered before it missed any request. A single leader could have been
+    /// replaced before the others were first asked, so two members must also have answered at once.
+    fn answered_from_the_start(&self, probe: &Probe, members: &BTreeSet<usize>) -> bool {
+        // The times of the first and the last answer of each member, until it missed a request.
+        let mut spans: BTreeMap<usize, (Nanos, Nanos)> = BTreeMap::new();
+        let mut has_missed = BTreeSet::new();
+        let mut first_success = Nanos::MAX;
+
+        for (op, operation) in self.requests_to(members) {
+            if !has_missed.contains(&operation.node) && self.is_answered(op, probe) {
+                let time = operation.end_time();
+                let (first, last) = spans.entry(operation.node).or_insert((time, time));
+                *first = time.min(*first);
+                *last = time.max(*last);
+                if probe.is_served_by(operation, self.workload) {
+                    first_success = first_success.min(time);
+                }
+            }
+            if self.is_missed(op) {
+                has_missed.insert(operation.node);
+            }
+        }
+
+        let mut spans: Vec<(Nanos, Nanos)> = spans.into_values().collect();
+        spans.sort_unstable();
+        let has_overlap = spans.windows(2).any(|pair| pair[1].0 <= pair[0].1);
+        // All members may answer with errors until they have their first leader.
+        let was_working = spans.iter().all(|&(_, last)| first_success <= last);
+        spans.len() == members.len() && has_overlap && was_working
+    }
+
+    fn requests_to(&self, nodes: &BTreeSet<usize>) -> impl Iterator<Item = (usize, &Operation)> {
+        let operations = self.history.operations.iter().enumerate();
+        operations.filter(|(_, operation)| nodes.contains(&operation.node))
+    }
+
+    /// Returns how `node` has treated the latest requests like `probe`.
+    pub(super) fn standing(&self, probe: &Probe, node: usize) -> Standing {
+        let operations = &self.history.operations;
+        let mut answers = Vec::new();
+        let mut working_at = Time::ZERO;
+        let mut ignored = Vec::new();
+
+        // Go back to the last request that was answered in time.
+        for (op, operation) in operations.iter().enumerate().rev() {
+            if operation.node != node || !probe.is_like(operation, self.workload) {
+                continue;
+            }
+            if self.is_answered(op, probe) {
+                answers.push((Time(operation.end_time()), op));
+                working_at = working_at.max(Time(operation.invoked));
+                break;
+            }
+            match self.timeouts.replies.get(&op) {
+                Some(&Some(time)) => {
+                    answers.push((time, op));
+                    working_at = working_at.max(time);
+                }
+                Some(None) => ignored.push(op),
+                None => {}
+            }
+        }
+        ignored.reverse();
+        ignored.retain(|&op| Time(operations[op].invoked) >= working_at);
+
+        // A node that is still answering older requests of any kind has a backlog, and may yet get
+        // to the ignored ones.
+        if let Some(&first) = ignored.first() {
+            for (&op, &reply) in self.timeouts.replies.range(..first) {
+                if let Some(time) = reply
+                    && operations[op].node == node
+                {
+                    working_at = working_at.max(time);
+                }
+            }
+            ignored.retain(|&op| Time(operations[op].invoked) >= working_at);
+        }
+
+        let last_answer = answers.into_iter().max();
+        Standing {
+            last_answer: last_answer.map(|(time, operation)| LastAnswer { operation, time }),
+            working_at,
+            ignored,
+        }
+    }
+
+    /// Returns `true` if the attempt `op` at `probe` was answered, or if a late reply has shown
+    /// after `since` that its node is not stuck.
+    pub(super) fn is_working(&self, op: usize, probe: &Probe, since: Time) -> bool {
+        let node = self.history.operations[op].node;
+        let has_late_reply = self.timeouts.last_reply > Some(since);
+        self.is_answered(op, probe)
+            || (has_late_reply && self.standing(probe, node).working_at > since)
+    }
+
+    /// Returns `true` if `node` has ignored enough requests like `probe` to prove a hang.
+    pub(super) fn is_stuck(&self, probe: &Probe, node: usize) -> bool {
+        liveness::proves_hang(self.history, &self.standing(probe, node).ignored)
+    }
+
+    /// Returns the evidence that `node` has stopped answering requests like `probe`, or `None` if
+    /// any part of the evidence is missing.
+    pub(super) fn evidence(&self, probe: Probe, node: usize) -> Option<StuckMember> {
+        let standing = self.standing(&probe, node);
+        if !liveness::proves_hang(self.history, &standing.ignored) {
+            return None;
+        }
+
+        let operations = &self.history.operations;
+        let latest_first = (standing.ignored[0]..operations.len()).rev();
+        let success_elsewhere = latest_first.clone().find(|&op| {
+            let operation = &operations[op];
+            operation.node != node
+                && probe.is_like(operation, self.workload)
+                && probe.is_served_by(operation, self.workload)
+        })?;
+        let other_answer = latest_first.clone().find(|&op| {
+            let operation = &operations[op];
+            operation.node == node
+                && self.workload.role(operation) != Role::Local
+                && operation.completed.is_some()
+                && (operation.outcome == Outcome::Ok || !self.is_missed(op))
+        });
+
+        Some(StuckMember {
+            node,
+            probe,
+            last_answer: standing.last_answer?,
+            ignored: standing.ignored,
+            other_answer,
+            success_elsewhere,
+        })
+    }
+}
