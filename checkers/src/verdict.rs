@@ -283,8 +283,7 @@ impl Warning {
     pub fn is_defect(kind: &str) -> bool {
         matches!(
             kind,
-            "commit-timeouts"
-                | "forgotten-commits"
+            "forgotten-commits"
                 | "internal"
                 | "lost-append"
                 | "malformed-assertion"
