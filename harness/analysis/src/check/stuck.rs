@@ -72,7 +72,8 @@ fn describe(run: &FinishedRun, stuck: &StuckMember) -> String {
     let success = history.operation(stuck.success_elsewhere);
     let _ = write!(
         text,
-        "\nEvery node had been answering such requests, and one still succeeded through {} at {}",
+        "\nMore than one node had been answering such requests during the same period, and such \
+         a request still succeeded through {} at {}",
         run.nodes[success.node],
         timestamp(success.end_time()),
     );

@@ -91,7 +91,8 @@ impl Trial {
             }
             Goal::Answer | Goal::LastChance => {
                 let start = Time(history[first_attempt].invoked);
-                operations.answers().is_working(op, probe, start)
+                let answers = operations.answers();
+                answers.is_working(op, probe, start) || answers.cannot_be_sent(probe, first_attempt)
             }
             Goal::Survey | Goal::Progress | Goal::Coverage | Goal::Service | Goal::Witness => {
                 probe.is_served_by(attempt, operations.workload())
@@ -339,7 +340,10 @@ pub(super) fn answer_trials(
     founders.retain(|&node| membership.is_founder(node));
     let answers = operations.answers();
     let mut probes = operations.workload().probes(operations.history());
-    probes.retain(|probe| probe.key().is_none() && answers.answered_by_all(probe, &founders));
+    let outages = cluster.nemesis.process_fault_periods(now);
+    probes.retain(|probe| {
+        probe.key().is_none() && answers.answered_by_all(probe, &founders, &outages)
+    });
 
     let last_fault = cluster.nemesis.last_active(now);
     let mut trials = Vec::new();
@@ -349,11 +353,14 @@ pub(super) fn answer_trials(
             continue;
         }
         for &probe in &probes {
+            // A joiner that has never served such a request may have a role of its own.
+            if !membership.is_founder(node) && !answers.has_served(&probe, node) {
+                continue;
+            }
             let standing = answers.standing(&probe, node);
             // The final reads have sent all the follow-up requests that a member gives occasion for.
             let is_untested = standing.working_at < last_fault && probe.kind != ProbeKind::FollowUp;
-            // A joiner that has never answered may have a role of its own.
-            if standing.last_answer.is_some() && (is_untested || !standing.ignored.is_empty()) {
+            if is_untested || !standing.ignored.is_empty() {
                 trials.extend(Trial::new(Goal::Answer, vec![probe], vec![node]));
             }
         }

@@ -82,7 +82,6 @@ impl Timeouts {
 
 /// How one member has lately treated one kind of request.
 pub(super) struct Standing {
-    pub last_answer: Option<LastAnswer>,
     /// The latest time at which the member is known not to have been stuck.
     pub working_at: Time,
     /// The indices of the requests since then, which have all timed out.
@@ -117,18 +116,25 @@ impl Answers<'_> {
 
     /// Returns `true` if the history shows a period in which all `members` were answering requests
     /// like `probe`, and in which one such request succeeded.
-    pub(super) fn answered_by_all(&self, probe: &Probe, members: &BTreeSet<usize>) -> bool {
+    ///
+    /// `outages` has the start and the end of each period in which some node was paused or down.
+    pub(super) fn answered_by_all(
+        &self,
+        probe: &Probe,
+        members: &BTreeSet<usize>,
+        outages: &[(Time, Time)],
+    ) -> bool {
         if members.len() < 2 {
             return false;
         }
         // The first search is usually the shorter one, because it ends at its first match.
         self.answered_in_rounds(probe, members)
-            || (self.answered_from_the_start(probe, members) && !self.has_resumed(probe))
+            || (self.answered_from_the_start(probe, members) && !self.has_resumed(probe, outages))
     }
 
     /// Returns `true` if some node has ignored a request without a fault, and has later answered
     /// requests like `probe`. The nodes may then take turns, so that a few answers prove nothing.
-    fn has_resumed(&self, probe: &Probe) -> bool {
+    fn has_resumed(&self, probe: &Probe, outages: &[(Time, Time)]) -> bool {
         // The time at which a client first gave up on each node.
         let mut gave_up = BTreeMap::new();
         for (op, operation) in self.history.operations.iter().enumerate() {
@@ -140,7 +146,14 @@ impl Answers<'_> {
             }
 
             let is_affected = operation.cause.as_ref().is_some_and(|cause| cause.affected);
-            if self.timeouts.replies.get(&op) == Some(&None) && !is_affected {
+            // The node may have forwarded the request to a peer that was paused or down.
+            let overlaps = |&(start, end): &(Time, Time)| {
+                Time(operation.invoked) <= end && start <= Time(operation.end_time())
+            };
+            if self.timeouts.replies.get(&op) == Some(&None)
+                && !is_affected
+                && !outages.iter().any(overlaps)
+            {
                 gave_up
                     .entry(operation.node)
                     .or_insert(operation.end_time());
@@ -236,7 +249,6 @@ impl Answers<'_> {
     /// Returns how `node` has treated the latest requests like `probe`.
     pub(super) fn standing(&self, probe: &Probe, node: usize) -> Standing {
         let operations = &self.history.operations;
-        let mut answers = Vec::new();
         let mut working_at = Time::ZERO;
         let mut ignored = Vec::new();
 
@@ -246,13 +258,11 @@ impl Answers<'_> {
                 continue;
             }
             if self.is_answered(op, probe) {
-                answers.push((Time(operation.end_time()), op));
                 working_at = working_at.max(Time(operation.invoked));
                 break;
             }
             match self.timeouts.replies.get(&op) {
                 Some(&Some(time)) => {
-                    answers.push((time, op));
                     working_at = working_at.max(time);
                 }
                 Some(None) => ignored.push(op),
@@ -275,9 +285,7 @@ impl Answers<'_> {
             ignored.retain(|&op| Time(operations[op].invoked) >= working_at);
         }
 
-        let last_answer = answers.into_iter().max();
         Standing {
-            last_answer: last_answer.map(|(time, operation)| LastAnswer { operation, time }),
             working_at,
             ignored,
         }
@@ -292,19 +300,84 @@ impl Answers<'_> {
             || (has_late_reply && self.standing(probe, node).working_at > since)
     }
 
+    /// Returns `true` if a request like `probe` has succeeded through `node`.
+    pub(super) fn has_served(&self, probe: &Probe, node: usize) -> bool {
+        self.history.operations.iter().any(|operation| {
+            operation.node == node
+                && probe.is_like(operation, self.workload)
+                && probe.is_served_by(operation, self.workload)
+        })
+    }
+
+    /// Returns `true` if `probe` is a follow-up request, and the attempts from the index
+    /// `first_attempt` on have all been answered in a way that gave no occasion to send one.
+    pub(super) fn cannot_be_sent(&self, probe: &Probe, first_attempt: usize) -> bool {
+        let operations = &self.history.operations;
+        probe.kind == ProbeKind::FollowUp
+            && operations.len() >= first_attempt + liveness::MIN_UNANSWERED
+            && (first_attempt..operations.len()).all(|op| {
+                operations[op].completed.is_some()
+                    && !self.is_missed(op)
+                    && !probe.is_like(&operations[op], self.workload)
+            })
+    }
+
     /// Returns `true` if `node` has ignored enough requests like `probe` to prove a hang.
-    pub(super) fn is_stuck(&self, probe: &Probe, node: usize) -> bool {
-        liveness::proves_hang(self.history, &self.standing(probe, node).ignored)
+    ///
+    /// Requests from before `last_fault` prove nothing, because the node may have forwarded them to
+    /// a peer that was paused or down.
+    pub(super) fn is_stuck(&self, probe: &Probe, node: usize, last_fault: Time) -> bool {
+        let mut ignored = self.standing(probe, node).ignored;
+        ignored.retain(|&op| Time(self.history.operations[op].invoked) >= last_fault);
+
+        // A follow-up request cannot use a new key, so one blocked key may explain all of them.
+        if probe.kind == ProbeKind::FollowUp && self.share_a_key(&ignored) {
+            return false;
+        }
+        liveness::proves_hang(self.history, &ignored)
+    }
+
+    /// Returns `true` if some key is accessed by all of the operations with the indices `ops`.
+    fn share_a_key(&self, ops: &[usize]) -> bool {
+        let keys_of = |op: usize| self.workload.keys(&self.history.operations[op]);
+        let Some(&first) = ops.first() else {
+            return false;
+        };
+        let keys = keys_of(first);
+        keys.iter()
+            .any(|key| ops.iter().all(|&op| keys_of(op).contains(key)))
+    }
+
+    /// Returns the latest reply of `node` to a request like `probe`, however old the request was.
+    fn last_answer(&self, probe: &Probe, node: usize) -> Option<LastAnswer> {
+        let mut answers = Vec::new();
+        for (op, operation) in self.history.operations.iter().enumerate() {
+            if operation.node != node || !probe.is_like(operation, self.workload) {
+                continue;
+            }
+            if self.is_answered(op, probe) {
+                answers.push((Time(operation.end_time()), op));
+            } else if let Some(&Some(time)) = self.timeouts.replies.get(&op) {
+                answers.push((time, op));
+            }
+        }
+        let (time, operation) = answers.into_iter().max()?;
+        Some(LastAnswer { operation, time })
     }
 
     /// Returns the evidence that `node` has stopped answering requests like `probe`, or `None` if
     /// any part of the evidence is missing.
-    pub(super) fn evidence(&self, probe: Probe, node: usize) -> Option<StuckMember> {
-        let standing = self.standing(&probe, node);
-        if !liveness::proves_hang(self.history, &standing.ignored) {
+    pub(super) fn evidence(
+        &self,
+        probe: Probe,
+        node: usize,
+        last_fault: Time,
+    ) -> Option<StuckMember> {
+        if !self.is_stuck(&probe, node, last_fault) {
             return None;
         }
 
+        let standing = self.standing(&probe, node);
         let operations = &self.history.operations;
         let latest_first = (standing.ignored[0]..operations.len()).rev();
         let success_elsewhere = latest_first.clone().find(|&op| {
@@ -324,7 +397,7 @@ impl Answers<'_> {
         Some(StuckMember {
             node,
             probe,
-            last_answer: standing.last_answer?,
+            last_answer: self.last_answer(&probe, node)?,
             ignored: standing.ignored,
             other_answer,
             success_elsewhere,

@@ -462,7 +462,9 @@ impl ProgressPhase {
             (Step::GiveUp(stalled), Goal::Reply | Goal::Service) => {
                 self.give_up_on_member(now, stalled[0], operations, cx);
             }
-            (Step::GiveUp(stalled), Goal::Answer) => self.confirm(stalled[0], operations),
+            (Step::GiveUp(stalled), Goal::Answer) => {
+                self.confirm(stalled[0], cluster.nemesis.last_active(now), operations);
+            }
             (Step::GiveUp(stalled), Goal::LastChance) => {
                 // Each further member would take as long, and change nothing about the verdict.
                 if self.blame_member(now, stalled[0], operations, cluster, cx) {
@@ -498,8 +500,10 @@ impl ProgressPhase {
         let Some(trial) = self.agenda.pop_front() else {
             return true;
         };
+        // Earlier trials may have used up the shared deadline, and these two can fail the run.
+        let has_own_timeout = matches!(trial.goal, Goal::Answer | Goal::Witness);
         let timeout = match self.member_deadline {
-            Some(deadline) if trial.goal != Goal::Witness => deadline.since(now),
+            Some(deadline) if !has_own_timeout => deadline.since(now),
             _ => self.config.timeout(cluster),
         };
         self.prober = self.config.prober(now, &trial, timeout);
@@ -620,10 +624,10 @@ impl ProgressPhase {
     }
 
     /// Schedules the trials that confirm that the member of the current trial ignores `probe`.
-    fn confirm(&mut self, probe: Probe, operations: &Operations) {
+    fn confirm(&mut self, probe: Probe, last_fault: Time, operations: &Operations) {
         // The attempts prove nothing if the network has lost them, or if the member was down.
         let node = self.trial.nodes[0];
-        if !operations.answers().is_stuck(&probe, node) {
+        if !operations.answers().is_stuck(&probe, node, last_fault) {
             return;
         }
 
@@ -645,7 +649,8 @@ impl ProgressPhase {
         cx: &mut Context,
     ) -> bool {
         let node = self.trial.nodes[0];
-        let Some(stuck) = operations.answers().evidence(probe, node) else {
+        let last_fault = cluster.nemesis.last_active(now);
+        let Some(stuck) = operations.answers().evidence(probe, node, last_fault) else {
             return false;
         };
 

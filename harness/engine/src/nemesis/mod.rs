@@ -408,6 +408,15 @@ impl Nemesis {
         times.max().unwrap_or(Time::ZERO)
     }
 
+    /// Returns the start and the end of each fault that has acted on processes, such as a pause.
+    pub(crate) fn process_fault_periods(&self, now: Time) -> Vec<(Time, Time)> {
+        self.activations
+            .iter()
+            .filter(|each| matches!(each.action, Action::Process { .. }))
+            .filter_map(|each| Some((each.record.start?, each.record.end.unwrap_or(now))))
+            .collect()
+    }
+
     /// Returns the largest offset that clock faults have given any node's time of day.
     pub(crate) fn largest_clock_step(&self) -> Duration {
         self.largest_clock_step

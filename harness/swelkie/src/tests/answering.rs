@@ -278,6 +278,19 @@ fn member_that_ignores_one_kind_of_request_is_invalid() {
     }
 }
 
+/// Hides the number of attempts and the times from 100 s on, which depend on the retry policy.
+fn without_wait(text: &str) -> String {
+    let mut words: Vec<&str> = Vec::new();
+    for word in text.split(' ') {
+        let is_count = words.last() == Some(&"the");
+        let is_hidden = word
+            .parse::<f64>()
+            .is_ok_and(|number| is_count || number >= 100.0);
+        words.push(if is_hidden { "[n]" } else { word });
+    }
+    words.join(" ")
+}
+
 #[test]
 fn evidence_names_the_request_and_what_still_works() {
     let mut texts = String::new();
@@ -303,6 +316,7 @@ fn evidence_names_the_request_and_what_still_works() {
     let checked = run(busy_spec("kafka"), Mode::Simulated, |request| {
         ignore_if(request.kind == "commit_offsets" && request.earlier >= 3)
     });
+    let texts = without_wait(&texts);
     insta::assert_snapshot!(texts + checked.text());
 }
 
@@ -315,6 +329,20 @@ fn one_answer_is_enough_among_many_members() {
         });
         checked.assert_finds(Validity::Invalid, "stopped-answering n1");
     }
+}
+
+#[test]
+fn timeout_while_a_peer_is_paused_hides_nothing() {
+    let spec = with_fault(
+        spec("broadcast").time_limit(Duration::from_secs(12)),
+        "kind = 'pause', targets = 'n2', at = '2s', for = '2s'",
+    );
+    let checked = run(spec, Mode::Simulated, |request| {
+        let is_forwarded = request.node == 0 && (2.1..3.9).contains(&request.time);
+        let is_stuck = request.node == 1 && request.earlier > 0;
+        ignore_if(request.kind == "broadcast" && (is_forwarded || is_stuck))
+    });
+    checked.assert_finds(Validity::Invalid, "stopped-answering n1");
 }
 
 #[test]
@@ -497,6 +525,17 @@ fn commits_of_one_blocked_key_are_not_all_commits() {
         });
         checked.assert_valid();
     }
+}
+
+#[test]
+fn commits_of_the_only_key_are_not_all_commits() {
+    let mut spec = busy_spec("kafka").build();
+    spec.key_count = Some(1);
+    spec.max_writes_per_key = Some(10_000);
+    let checked = run_members(&spec, Mode::Live, |request| {
+        ignore_if(request.is_fourth_or_later("commit_offsets"))
+    });
+    checked.assert_valid();
 }
 
 #[test]
