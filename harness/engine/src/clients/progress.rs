@@ -3,7 +3,8 @@
 //! A cluster that is stuck can still answer every request with an error such as "no leader". A run
 //! therefore ends with a phase without faults, after the final reads. Each basic operation of the
 //! workload must succeed through at least one node, and then each member of the cluster must
-//! answer. The idea comes from TigerBeetle's simulator, the VOPR.
+//! answer. The idea comes from TigerBeetle's simulator, the VOPR. Last, the phase looks for a member
+//! that has [stopped answering](super::answers) one kind of request.
 //!
 //! The requests of this phase are called *probes*. The [`agenda`] groups them into [`Trial`]s, each
 //! of which has one goal. Within a trial, the [`Prober`] decides which probe to send, and when.
