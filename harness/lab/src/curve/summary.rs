@@ -32,7 +32,7 @@ pub struct Rematch {
 
 impl Curve {
     /// Returns the paragraphs that summarize the [table](Curve::table): the [answer](Curve::answer),
-    /// followed by the [details](Curve::details).
+    /// followed by the details.
     #[must_use]
     pub fn conclusion(&self) -> Vec<String> {
         let mut paragraphs = Vec::new();
