@@ -135,9 +135,14 @@ fn double_counted_retry_is_invalid() {
         "{}",
         report_json(&report)
     );
-    assert_eq!(report.anomalies[0].kind, "wrong-sum");
+    let is_wrong_sum = |anomaly: &Anomaly| anomaly.kind == "wrong-sum";
+    assert!(
+        report.anomalies.iter().any(is_wrong_sum),
+        "{}",
+        report_json(&report)
+    );
 
-    // Depending on the timing, earlier reads are too high as well.
+    // Depending on the timing, other reads are too high as well.
     let mut kinds = report.anomalies.iter().map(|anomaly| &anomaly.kind);
     assert!(
         kinds.all(|kind| *kind == "wrong-sum" || *kind == "impossible-read"),
