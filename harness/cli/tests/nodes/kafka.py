@@ -6,6 +6,7 @@ import sys
 behavior = sys.argv[1] if len(sys.argv) > 1 else None
 logs, committed, node_id = {}, {}, None
 commits_by_client = {}
+commits = 0
 listings = 0
 
 
@@ -32,7 +33,7 @@ def misread(entries, key, start):
 
 
 def handle(body, client):
-    global listings, committed
+    global commits, listings, committed
     if behavior == "commits-per-client":
         committed = commits_by_client.setdefault(client, {})
     kind = body["type"]
@@ -67,7 +68,8 @@ def handle(body, client):
         return {"type": "poll_ok", "msgs": msgs}
     if kind == "commit_offsets":
         committed.update(body["offsets"])
-        if behavior == "commits-unacknowledged" and body["msg_id"] % 8:
+        commits += 1
+        if behavior == "commits-unacknowledged" and commits % 8:
             return {"type": "error", "code": 13}
         return {"type": "commit_ok" if behavior == "misnames-commit" else "commit_offsets_ok"}
     if kind == "list_committed_offsets":
