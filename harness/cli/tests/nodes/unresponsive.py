@@ -29,7 +29,7 @@ def work():
         body = body.get("payload", body)
         requests += body["type"] == "echo"
         failing = node_id == "n0" and (requests > 3 or "follower" in sys.argv) and not (mode == "recovers" and age > 8)
-        if node_id == "n0" and body["type"] == "echo":
+        if node_id == "n0" and body["type"] == "echo" and "follower" not in sys.argv:
             send("n1", type="note", msg_id=next(ids))
         if failing and mode == "panics":
             raise ValueError("worker \x07died")
