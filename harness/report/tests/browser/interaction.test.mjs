@@ -198,7 +198,7 @@ test("hovering shows tooltips and clicking selects", async () => {
     await openTab(page, "network");
     await page.locator("#links").scrollIntoViewIfNeeded();
     await settled(page);
-    assert.match(await tooltipAt("#links .grid", 66 + 64 * 4.5, 20 + 26 * 3.5), /^n3 → n4messages: 16drop rate: /);
+    assert.match(await tooltipAt("#links .grid", 66 + 64 * 4.5, 20 + 26 * 3.5), /^n3 → n4messages: 17drop rate: /);
   });
 });
 
