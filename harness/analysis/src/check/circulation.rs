@@ -25,12 +25,14 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     let text = format!(
         "a message kept circulating: `{}` was delivered from {} to {} at \
          least {} times\n\
-         The nodes passed it on whenever they received it, without waiting for a timer. If you did \
-         not intend that, {advice}.",
+         It still arrived at {}, and the run ended at {}. The nodes passed it on whenever they \
+         received it, without waiting for a timer. If you did not intend that, {advice}.",
         excerpt(circulation.body.as_bytes(), MAX_QUOTED_MESSAGE),
         run.directory.name(circulation.src),
         run.directory.name(circulation.dest),
         grouped(circulation.deliveries),
+        circulation.last_delivery,
+        run.milestones.end,
     );
     Some(Warning::new(WarningKind::Circulation, text))
 }

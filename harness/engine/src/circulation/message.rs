@@ -198,6 +198,7 @@ impl TrackedMessage {
             src,
             dest,
             deliveries: link.deliveries,
+            last_delivery: link.delivered_at,
             recipients: self.receipts.keys().map(|node| node.index()).collect(),
         })
     }

@@ -66,6 +66,8 @@ pub struct Circulation {
     pub dest: Endpoint,
     /// The number of deliveries on that link. It lacks those before the message was noticed.
     pub deliveries: u64,
+    /// The time of the last delivery on that link.
+    pub last_delivery: Time,
     /// The indices of the nodes that received this or any other circulating message.
     pub recipients: BTreeSet<usize>,
 }
