@@ -98,8 +98,8 @@ impl StoppedNodes {
         }
     }
 
-    pub(super) fn count(&self) -> usize {
-        self.0.len()
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// Returns the broadcasts of a run, which are `interval` apart. As in a trial, each goes to a

@@ -353,7 +353,7 @@ fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> 
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
         met_fault: sets_network || report.faults.iter().any(|fault| fault.affected > 0),
-        stopped_nodes: stopped.count(),
+        has_stopped_nodes: !stopped.is_empty(),
         wait: total_wait,
         work: report.run.events.total,
     })

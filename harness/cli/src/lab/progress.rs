@@ -63,7 +63,10 @@ impl ExperimentProgress {
     }
 
     fn describe_task(&self, index: usize) -> String {
-        format!("measuring {} of {}", index + 1, self.tasks)
+        match self.tasks {
+            1 => "measuring".to_owned(),
+            tasks => format!("measuring part {} of {tasks}", index + 1),
+        }
     }
 
     /// Adds completed trials to the current task.

@@ -54,8 +54,8 @@ pub struct ProgramRun {
     pub left_topology: bool,
     /// `true` if the schedule set conditions of the network, or a fault affected a node or a message.
     pub met_fault: bool,
-    /// The number of nodes that faults stopped for good. Values need not reach those nodes.
-    pub stopped_nodes: usize,
+    /// `true` if faults stopped a node for good. Values need not reach such a node.
+    pub has_stopped_nodes: bool,
     /// The time from the end of the load to the final reads.
     pub wait: Duration,
     /// The cost of the run in events and system calls.

@@ -54,8 +54,14 @@ impl Curve {
             if let [first, .., last] = stretch
                 && first.verdict == Some(Side::Enough)
             {
+                // A row that takes its verdict from a neighbor may have as few as two runs.
+                let caveat = if stretch.iter().all(|row| row.is_confirmed) {
+                    ""
+                } else {
+                    ", but some had too few runs to be sure"
+                };
                 paragraphs.push(format!(
-                    "Every setting that was tested from {} to {} is enough.",
+                    "Every tested setting from {} to {} met the target{caveat}.",
                     self.label(first),
                     self.label(last)
                 ));
@@ -257,7 +263,10 @@ impl Curve {
         self.format_range(&(row.candidate..=row.candidate))
     }
 
-    /// Says whether the `recommended` row beats sampling, if both have a cost.
+    /// States what the `recommended` row and sampling delivered and cost, if both have a cost.
+    ///
+    /// One of the two may exceed the target by far more than the other, and pay for that. The ranking
+    /// therefore holds only for a user who needs no more than the target.
     fn compare_with_sampling(&self, recommended: &Row, rows: &[Row]) -> Option<String> {
         let Sampling {
             figures,
@@ -266,17 +275,22 @@ impl Curve {
         } = self.baselines.as_ref()?.sampling.as_ref()?;
 
         // Both thresholds are only known within a range, so one range must be below the other.
-        let verdict = if recommended.figures.cost? * COST_MARGIN < *least_cost {
-            "Your node is cheaper than sampling"
+        let target = exact_fraction(self.target());
+        let ranking = if recommended.figures.cost? * COST_MARGIN < *least_cost {
+            format!("If {target} is all that you need, your node is the cheaper of the two.")
         } else if self.is_finished && figures.cost? * COST_MARGIN < least_possible_cost(rows) {
-            "Sampling is cheaper than your node"
+            format!("If {target} is all that you need, `{SAMPLING}` is the cheaper of the two.")
         } else {
-            "The runs do not show whether your node is cheaper than sampling"
+            format!("The runs do not show which of the two needs fewer messages for {target}.")
         };
+
         Some(format!(
-            "{verdict}: a value takes {} at {}, and {} with `{SAMPLING}`.",
-            describe_cost(&recommended.figures)?,
+            "At {}, {} of the values reached all nodes, and a value took {}. With `{SAMPLING}`, {} \
+             reached all nodes, and a value took {}. {ranking}",
             self.label(recommended),
+            format_share(recommended.share()),
+            describe_cost(&recommended.figures)?,
+            format_share(figures.share()),
             describe_cost(figures)?
         ))
     }
@@ -442,12 +456,9 @@ impl Curve {
         }
 
         let mut text = format!("The faults of {name} are timed from the first broadcast.");
-        let stopped = self.all_runs().map(|run| run.stopped_nodes as u64).max()?;
-        if stopped > 0 {
-            text += &format!(
-                " They stop up to {} for good, which \"all nodes\" leaves out.",
-                counted(stopped, "node", "nodes")
-            );
+        if self.all_runs().any(|run| run.has_stopped_nodes) {
+            text += " A node that goes down and never comes back does not have to get the values, so \
+                     \"all nodes\" means the nodes that are still running.";
         } else if self.rows().iter().all(|row| row.leaning == Side::Short) {
             text += " A node that restarts must also get every value. To stop a node for good, leave out `for`.";
         }

@@ -76,7 +76,7 @@ impl Program for Model {
             is_spreading: self.is_periodic && reached_all < VALUES_PER_RUN,
             left_topology: false,
             met_fault: false,
-            stopped_nodes: 0,
+            has_stopped_nodes: false,
             wait: Duration::from_secs(10),
             work: self.work,
         }))
