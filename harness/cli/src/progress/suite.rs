@@ -128,12 +128,14 @@ impl SuiteProgress {
 impl Watcher for SuiteProgress {
     fn on_run_finished(&mut self, test: &TestCase, run: &RunResult) {
         let is_measurement = self.is_comparison && (run.passed() || run.only_lost_values());
-        let label = if is_measurement {
-            "done"
-        } else {
-            run.status().name()
-        };
-        if (run.failed() && !is_measurement) || self.listed == ListedRuns::All {
+        if is_measurement {
+            // The table says how many values were lost, so the line only shows progress.
+            if self.listed == ListedRuns::All {
+                let name = excerpt(&test.name, MAX_NAME_LENGTH);
+                self.line.info(&format!("done    {name}, {}", run.name()));
+            }
+        } else if run.failed() || self.listed == ListedRuns::All {
+            let label = run.status().name();
             self.line.info(&format_run_line(label, test, run));
         }
     }

@@ -366,14 +366,19 @@ fn all_strategies_are_sorted_by_fault_tolerance() {
             .iter()
             .position(|label| row.contains(&format!("  {label}  ")))
     };
-    let order: Vec<Option<usize>> = rows[1..].iter().map(tolerance_rank).collect();
+
+    // A best-effort strategy does not fail by missing a node, but does by causing a storm.
+    let (failed, measured): (Vec<&str>, Vec<&str>) =
+        rows[1..].iter().partition(|row| row.contains("FAILED"));
+    assert_eq!(failed.len(), 1, "{out}");
+    assert!(failed[0].starts_with("flood-forever "), "{out}");
+
+    let order: Vec<Option<usize>> = measured.iter().map(tolerance_rank).collect();
     assert!(
         order.len() > 20 && order.iter().all(Option::is_some),
         "{out}"
     );
     assert!(order.is_sorted(), "not sorted by fault tolerance: {out}");
-    // A best-effort strategy does not fail by missing a node.
-    assert!(!out.contains("FAILED"), "{out}");
     assert_eq!(output.status.code(), Some(0), "{out}");
 }
 

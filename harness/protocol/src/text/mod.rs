@@ -131,6 +131,13 @@ pub fn counted(count: u64, singular: &str, plural: &str) -> String {
     format!("{} {word}", grouped(count))
 }
 
+/// Formats a number that need not be whole, with a noun: `1 message`, `2.57 messages`.
+#[must_use]
+pub fn quantity(number: f64, singular: &str, plural: &str) -> String {
+    let word = if number == 1.0 { singular } else { plural };
+    format!("{} {word}", three_digits(number))
+}
+
 /// Formats an integer with thousands separators: `12,345`.
 #[must_use]
 pub fn grouped(count: u64) -> String {

@@ -5,13 +5,13 @@
 //! all its rivals.
 
 use swelkie_lab::interval::Proportion;
-use swelkie_protocol::text::{counted, list, three_digits};
+use swelkie_protocol::text::{counted, list, quantity};
 use swelkie_protocol::units::percent;
 
 use super::evidence::is_lower;
 use super::{
-    LatencySource, Ranking, RankingKind, RankingMetric, Standing, Tolerance, left_topology,
-    measure, messages_per_value, reached_all, reports,
+    LatencySource, Ranking, RankingKind, RankingMetric, Standing, Tolerance, is_unreliable,
+    left_topology, measure, messages_per_value, reached_all, reports,
 };
 use crate::suite::TestResults;
 
@@ -23,10 +23,6 @@ const MAX_DESCRIBED: usize = 6;
 
 /// The number of contenders at the top of a longer table that still get a sentence each.
 const LEADING: usize = 3;
-
-/// The share of its values that a contender must take to all nodes to be called the cheapest or the
-/// fastest. Sending nothing would otherwise win. This is the lowest share that is shown as 99.0%.
-pub(super) const RELIABLE: f64 = 0.9895;
 
 /// The smallest number of runs that is suggested.
 const SUGGESTED_RUNS: u64 = 10;
@@ -107,7 +103,7 @@ impl Ranking<'_> {
     }
 
     /// Returns the number of runs that every contender with any has completed.
-    pub(super) fn run_count(&self) -> u64 {
+    fn run_count(&self) -> u64 {
         let nodes = self.results.tests.iter();
         let counts = nodes.map(|node| node.counts().completed());
         counts.filter(|&count| count > 0).min().unwrap_or(0)
@@ -135,9 +131,6 @@ impl Writer<'_> {
     /// Adds a sentence for each of `nodes`, with what it achieved and what that cost.
     fn describe_each(&mut self, nodes: &[&TestResults]) {
         let source = self.ranking.source;
-        let median = |node, metric: RankingMetric| {
-            Some(metric.format(measure(node, metric, source)?.median))
-        };
 
         for &node in nodes {
             let standing = Standing::of(node);
@@ -152,17 +145,20 @@ impl Writer<'_> {
             let mut costs = Vec::new();
             if standing.is_measured() {
                 let cost = match messages_per_value(node) {
-                    Some(messages) => Some((three_digits(messages.median), "value")),
-                    None => median(node, RankingMetric::Messages).map(|count| (count, "operation")),
+                    Some(messages) => Some((messages, "value")),
+                    None => measure(node, RankingMetric::Messages, source)
+                        .map(|messages| (messages, "operation")),
                 };
-                if let Some((count, unit)) = cost {
-                    let noun = if count == "1" { "message" } else { "messages" };
-                    costs.push(format!("{count} {noun} per {unit}"));
+                if let Some((messages, unit)) = cost {
+                    let messages = quantity(messages.median, "message", "messages");
+                    costs.push(format!("{messages} per {unit}"));
                 }
                 // With several contenders, a later sentence names the fastest.
-                if nodes.len() == 1 {
-                    let latency = median(node, RankingMetric::MedianLatency);
-                    costs.extend(latency.map(|time| format!("a median latency of {time}")));
+                if nodes.len() == 1
+                    && let Some(latency) = measure(node, RankingMetric::MedianLatency, source)
+                {
+                    let latency = RankingMetric::MedianLatency.format(latency.median);
+                    costs.push(format!("a median latency of {latency}"));
                 }
             }
 
@@ -209,7 +205,7 @@ impl Writer<'_> {
             .filter_map(|node| acknowledged(node))
             .fold(0.0, f64::max);
         let mut ranked = Vec::new();
-        let mut unreliable = 0;
+        let mut unreliable = Vec::new();
         for &node in &measured {
             match acknowledged(node) {
                 Some(share) if share < MIN_RELATIVE_AVAILABILITY * most => self.remark(format!(
@@ -217,18 +213,24 @@ impl Writer<'_> {
                     self.ranking.name(node),
                     share * 100.0
                 )),
-                _ if reached_all(node).is_some_and(|share| share < RELIABLE) => {
-                    unreliable += 1;
-                }
+                _ if is_unreliable(node) => unreliable.push(node),
                 _ => ranked.push(node),
             }
         }
-        let mut among = if unreliable > 0 && ranked.len() + unreliable == nodes.len() {
-            "Of the contenders that reached all nodes with at least 99% of the values, "
-        } else if unreliable > 0 {
-            "Of the contenders that can be ranked and that reached all nodes with at least 99% of \
-             the values, "
-        } else if ranked.len() < nodes.len() {
+        if !unreliable.is_empty() {
+            let names = self.names(&unreliable);
+            let (verb, pronoun) = if unreliable.len() == 1 {
+                ("is", "it")
+            } else {
+                ("are", "they")
+            };
+            self.remark(format!(
+                "{names} {verb} not ranked, because {pronoun} reached all nodes with under 99% of \
+                 the values."
+            ));
+        }
+
+        let mut among = if ranked.len() < nodes.len() {
             "Of the contenders that can be ranked, "
         } else {
             ""
@@ -287,13 +289,13 @@ impl Writer<'_> {
                 continue;
             };
 
-            let unit = if metric.is_latency() {
-                "median latency"
+            let figure = if metric.is_latency() {
+                format!("{} median latency", metric.format(value))
             } else {
-                "messages per operation"
+                format!("{} per operation", quantity(value, "message", "messages"))
             };
             let name = self.ranking.name(leaders[0]);
-            let mut sentence = format!("{need}: try {name} ({} {unit}", metric.format(value));
+            let mut sentence = format!("{need}: try {name} ({figure}");
             if leaders.len() > 1 {
                 self.has_ties = true;
                 let others = counted(leaders.len() as u64 - 1, "other", "others");
@@ -402,9 +404,9 @@ fn tally(nodes: &[&TestResults]) -> String {
     };
 
     let mut sentence = format!(
-        "{} of {} contenders {achievement}",
+        "{} of {} {achievement}",
         count(Standing::Passed),
-        nodes.len()
+        counted(nodes.len() as u64, "contender", "contenders")
     );
     let failed = count(Standing::Failed);
     if failed > 0 {

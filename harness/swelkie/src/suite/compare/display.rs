@@ -110,11 +110,8 @@ impl Figure {
             ),
             Figure::Reach => return format_reach(node, medium),
         };
-        let mut text = metric.format(median);
-        if medium == Medium::Page && min < max {
-            text += &format!("\n{} to {}", three_digits(min), three_digits(max));
-        }
-        Some(text)
+        let range = [min, max].map(three_digits);
+        Some(with_range(metric.format(median), range, medium))
     }
 }
 
@@ -155,19 +152,19 @@ impl Ranking<'_> {
                 Standing::Unknown => out.paint("UNKNOWN", UNDECIDED),
                 _ => continue,
             };
-            out.line(&format!("{label}  {}", describe_failure(node)));
+            out.wrapped(&format!("{label}  {}", describe_failure(node)), 2);
         }
-        let mut examples = [
+        let example = [
             ("first failure", Standing::Failed),
             ("no verdict", Standing::Unknown),
             ("first loss", Standing::LostValues),
         ]
         .into_iter()
-        .filter_map(|(label, standing)| {
+        .find_map(|(label, standing)| {
             let mut runs = self.guaranteed().flat_map(|node| node.runs);
             Some((label, runs.find(|run| Standing::of_run(run) == standing)?))
         });
-        if let Some((label, run)) = examples.next() {
+        if let Some((label, run)) = example {
             write_next_command(out, label, run);
         }
         out.fact("conditions", &self.conditions());
@@ -287,7 +284,7 @@ impl Ranking<'_> {
         shares.any(|share| share < 1.0)
     }
 
-    /// Returns a line such as `25 nodes, grid topology, 100ms latency, 1,003 values in 1 run each`.
+    /// Returns a line such as `5 nodes, 100ms latency, 3 runs per contender (59 values in total)`.
     fn conditions(&self) -> String {
         let nodes = &self.results.tests;
         let Some(spec) = nodes.first().map(|node| &node.test.spec) else {
@@ -320,9 +317,10 @@ impl Ranking<'_> {
             })
             .collect();
         let runs: Vec<u64> = nodes.iter().map(|node| node.counts().completed()).collect();
-        let mut amount = format!("{} each", format_counts(&runs, "run", "runs"));
+        let mut amount = format!("{} per contender", format_counts(&runs, "run", "runs"));
         if values.iter().any(|&count| count > 0) {
-            amount = format!("{} in {amount}", format_counts(&values, "value", "values"));
+            let total = format_counts(&values, "value", "values");
+            amount += &format!(" ({total} in total)");
         }
         parts.push(amount);
         parts.join(", ")
@@ -525,7 +523,11 @@ impl Ranking<'_> {
                 high,
             })
         };
-        self.results.tests.iter().filter_map(point).collect()
+
+        // A contender that crashed early would look cheap.
+        let nodes = self.results.tests.iter();
+        let measured = nodes.filter(|node| Standing::of(node).is_measured());
+        measured.filter_map(point).collect()
     }
 }
 
@@ -570,11 +572,16 @@ fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
 /// Formats the share of the values that reached all nodes. A page also has its range over the runs.
 fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
     let [share, min, max] = reach_with_range(node)?;
-    let mut text = percent(share);
-    if medium == Medium::Page && min < max {
-        text += &format!("\n{} to {}", percent(min), percent(max));
+    Some(with_range(percent(share), [min, max].map(percent), medium))
+}
+
+/// Adds a second line with the range of the runs to a `figure` on a page, if its ends look different.
+fn with_range(figure: String, [min, max]: [String; 2], medium: Medium) -> String {
+    if medium == Medium::Page && min != max {
+        format!("{figure}\n{min} to {max}")
+    } else {
+        figure
     }
-    Some(text)
 }
 
 /// Returns the cell that says what went wrong. If all cells are empty, the table has no such column.
@@ -594,8 +601,8 @@ fn use_case(node: &TestResults) -> &'static str {
 
 fn tolerance(node: &TestResults) -> &'static str {
     match Tolerance::from_test(node.test) {
-        Tolerance::Probabilistic => "may miss nodes",
         _ if Standing::of(node) == Standing::Failed => "FAILED",
+        Tolerance::Probabilistic => "may miss nodes",
         _ if Standing::of(node) == Standing::LostValues => "lost values",
         Tolerance::Unknown => "?",
         Tolerance::LossAndKills => "loss and kills",

@@ -20,9 +20,12 @@ use swelkie_nodes::registry::NodeEntry;
 use swelkie_store::report::Report;
 use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 
-use self::conclusion::RELIABLE;
 use self::latency::{LatencySource, MAX, MEDIAN, Obstacle};
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
+
+/// The share of its values that a contender must take to all nodes to be called the cheapest or the
+/// fastest. Sending nothing would otherwise win. This is the lowest share that is shown as 99.0%.
+const RELIABLE: f64 = 0.9895;
 
 /// A metric by which nodes are compared. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -412,16 +415,19 @@ fn is_unreliable(node: &TestResults) -> bool {
 }
 
 /// Orders nodes by their [`Standing`], then by the median of `metric`, by messages, and by name.
-/// Within a standing, the nodes that are less than [`RELIABLE`] come last.
+/// Within a standing, the nodes that are less than [`RELIABLE`] come last, the least reliable at the end.
 fn rank(
     a: &TestResults,
     b: &TestResults,
     metric: RankingMetric,
     source: LatencySource,
 ) -> Ordering {
+    // All reliable nodes are equal in this respect, so that the metric decides between them.
+    let reliability = |node| reached_all(node).map_or(RELIABLE, |share| share.min(RELIABLE));
+
     Standing::of(a)
         .cmp(&Standing::of(b))
-        .then_with(|| is_unreliable(a).cmp(&is_unreliable(b)))
+        .then_with(|| reliability(b).total_cmp(&reliability(a)))
         .then_with(|| compare_medians(a, b, metric, source))
         .then_with(|| compare_medians(a, b, RankingMetric::Messages, source))
         .then_with(|| a.test.name.cmp(&b.test.name))
