@@ -104,7 +104,7 @@ fn guide_section(page: &'static str, name: Option<&str>) -> &'static str {
 /// Returns the output of `swelkie list nodes`.
 fn nodes(harness: &Harness) -> String {
     let mut out = String::new();
-    // Gossip strategies have their own list. Nodes with seeded bugs are marked as hidden.
+    // Gossip strategies have their own list.
     let (hidden, regular): (Vec<_>, Vec<_>) = harness
         .registry
         .entries()
@@ -114,7 +114,7 @@ fn nodes(harness: &Harness) -> String {
     for entry in regular {
         describe(entry, &mut out);
     }
-    out.push_str("\nNodes with seeded bugs, which demonstrate what the checkers report:\n");
+    out.push_str("\nNodes that misbehave on purpose, so that you can see what Swelkie reports:\n");
     for entry in hidden {
         describe(entry, &mut out);
     }

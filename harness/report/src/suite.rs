@@ -57,6 +57,8 @@ pub struct FailedTest<'a> {
     pub name: &'a str,
     /// The number of failed runs, and their kinds of anomaly.
     pub description: String,
+    /// The explanation of a test that was added to a challenge, with one paragraph per line.
+    pub added: Option<&'a str>,
     /// The estimated failure rate, if there were several runs.
     pub failure_rate: Option<String>,
     /// The first failed runs.
@@ -243,6 +245,11 @@ impl FailedTest<'_> {
         let unlisted = self.run_count - self.runs.len() as u64;
         let content = html! {
             p { (safe_line(&self.description)) }
+            @if let Some(added) = self.added {
+                @for (index, paragraph) in added.lines().enumerate() {
+                    p { @if index == 0 { "Added test: " } (safe_line(paragraph)) }
+                }
+            }
             @if let Some(rate) = &self.failure_rate { p.muted { "Failure rate: " (rate) } }
             @if let Some((first, further)) = self.runs.split_first() {
                 p { (first.listed.link(store)) }

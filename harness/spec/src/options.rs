@@ -327,12 +327,12 @@ options! {
     /// Inject random faults of these kinds, separated by commas
     Nemesis("nemesis") => nemesis: Vec<FaultKind> = List(FAULT_KIND, Shorthand::Commas);
 
-    /// Start or end a random fault this often, on average; a bare number means seconds
+    /// Start or end each kind of fault this often, on average; a bare number means seconds
     #[default = "10s"]
     NemesisInterval("nemesis-interval") => nemesis_interval: Duration = POSITIVE_SECONDS;
 
-    /// Inject the faults that this schedule lists, such as the faults.toml of an earlier run; -
-    /// reads the schedule from stdin
+    /// Inject the faults that this schedule lists, such as the faults.toml of an earlier run. To
+    /// read it from stdin, pass -
     Faults("faults") => faults: Faults = FAULTS;
 
     /// With --sim, also preempt threads at random to find races
@@ -352,8 +352,8 @@ options! {
     #[default = "a new seed, which is printed"]
     Seed("seed") => seed: Seed = SEED;
 
-    /// Require a success rate (total, 0.999 or 99.9%), or progress without any minority (majority)
-    /// (repeatable)
+    /// Require this share of the operations to succeed, such as 99.9% or total. Pass majority to
+    /// require that the cluster keeps working while a minority of its nodes is down (repeatable)
     Availability("availability") => availability: Vec<Availability> = List(AVAILABILITY, Shorthand::None);
 
     /// Fail unless a metric meets this condition, such as 'net.servers.msgs-per-op < 20'

@@ -19,7 +19,7 @@ use swelkie_analysis::causes::group_by_kind;
 use swelkie_checkers::{Metrics, Verdict};
 use swelkie_engine::FaultRecord;
 use swelkie_engine::Rate;
-use swelkie_protocol::text::{counted, grouped, three_digits};
+use swelkie_protocol::text::{counted, grouped, quantity};
 use swelkie_protocol::units::exact_duration;
 use swelkie_store::report::{MergedTrace, Report};
 
@@ -279,8 +279,8 @@ fn describe_load(report: &Report) -> String {
     let clients = counted(spec.clients() as u64, "client", "clients");
     match spec.rate() {
         Rate::PerSecond(rate) => format!(
-            "{} operations per second for {limit} from {clients}",
-            three_digits(rate)
+            "{} per second for {limit} from {clients}",
+            quantity(rate, "operation", "operations")
         ),
         Rate::Max => format!("unthrottled operations for {limit} from {clients}"),
     }

@@ -10,7 +10,7 @@ use swelkie_checkers::stats;
 use swelkie_checkers::{Metric, Metrics, Validity};
 use swelkie_engine::{FaultRecord, Rate};
 use swelkie_protocol::Priority;
-use swelkie_protocol::text::{counted, grouped};
+use swelkie_protocol::text::{counted, grouped, quantity};
 use swelkie_store::MESSAGES_PER_OPERATION;
 use swelkie_store::report::Report;
 
@@ -298,8 +298,11 @@ fn messages_per_operation(report: &Report) -> Option<String> {
         return None;
     }
 
-    let ratio = format_metric(metrics.get(MESSAGES_PER_OPERATION)?);
-    let text = format!("{ratio} messages between nodes per operation");
+    let ratio = metrics.get(MESSAGES_PER_OPERATION)?.as_f64();
+    let text = format!(
+        "{} between nodes per operation",
+        quantity(ratio, "message", "messages")
+    );
     if report.still_sending {
         return Some(format!(
             "at least {text} (pass --recovery-fixed to count all)"
@@ -372,8 +375,12 @@ fn add_propagation(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
         let _ = write!(text, ", at most {hops}");
     }
     if let Some(redundant) = metrics.get(&format!("{prefix}.redundant-deliveries")) {
-        let per_value = format_metric(redundant);
-        let _ = write!(text, ", {per_value} redundant deliveries per value");
+        let deliveries = quantity(
+            redundant.as_f64(),
+            "redundant delivery",
+            "redundant deliveries",
+        );
+        let _ = write!(text, ", {deliveries} per value");
     }
     facts.push(("propagation", text));
 }

@@ -115,5 +115,8 @@ export const expandFlatCharts = (page) => page.locator("details.flat").evaluateA
  */
 export async function textOf(page, selector) {
   await settled(page);
-  return (await page.locator(selector).first().textContent()).trim();
+  return withPlainSpaces(await page.locator(selector).first().textContent()).trim();
 }
+
+/** Replaces the no-break spaces between numbers and their units with ordinary spaces. */
+export const withPlainSpaces = (text) => text.replaceAll("\u00a0", " ");

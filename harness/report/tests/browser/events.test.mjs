@@ -127,7 +127,7 @@ test("dense messages are drawn as their density", async () => {
 
 test("flat charts are collapsed", async () => {
   await withDiagram("lost", async (page) => {
-    assert.deepEqual(await page.locator("details.flat:not([open]) > summary").allTextContents(), ["Latency: flat at 0 s"]);
+    assert.deepEqual(await page.locator("details.flat:not([open]) > summary").allTextContents(), ["Latency: flat at 0\u00a0s"]);
   });
 });
 

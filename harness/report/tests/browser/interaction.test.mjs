@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { openTab, ready, settled, showWholeRun, textOf, withPage } from "./browser.mjs";
+import { openTab, ready, settled, showWholeRun, textOf, withPage, withPlainSpaces } from "./browser.mjs";
 import { load, reportPath } from "./runs.mjs";
 
 test("anomaly links to the path of the lost value", async () => {
@@ -13,7 +13,7 @@ test("anomaly links to the path of the lost value", async () => {
     await ready(page);
     await page.click(".cause.current .jump");
     assert.match(await textOf(page, ".path h3"), /^Path of value 4/);
-    assert.deepEqual(await page.locator(".path ol li").allTextContents(), ["c3 → n2 at 1.609 s broadcast", "n2 → n1 at 1.709 s broadcast", "n1 → n0 at 1.809 s broadcast", "n0 → n3 at 1.909 s broadcast"]);
+    assert.deepEqual((await page.locator(".path ol li").allTextContents()).map(withPlainSpaces), ["c3 → n2 at 1.609 s broadcast", "n2 → n1 at 1.709 s broadcast", "n1 → n0 at 1.809 s broadcast", "n0 → n3 at 1.909 s broadcast"]);
     assert.match(await textOf(page, ".path"), /The value never reached n4.*to n4, blocked by nemesis-partition-1: from n1 at 1\.809 s, from n3 at 2\.009 s/);
     await page.click("text=from n3 at 2.009 s");
     assert.match(await textOf(page, ".details h3"), /^broadcast: n3 → n4/);
@@ -175,7 +175,7 @@ test("hovering shows tooltips and clicking selects", async () => {
       const box = await page.locator(selector).first().boundingBox();
       await page.mouse.move(box.x + x, box.y + y);
       await settled(page);
-      return page.locator(`${selector} .tooltip`).first().textContent();
+      return withPlainSpaces(await page.locator(`${selector} .tooltip`).first().textContent());
     };
     const { width, height } = await page.locator("#diagram .timeline").boundingBox();
     // The midpoint of the message from n1 to n0.

@@ -108,9 +108,9 @@ test("unsafe text is escaped and truncated", () => {
 });
 
 test("numbers are formatted with units", () => {
-  assert.equal(formatTime(6307000000), "6.307 s");
+  assert.equal(formatTime(6307000000), "6.307\u00a0s");
   assert.equal(formatTime(NaN), "never");
-  assert.deepEqual([0, 12, 1500, 81_200_000, 1.4e9, 125e9, -3e6, NaN].map(formatDuration), ["0 s", "12 ns", "1.50 µs", "81.2 ms", "1.40 s", "2 min 5 s", "-3 ms", "–"]);
+  assert.deepEqual([0, 12, 1500, 81_200_000, 1.4e9, 125e9, -3e6, NaN].map(formatDuration), ["0\u00a0s", "12\u00a0ns", "1.50\u00a0µs", "81.2\u00a0ms", "1.40\u00a0s", "2\u00a0min 5\u00a0s", "-3\u00a0ms", "–"]);
   assert.deepEqual([0, 999, 12345, 1234567.8, 0.512, NaN].map(formatCount), ["0", "999", "12,345", "1,234,568", "0.51", "–"]);
-  assert.deepEqual([0, 512, 1536, 5 << 20].map(formatBytes), ["0 B", "512 B", "1.50 KiB", "5 MiB"]);
+  assert.deepEqual([0, 512, 1536, 5 << 20].map(formatBytes), ["0\u00a0B", "512\u00a0B", "1.50\u00a0KiB", "5\u00a0MiB"]);
 });

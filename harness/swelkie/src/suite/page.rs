@@ -57,14 +57,11 @@ pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> Suit
 fn failed_test<'a>(test: &TestResults<'a>) -> Option<FailedTest<'a>> {
     test.first_failure()?;
 
-    let description = match &test.test.added {
-        Some(added) => format!("{}. Added test: {added}", describe_failures(test)),
-        None => describe_failures(test),
-    };
     let failed = test.runs.iter().filter(|run| run.failed());
     Some(FailedTest {
         name: &test.test.name,
-        description,
+        description: describe_failures(test),
+        added: test.test.added.as_deref(),
         failure_rate: format_failure_rate(test),
         runs: failed.take(MAX_LISTED_RUNS).map(failed_run).collect(),
         run_count: test.counts().failed,

@@ -12,9 +12,14 @@ export function escapeText(text, max = 200) {
   return full.length > max ? `${escaped}… (${formatCount(full.length)} characters)` : escaped;
 }
 
+/** Joins a number and its unit with a no-break space, so that they stay on one line. */
+function withUnit(number, unit) {
+  return `${number}\u00a0${unit}`;
+}
+
 /** Formats a time in the run, such as `6.307 s`. */
 export function formatTime(ns) {
-  return Number.isFinite(ns) ? `${(ns / 1e9).toFixed(3)} s` : "never";
+  return Number.isFinite(ns) ? withUnit((ns / 1e9).toFixed(3), "s") : "never";
 }
 
 /** Formats the time of an event as `swelkie show --timeline` does, and as `--at` takes it. */
@@ -26,13 +31,13 @@ export function formatExactTime(ns) {
 export function formatDuration(ns) {
   if (!Number.isFinite(ns)) return "–";
   const size = Math.abs(ns);
-  if (size === 0) return "0 s";
-  if (size < 999.5) return `${threeDigits(ns)} ns`;
-  if (size < 999.5e3) return `${threeDigits(ns / 1e3)} µs`;
-  if (size < 999.5e6) return `${threeDigits(ns / 1e6)} ms`;
-  if (size < 119.5e9) return `${threeDigits(ns / 1e9)} s`;
+  if (size === 0) return withUnit(0, "s");
+  if (size < 999.5) return withUnit(threeDigits(ns), "ns");
+  if (size < 999.5e3) return withUnit(threeDigits(ns / 1e3), "µs");
+  if (size < 999.5e6) return withUnit(threeDigits(ns / 1e6), "ms");
+  if (size < 119.5e9) return withUnit(threeDigits(ns / 1e9), "s");
   const seconds = Math.round(ns / 1e9);
-  return `${Math.trunc(seconds / 60)} min ${Math.abs(seconds % 60)} s`;
+  return `${withUnit(Math.trunc(seconds / 60), "min")} ${withUnit(Math.abs(seconds % 60), "s")}`;
 }
 
 /** Formats a count with thousands separators, or a small fraction to about three digits. */
@@ -52,7 +57,7 @@ export function formatBytes(bytes) {
     size /= 1024;
     unit += 1;
   }
-  return `${unit === 0 ? formatCount(size) : threeDigits(size)} ${units[unit]}`;
+  return withUnit(unit === 0 ? formatCount(size) : threeDigits(size), units[unit]);
 }
 
 function threeDigits(number) {
@@ -70,5 +75,5 @@ export function pluralize(n, singular, plural = `${singular}s`) {
 
 /** Formats a fraction as a percentage, such as `12.5 %`. */
 export function formatPercent(fraction) {
-  return `${Number((fraction * 100).toFixed(1))} %`;
+  return withUnit(Number((fraction * 100).toFixed(1)), "%");
 }
