@@ -7,6 +7,7 @@ use swelkie::TraceFormat;
 use swelkie_checkers::Validity;
 use swelkie_drivers::trace::SETUP;
 use swelkie_engine::Rate;
+use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 
 use crate::common::{Run, example, report_json, warning_text, with_enough_time};
@@ -15,6 +16,14 @@ fn live(workload: &str, spec: &str) -> Run {
     Run::builtin(workload, spec)
         .patient()
         .with(|options| options.rate = Some(Rate::PerSecond(40.0)))
+}
+
+/// Creates a live run of `count` operations. The seed ensures that they include a read and a
+/// broadcast.
+fn short_broadcast(spec: &str, count: usize) -> Run {
+    live("broadcast", spec)
+        .operations(count)
+        .with(|options| options.seed = Some(Seed(3)))
 }
 
 /// Executes a live run under faults, for long enough to get a verdict.
@@ -100,7 +109,7 @@ fn shared_file_is_valid_in_every_mode() {
 
 #[test]
 fn shared_file_starts_empty_in_each_run() {
-    let run = live("broadcast", "shared-file").operations(10);
+    let run = short_broadcast("shared-file", 10);
     for _ in 0..2 {
         let report = run.report();
         assert_eq!(report.validity, Validity::Valid, "{}", report_json(&report));
@@ -117,8 +126,7 @@ fn shared_file_starts_empty_in_each_run() {
 #[test]
 fn flame_graph_covers_all_nodes() {
     // By its first reply to a client, the node has flushed the spans of its start.
-    let run = live("broadcast", "shared-file:sync=yes")
-        .operations(20)
+    let run = short_broadcast("shared-file:sync=yes", 20)
         .schedule(&restart_after("read_ok"))
         .with(|options| {
             options.trace = Some(TraceFormat::Flame);

@@ -326,7 +326,7 @@ fn log_trigger_fires_live() {
             .report()
     };
     let report = with_enough_time(Duration::from_millis(300), attempt, |report| {
-        !report.faults.is_empty()
+        report.faults[0].affected > 0
     });
     assert_eq!(report.faults[0].affected, 1, "{}", report_json(&report));
 }

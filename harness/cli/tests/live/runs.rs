@@ -117,7 +117,16 @@ fn run_until_retries_arrive(workload: &str, program: &str) -> Report {
             options.agreement = (recovery > Duration::from_secs(2)).then_some(recovery);
             options.recovery = Some(recovery);
         });
-        run.report()
+        let report = run.report();
+
+        // A busy machine can delay the repetitions, but cannot make the final reads end before they
+        // are due. The next attempt would hide such a bug in the default.
+        if report.validity == Validity::Valid {
+            let start = report.milestones.settled.expect("recovery started");
+            let waited = report.milestones.end - start;
+            assert!(waited > Duration::from_secs(1), "{waited:?}");
+        }
+        report
     };
     with_enough_time(Duration::from_secs(2), attempt, |report| {
         let mut anomalies = report.anomalies.iter();

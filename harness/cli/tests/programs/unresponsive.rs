@@ -100,9 +100,10 @@ fn traceback_of_unresponsive_node_is_quoted() {
             });
             run.report()
         };
-        // The node panics at its fourth request.
+        // The node panics at its fourth request. On a busy machine, earlier ones can time out.
         let report = with_enough_time(Duration::from_secs(1), attempt, |report| {
-            !report.anomalies.is_empty()
+            let first = report.anomalies.first();
+            first.is_some_and(|anomaly| anomaly.text.contains("ValueError"))
         });
 
         // In real time, the timer of n0 can happen to fire just after each ping from its peer.
