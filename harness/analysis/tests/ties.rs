@@ -10,6 +10,9 @@ use swelkie_workloads::registry::{self, Options};
 
 const PROCESSES: usize = 3;
 
+/// The verdicts that a correct history may get.
+const NOT_INVALID: [Validity; 2] = [Validity::Valid, Validity::Unknown];
+
 /// The workloads whose final reads show their whole state.
 const FINAL_STATES: [&str; 6] = [
     "broadcast",
@@ -238,10 +241,19 @@ fn generate(workload: &'static str, scenario: Scenario, rng: &mut Rng) -> Store 
     store
 }
 
-fn assert_rounded_verdicts(scenario: Scenario, allowed: &[Validity]) {
+/// The largest number of histories to check for a workload.
+const SEEDS: u64 = 50;
+
+/// Checks `seeds` histories of each workload, and more if under a tenth of them get a verdict.
+fn assert_rounded_verdicts(scenario: Scenario, allowed: &[Validity], seeds: u64) {
+    let required = seeds / 10;
     for workload in FINAL_STATES.into_iter().chain(["kafka", "txn-list-append"]) {
         let mut decided = 0;
-        for seed in 0..50 {
+        for seed in 0..SEEDS {
+            if seed >= seeds && decided >= required {
+                break;
+            }
+
             let mut rng = Seed(seed).rng();
             let mut store = generate(workload, scenario, &mut rng);
             store.blur(rng.random_range(1..40), &mut rng);
@@ -251,26 +263,32 @@ fn assert_rounded_verdicts(scenario: Scenario, allowed: &[Validity]) {
                 "{workload}, seed {seed}: {:?}\n{text}",
                 verdict.anomalies
             );
-            decided += usize::from(verdict.validity != Validity::Unknown);
+            decided += u64::from(verdict.validity != Validity::Unknown);
         }
-        assert!(decided >= 5, "{workload}: only {decided} verdicts");
+        assert!(decided >= required, "{workload}: only {decided} verdicts");
     }
 }
 
 #[test]
 fn correct_history_is_never_invalid() {
-    assert_rounded_verdicts(Scenario::Correct, &[Validity::Valid, Validity::Unknown]);
+    assert_rounded_verdicts(Scenario::Correct, &NOT_INVALID, SEEDS);
 }
 
 #[test]
 #[ignore = "slow"]
 fn correct_history_with_early_final_reads_is_never_invalid() {
-    assert_rounded_verdicts(Scenario::EarlyReads, &[Validity::Valid, Validity::Unknown]);
+    assert_rounded_verdicts(Scenario::EarlyReads, &NOT_INVALID, 10);
+}
+
+#[test]
+#[ignore = "nightly"]
+fn nightly_correct_history_with_early_final_reads_is_never_invalid_with_more_seeds() {
+    assert_rounded_verdicts(Scenario::EarlyReads, &NOT_INVALID, SEEDS);
 }
 
 #[test]
 fn loss_of_a_much_earlier_write_stays_invalid() {
-    assert_rounded_verdicts(Scenario::Loss, &[Validity::Invalid]);
+    assert_rounded_verdicts(Scenario::Loss, &[Validity::Invalid], SEEDS);
 }
 
 #[test]

@@ -188,6 +188,20 @@ fn output_matches(expected: &str, printed: &str, live: bool) -> bool {
     Regex::new(&pattern).unwrap().is_match(&normalize(printed))
 }
 
+/// Returns options that make `command` cheaper, and change only numbers that are not compared.
+fn shortcut(command: &str, expected: Option<&str>) -> &'static str {
+    let expects_invalid = expected.is_some_and(|expected| expected.starts_with("INVALID"));
+    if command.contains("--bin ") && expects_invalid {
+        // Lost values never reappear, so shorten the recovery of runs that are expected to fail.
+        "--recovery 2s"
+    } else if command.contains("--contender ") {
+        // Each run simulates 25 processes, and further seeds only refine the numbers.
+        "--test-count 1"
+    } else {
+        ""
+    }
+}
+
 /// Runs an example in `directory`, and describes the first mismatch.
 fn run(example: &Example, directory: &Path) -> Result<(), String> {
     static CPU_BOUND: Mutex<()> = Mutex::new(());
@@ -202,10 +216,7 @@ fn run(example: &Example, directory: &Path) -> Result<(), String> {
     let commands = commands(example);
     let mut script = format!("PATH=${{SWELKIE%/*}}:$PATH\n{PRELUDE}status=0\n");
     for (command, expected) in &commands {
-        // Lost values never reappear, so shorten the recovery of runs that are expected to fail.
-        let expects_invalid = command.contains("--bin ")
-            && expected.is_some_and(|expected| expected.starts_with("INVALID"));
-        let more = if expects_invalid { "--recovery 2s" } else { "" };
+        let more = shortcut(command, *expected);
         // Restore the previous command's exit status, for examples that use `$?`.
         script += &format!("more='{more}'; (exit $status)\n{command}\n");
         script += &format!("status=$?; printf '{SEPARATOR}%s{SEPARATOR}' $status\n");
@@ -217,6 +228,8 @@ fn run(example: &Example, directory: &Path) -> Result<(), String> {
         .current_dir(directory)
         .env("CARGO_BUILD_BUILD_DIR", build_directory)
         .env("CARGO_TARGET_DIR", "target")
+        // No example needs debug information, which slows down every build.
+        .env("CARGO_PROFILE_DEV_DEBUG", "false")
         .env("SWELKIE", program().get_program())
         .env("LC_ALL", "C.UTF-8")
         .env_remove("CLICOLOR_FORCE")
@@ -284,6 +297,37 @@ fn rust_tutorial_matches_its_output() {
         .filter_map(|step| run(step, &project).err())
         .collect();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+/// The README shows a live run. This test simulates it, so that the lines do not depend on timing.
+#[test]
+fn first_command_of_the_readme_prints_its_summary() {
+    let pages = pages();
+    let (_, readme) = pages
+        .iter()
+        .find(|(path, _)| path.ends_with("README.md"))
+        .unwrap();
+    let (_, rest) = readme.split_once("\ncargo run -- ").unwrap();
+    let (arguments, rest) = rest.split_once('\n').unwrap();
+    let (_, rest) = rest.split_once("```text\n").unwrap();
+    let (summary, _) = rest.split_once("```").unwrap();
+
+    // A simulation reports its duration in other words.
+    let lines: Vec<&str> = summary
+        .lines()
+        .filter(|line| !line.starts_with("seed "))
+        .collect();
+    let expected = lines.join("\n");
+
+    let directory = tempfile::tempdir().unwrap();
+    let output = program()
+        .args(arguments.split(' '))
+        .args(["--sim", "--seed", "1"])
+        .current_dir(&directory)
+        .output()
+        .unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output_matches(&expected, &printed, true), "{printed}");
 }
 
 /// Runs the selected examples concurrently and fails if any of them prints something else.

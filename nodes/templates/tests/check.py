@@ -25,7 +25,10 @@ INIT = {"type": "init", "msg_id": 1, "node_id": "n0", "node_ids": ["n0", "n1", "
 
 def run(command, directory, expected_status=0):
     """Run a shell command that can call `swelkie`, and return its stdout."""
-    environment = os.environ | {"PATH": f"{SWELKIE.parent}:{os.environ['PATH']}"}
+    environment = os.environ | {
+        "PATH": f"{SWELKIE.parent}:{os.environ['PATH']}",
+        "CARGO_PROFILE_DEV_DEBUG": "false",  # Debug information only slows down the builds.
+    }
     result = subprocess.run(
         command, shell=True, cwd=directory, env=environment, capture_output=True, text=True
     )

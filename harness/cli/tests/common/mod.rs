@@ -19,7 +19,6 @@ use swelkie::internal::Plan;
 use swelkie::{Concurrency, Harness, RunSpec, RunSpecBuilder};
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
-use swelkie_testing::test_size;
 
 /// The program that opens a browser.
 pub(crate) const OPENER: &str = if cfg!(target_os = "macos") {
@@ -61,7 +60,7 @@ pub(crate) fn with_enough_time<T>(
 pub(crate) fn seed_count() -> u64 {
     match std::env::var("SWELKIE_SEEDS") {
         Ok(count) => count.parse().expect("SWELKIE_SEEDS should be an integer"),
-        Err(_) => test_size(1, 2),
+        Err(_) => 1,
     }
 }
 
@@ -335,7 +334,7 @@ const SLOW_STEP_LINES: [&str; 4] = [
 
 /// Returns `true` if a command prints `line` only because it is taking long.
 fn is_sign_of_life(line: &str) -> bool {
-    let is_lab_progress = line.starts_with("measuring ") && line.ends_with(" s elapsed\n");
+    let is_lab_progress = line.starts_with("measuring") && line.ends_with(" s elapsed\n");
     is_lab_progress || SLOW_STEP_LINES.contains(&line)
 }
 

@@ -200,15 +200,23 @@ fn every_seeded_bug_is_caught() {
                     options.rate = Some(Rate::PerSecond(50.0));
                     // With zero latency, operations never overlap.
                     options.latency = Some(Duration::from_millis(20));
-                    options.nemesis = Some(vec![FaultKind::Kill]);
-                    options.nemesis_interval = Some(Duration::from_secs(3));
-                    if entry.name == "broken-raft-stale-reads" {
-                        // A killed leader forgets that it was the leader, so it serves no stale reads.
-                        options.nemesis = Some(vec![FaultKind::Partition]);
-                    }
-                    if entry.name == "broken-leaks" {
+                    options.time_limit = Some(Duration::from_secs(7));
+
+                    // A fault can make a node fail for another reason than its bug, so only the bugs
+                    // that need a fault get one.
+                    match entry.name {
+                        "broken-forgets-on-kill" => {
+                            options.nemesis = Some(vec![FaultKind::Kill]);
+                            options.nemesis_interval = Some(Duration::from_secs(3));
+                        }
+                        "broken-raft-stale-reads" => {
+                            options.nemesis = Some(vec![FaultKind::Partition]);
+                            options.nemesis_interval = Some(Duration::from_secs(3));
+                            options.time_limit = Some(Duration::from_secs(20));
+                        }
                         // Only restricted values can leak.
-                        options.sensitivities = Some(vec![Sensitivity::Team]);
+                        "broken-leaks" => options.sensitivities = Some(vec![Sensitivity::Team]),
+                        _ => {}
                     }
                 });
                 let report = run.report();

@@ -2,6 +2,7 @@
 //! survive the same schedules.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use serde_json::Value;
 use swelkie_testing::test_size;
@@ -18,8 +19,10 @@ fn simulate(variant: &str, schedule: &str, seed: u64) -> Value {
     } else {
         3
     };
+    // The run must outlast the faults, and only those of Figure 8 go beyond three seconds.
+    let seconds = if schedule == "figure-8" { 4 } else { 3 };
     let arguments = format!(
-        "test -w lin-kv --sim --node-count {nodes} --time-limit 4 --rate 100 --latency 5 \
+        "test -w lin-kv --sim --node-count {nodes} --time-limit {seconds} --rate 50 --latency 5 \
          --concurrency 16n --unique-values --rpc-timeout 3 --seed {seed} --no-store --json \
          --faults tests/raft_schedules/{schedule}.toml {variant} --bin"
     );
@@ -48,7 +51,7 @@ fn violates_safety(results: &Value) -> bool {
 fn schedules_expose_bugs() {
     for (bug, schedule) in BUGS.into_iter().take(test_size(1, BUGS.len())) {
         let Some(schedule) = schedule else { continue };
-        // Every schedule works for at least a quarter of the seeds.
+        // Most schedules work for the first seed, and the others for one in a few.
         let exposed = (1..=40).any(|seed| violates_safety(&simulate(bug, schedule, seed)));
         assert!(exposed, "{schedule} does not expose {bug}");
     }
@@ -120,11 +123,9 @@ fn majority_phase_exposes_commits_that_need_every_node() {
     }
 }
 
-#[test]
-#[ignore = "slow"]
-fn correct_variants_need_only_a_majority() {
+fn assert_majority_suffices(seeds: Range<u64>) {
     for variant in CORRECT {
-        for seed in 0..20 {
+        for seed in seeds.clone() {
             let results = simulate_majority(variant, seed);
             assert_eq!(
                 results["validity"], "valid",
@@ -133,6 +134,18 @@ fn correct_variants_need_only_a_majority() {
             );
         }
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn correct_variants_need_only_a_majority() {
+    assert_majority_suffices(0..1);
+}
+
+#[test]
+#[ignore = "nightly"]
+fn nightly_correct_variants_need_only_a_majority_with_more_seeds() {
+    assert_majority_suffices(1..20);
 }
 
 #[test]

@@ -184,7 +184,9 @@ fn beginner_bugs_are_explained() {
             "unique-ids" => "buggy/ids.py",
             _ => "beginner.py",
         };
-        let run = Run::script(workload, node, &[bug]);
+        // A node that polls all the time is slow to simulate, and needs no peers.
+        let node_count = if bug == "polls" { 1 } else { 5 };
+        let run = Run::script(workload, node, &[bug]).nodes(node_count);
         let run = run.with(|options| options.time_limit = Some(Duration::from_secs(9)));
         let report = simulate(run, 1, nemesis);
         // A deadlock is also a lack of progress, which has no explanation of its own.

@@ -2,11 +2,16 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 
 use crate::common::{nodes_directory, swelkie, text};
 
 /// Builds `data_race.go` as `node` in `directory`.
 fn build(directory: &Path, flags: &[&str]) {
+    // The first build compiles the standard library for the detector. Later ones find it cached.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+
     let status = Command::new("go")
         .args(["build", "-o", "node"])
         .args(flags)

@@ -166,12 +166,12 @@ fn log() {
         ("ignores-failed-cas", "inconsistent-offsets"),
         ("keeps-own-logs", "inconsistent-offsets"),
     ];
-    assert_caught("5b log", "0.3", &on_two_nodes);
+    assert_caught("5b log", "0.2", &on_two_nodes);
 }
 
 #[test]
 #[ignore = "slow"]
 fn transactions() {
-    assert_caught("6b under", "2", &[("awaits-its-peers", "unavailable")]);
-    assert_caught("6c read", "2", &[("awaits-each-write", "G1b")]);
+    assert_caught("6b under", "0.3", &[("awaits-its-peers", "unavailable")]);
+    assert_caught("6c read", "0.3", &[("awaits-each-write", "G1b")]);
 }

@@ -1,5 +1,6 @@
 //! The progress phase: a cluster must work again after its faults, and a slow one is not blamed.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use swelkie::{Availability, FaultKind};
@@ -388,8 +389,10 @@ fn correct_raft_is_never_blamed() {
 fn hunt_finds_a_stuck_cluster() {
     let directory = tempfile::tempdir().unwrap();
     let node = crate::common::nodes_directory().join("stalling.py");
+    // A small load leaves little to shrink.
     let arguments = format!(
         "hunt -w echo --node-count 1 --nemesis kill --seed 1 --stress-count 1 --budget 5m \
+         --time-limit 2 --rate 3 --latency 0 --concurrency 1 --recovery 1 --fail-fast --no-report \
          --bin {} -- --restart",
         node.display()
     );
@@ -553,17 +556,15 @@ fn idle_clients_cause_no_warning_of_an_outage() {
     assert!(!warns_of_outage(&assert_valid(&run)));
 }
 
-#[test]
-#[ignore = "slow"]
-fn correct_nodes_need_only_a_majority() {
+fn assert_majority_suffices(raft_seeds: Range<u64>, other_seeds: Range<u64>) {
     for (workload, node, seeds) in [
-        ("lin-kv", "raft", 30),
-        ("broadcast", "flood-retry", 3),
-        ("pn-counter", "pn-counter", 3),
-        ("kafka", "kafka", 3),
-        ("txn-list-append", "txn", 3),
+        ("lin-kv", "raft", &raft_seeds),
+        ("broadcast", "flood-retry", &other_seeds),
+        ("pn-counter", "pn-counter", &other_seeds),
+        ("kafka", "kafka", &other_seeds),
+        ("txn-list-append", "txn", &other_seeds),
     ] {
-        for seed in 0..seeds {
+        for seed in seeds.clone() {
             let run = Run::sim(workload, node).with(|options| {
                 options.seed = Some(Seed(seed));
                 options.time_limit = Some(Duration::from_secs(3));
@@ -576,4 +577,16 @@ fn correct_nodes_need_only_a_majority() {
             assert_eq!((report.faults.len(), report.warnings.len()), (3, 0));
         }
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn correct_nodes_need_only_a_majority() {
+    assert_majority_suffices(0..1, 0..1);
+}
+
+#[test]
+#[ignore = "nightly"]
+fn nightly_correct_nodes_need_only_a_majority_with_more_seeds() {
+    assert_majority_suffices(1..30, 1..3);
 }

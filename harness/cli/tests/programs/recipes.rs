@@ -38,18 +38,27 @@ fn simulate(variant: &str, seed: u64) -> Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", text(&output.stderr)))
 }
 
-#[test]
-#[ignore = "slow"]
-fn figure_8_exposes_the_bug() {
+/// Asserts that at most one of the first `seeds` seeds misses the bug.
+fn assert_bug_is_exposed(seeds: u64) {
     let is_exposed = |seed: &u64| {
         let results = simulate("figure-8", *seed);
         let anomalies = results["anomalies"].as_array().expect("missing anomalies");
         (anomalies.iter()).any(|anomaly| anomaly["kind"] == "not-linearizable")
     };
-    let missed: Vec<u64> = (1..=test_size(2, 10))
-        .filter(|seed| !is_exposed(seed))
-        .collect();
+    let missed: Vec<u64> = (1..=seeds).filter(|seed| !is_exposed(seed)).collect();
     assert!(missed.len() <= 1, "missed with seeds {missed:?}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn figure_8_exposes_the_bug() {
+    assert_bug_is_exposed(2);
+}
+
+#[test]
+#[ignore = "nightly"]
+fn nightly_figure_8_exposes_the_bug_with_more_seeds() {
+    assert_bug_is_exposed(10);
 }
 
 #[test]

@@ -131,10 +131,10 @@ fn reordering_becomes_one_late_message() {
     );
 
     for cause in [
-        "--faults reorder.toml",
-        "--latency 30 --latency-dist exponential",
+        "--faults reorder.toml --time-limit 1 --recovery 1",
+        "--latency 30 --latency-dist exponential --time-limit 0.5 --recovery 0",
     ] {
-        let flags = format!("{node} --time-limit 5 {cause} -- order");
+        let flags = format!("{node} {cause} -- order");
         let schedule = minimized_schedule(&project, &flags);
 
         let fault = single_message(&schedule);

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use swelkie::nodes::{Context, Message, Node, NodeId, registry};
 use swelkie::{Harness, Registry, RunSpec, Seed, Validity};
 use swelkie_protocol::Time;
-use swelkie_testing::test_size;
 
 use crate::common::project::Project;
 
@@ -44,13 +43,12 @@ const OPTIONS: &[&[&str]] = &[
     ],
 ];
 
-#[test]
-#[ignore = "slow"]
-fn broken_nodes_cause_no_internal_error() {
+/// Runs each broken node `seed_count` times, with different options.
+fn check_broken_nodes(seed_count: u32) {
     let mut invalid = 0;
     for node in registry::builtins().filter(|node| node.name.starts_with("broken-")) {
         let mut rng = Seed(1).child(node.name).rng();
-        for seed in 0..test_size(3, 6) {
+        for seed in 0..seed_count {
             let workload = node.workloads.choose(&mut rng).unwrap();
             let mut line = format!(
                 "test -w {workload} --builtin {} --sim --seed {seed}",
@@ -74,7 +72,19 @@ fn broken_nodes_cause_no_internal_error() {
             assert!(project.path("store/latest/report.html").is_file(), "{line}");
         }
     }
-    assert!(invalid >= 15, "{invalid}");
+    assert!(invalid >= 5 * seed_count, "{invalid}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn broken_nodes_cause_no_internal_error() {
+    check_broken_nodes(2);
+}
+
+#[test]
+#[ignore = "nightly"]
+fn nightly_broken_nodes_cause_no_internal_error_with_more_seeds() {
+    check_broken_nodes(6);
 }
 
 /// A log that uses a service, and forgets its messages at the first send after the recovery.

@@ -87,7 +87,10 @@ fn seeds() -> std::ops::Range<u64> {
 }
 
 /// The topology and node count of each cluster.
-const CLUSTERS: [(&str, usize); 4] = [("grid", 9), ("line", 5), ("tree3", 13), ("total", 25)];
+type Clusters = [(&'static str, usize); 4];
+
+const SMALL_CLUSTERS: Clusters = [("grid", 9), ("line", 5), ("tree3", 7), ("total", 6)];
+const LARGE_CLUSTERS: Clusters = [("grid", 9), ("line", 5), ("tree3", 13), ("total", 25)];
 
 /// The topologies whose message journal is also recorded and checked, which dominates the run time.
 const JOURNALED: [&str; 1] = ["line"];
@@ -139,8 +142,12 @@ fn command(spec: &str, scenario: Scenario, (topology, nodes): (&str, usize), see
 
 /// Checks that a strategy tolerates a scenario if and only if it guarantees to.
 ///
-/// A guarantee is checked on a few seeds. Without one, seeds are tried until a run fails.
-fn check_guarantee(entry: &NodeEntry, scenario: Scenario) -> Result<(), String> {
+/// A guarantee is checked on `clusters`. Without one, seeds are tried until a run fails.
+fn check_guarantee(
+    entry: &NodeEntry,
+    scenario: Scenario,
+    clusters: Clusters,
+) -> Result<(), String> {
     let guaranteed = (scenario.guaranteed)(entry.guarantees.unwrap());
     let seeds = if guaranteed {
         seeds()
@@ -148,14 +155,14 @@ fn check_guarantee(entry: &NodeEntry, scenario: Scenario) -> Result<(), String> 
         1..SEED_SEARCH_LIMIT
     };
     // A counterexample may need the large clusters, which are slow.
-    let cluster_count = if guaranteed {
-        test_size(2, CLUSTERS.len())
+    let clusters = if guaranteed {
+        &clusters[..test_size(2, clusters.len())]
     } else {
-        CLUSTERS.len()
+        &LARGE_CLUSTERS[..]
     };
 
     for seed in seeds {
-        for cluster in CLUSTERS.into_iter().take(cluster_count) {
+        for &cluster in clusters {
             let report = run(entry.name, scenario, cluster, seed);
             match (report.validity, guaranteed) {
                 (Validity::Valid, _) => {}
@@ -181,34 +188,42 @@ fn check_guarantee(entry: &NodeEntry, scenario: Scenario) -> Result<(), String> 
     ))
 }
 
-fn check_all_strategies(scenario: Scenario) {
+fn check_all_strategies(scenario: Scenario, clusters: Clusters) {
     let failures: Vec<String> = strategies()
-        .filter_map(|entry| check_guarantee(entry, scenario).err())
+        .filter_map(|entry| check_guarantee(entry, scenario, clusters).err())
         .collect();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 #[test]
 fn delivery_guarantees_are_exact() {
-    check_all_strategies(FAULT_FREE);
+    check_all_strategies(FAULT_FREE, SMALL_CLUSTERS);
 }
 
 #[test]
 #[ignore = "slow"]
 fn loss_tolerance_guarantees_are_exact() {
-    check_all_strategies(LOSS);
+    check_all_strategies(LOSS, SMALL_CLUSTERS);
 }
 
 #[test]
 #[ignore = "slow"]
 fn durability_guarantees_are_exact() {
-    check_all_strategies(KILL_WHILE_IDLE);
+    check_all_strategies(KILL_WHILE_IDLE, SMALL_CLUSTERS);
 }
 
 #[test]
 #[ignore = "slow"]
 fn kill_tolerance_guarantees_are_exact() {
-    check_all_strategies(KILL);
+    check_all_strategies(KILL, SMALL_CLUSTERS);
+}
+
+#[test]
+#[ignore = "nightly"]
+fn nightly_guarantees_are_exact_with_larger_clusters() {
+    for scenario in [FAULT_FREE, LOSS, KILL_WHILE_IDLE, KILL] {
+        check_all_strategies(scenario, LARGE_CLUSTERS);
+    }
 }
 
 /// Checks a short live run of a strategy.

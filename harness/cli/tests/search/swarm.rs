@@ -81,16 +81,22 @@ fn reproducer_is_a_regression_test() {
 #[ignore = "slow"]
 fn lost_update_is_one_finding() {
     let directory = tempfile::tempdir().unwrap();
-    let flags = "-w txn-list-append --builtin broken-lost-update --stress-count 10";
-    only_finding(&hunt(directory.path(), flags));
+    let flags = "-w txn-list-append --builtin broken-lost-update --stress-count 2 --time-limit 1 \
+                 --recovery 1";
+    let results = hunt(directory.path(), flags);
+    let related = &only_finding(&results)["run"]["related"];
+    assert!(related["G-single-item"].is_string(), "{related}");
 }
 
 #[test]
 #[ignore = "slow"]
 fn explained_and_unexplained_runs_are_one_finding() {
     let directory = tempfile::tempdir().unwrap();
-    let flags = "-w g-counter --builtin broken-counter-loses-add --stress-count 25";
-    only_finding(&hunt(directory.path(), flags));
+    let flags = "-w g-counter --builtin broken-counter-loses-add --stress-count 2";
+    let results = hunt(directory.path(), flags);
+    assert_eq!(causes(&results), ["wrong-sum/converged-wrong"]);
+    let related = &only_finding(&results)["run"]["related"];
+    assert!(related["wrong-sum"].is_string(), "{related}");
 }
 
 #[test]

@@ -167,8 +167,9 @@ fn program_has_a_threshold() {
 fn baseline_on_a_complete_graph_does_not_send_back() {
     let project = Project::new();
     project.write("share.py", include_str!("../nodes/share.py"));
+    // Sending back would cost more than one message at the last target. The first one is cheap.
     let search = project.run(
-        "lab threshold --bin python3 --vary p=1..2 --n 2 --target 70%,80% --trials 100 -- share.py {p}",
+        "lab threshold --bin python3 --vary p=1..2 --n 2 --target 0.1%,80% --trials 100 -- share.py {p}",
     );
 
     let cost: f64 = row(&search.stdout, "sample:")[2].parse().unwrap();
@@ -213,7 +214,12 @@ fn values_need_not_reach_a_node_that_is_stopped_for_good() {
         ),
     ] {
         project.write("down.toml", &format!("[[fault]]\n{keys}"));
-        let search = project.run(&format!("{SHORT_SEARCH} --faults down.toml -- {{k}}"));
+        // The search for the sampling baseline is long, unless only one node remains.
+        let node_count = if has_baselines { 2 } else { 3 };
+        let search = project.run(&format!(
+            "lab threshold --bin ./node --vary k=1..2 --node-count {node_count} --target 80% \
+             --trials 100 --faults down.toml -- {{k}}"
+        ));
         assert_eq!(search.status, 0, "{keys}\n{search}");
         assert_eq!(row(&search.stdout, "k=2")[1], reached, "{keys}\n{search}");
 
@@ -291,9 +297,10 @@ fn row<'a>(out: &'a str, setting: &str) -> Vec<&'a str> {
 fn rate_and_wait_decide_about_a_program_with_a_timer() {
     let project = Project::new();
     project.write("ticker.py", include_str!("../nodes/ticker.py"));
+    // A low target shortens the search for the sampling baseline.
     let search = |options: &str| {
         let line = format!(
-            "lab threshold --bin python3 --vary ms=100..101 --n 2 --target 10% --trials 100 {options} -- ticker.py {{ms}}"
+            "lab threshold --bin python3 --vary ms=100..101 --n 2 --target 0.1% --trials 100 {options} -- ticker.py {{ms}}"
         );
         project.run(&line).stdout
     };

@@ -21,7 +21,6 @@ use swelkie_workloads::registry;
 use crate::plan::Plan;
 use crate::{Duplicates, ModelName, RunSpec};
 
-const SEEDS: u64 = 10;
 /// The probability that a defect affects a write.
 const DEFECT_CHANCE: f64 = 0.15;
 /// The delay of a repeated write, and the age of the state that a stale read returns.
@@ -537,22 +536,25 @@ fn every_workload_has_a_row_and_accepts_the_correct_store() {
     }
 }
 
-/// Describes each defect for which too many verdicts contradict `row`.
-fn contradictions(row: &Row) -> Vec<String> {
+/// Describes each defect for which the runs with the first `seeds` seeds contradict `row`.
+fn contradictions(row: &Row, seeds: u64) -> Vec<String> {
     let mut failures = Vec::new();
     let defects = DEFECTS.into_iter().map(Some).zip(row.catches.clone());
     for (defect, must_catch) in defects.chain([(None, false)]) {
-        let (expected, required) = if must_catch {
-            (Validity::Invalid, SEEDS - 1)
+        // A defect may escape with one seed, so it needs at least two.
+        let (expected, tried, required) = if must_catch {
+            let tried = seeds.max(2);
+            (Validity::Invalid, tried, tried - 1)
         } else {
-            (Validity::Valid, SEEDS)
+            (Validity::Valid, seeds, seeds)
         };
-        let count = (1..=SEEDS)
+        let count = (1..=tried)
             .filter(|&seed| verdict(row, defect, seed).validity == expected)
+            .take(required as usize)
             .count() as u64;
         if count < required {
             failures.push(format!(
-                "{} {} with {defect:?}: {count} of {SEEDS} seeds are {expected:?}",
+                "{} {} with {defect:?}: {count} of {tried} seeds are {expected:?}",
                 row.workload, row.option
             ));
         }
@@ -560,15 +562,13 @@ fn contradictions(row: &Row) -> Vec<String> {
     failures
 }
 
-#[test]
-#[ignore = "slow"]
-fn each_workload_catches_the_defects_that_the_guide_says() {
+fn assert_table_holds(seeds: u64) {
     // Few other tests of this crate are slow, so one thread would leave the other cores idle.
     let rows = guide_rows();
     let failures: Vec<String> = std::thread::scope(|scope| {
         let threads: Vec<_> = rows
             .iter()
-            .map(|row| scope.spawn(|| contradictions(row)))
+            .map(|row| scope.spawn(move || contradictions(row, seeds)))
             .collect();
         threads
             .into_iter()
@@ -576,4 +576,17 @@ fn each_workload_catches_the_defects_that_the_guide_says() {
             .collect()
     });
     assert!(failures.is_empty(), "{failures:#?}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn each_workload_catches_the_defects_that_the_guide_says() {
+    assert_table_holds(1);
+}
+
+#[test]
+#[ignore = "nightly"]
+fn nightly_each_workload_catches_the_defects_that_the_guide_says_with_more_seeds() {
+    // The guide promises nine out of ten seeds.
+    assert_table_holds(10);
 }
