@@ -281,6 +281,30 @@ fn describe_silence(history: &History, node: usize) -> String {
     )
 }
 
+/// Says so if requests like the one with the index `first` kept timing out before its node fell silent.
+///
+/// A run may end with reads alone. A node that is stuck on those then seems to fall silent only at
+/// that point, long after its first hang.
+fn describe_earlier_timeouts(history: &History, first: usize) -> Option<String> {
+    let request = &history.operations[first];
+    let reply = last_reply(history, request.node)?;
+    let earlier: Vec<&Operation> = history.operations[..first]
+        .iter()
+        .rev()
+        .filter(|earlier| earlier.node == request.node && earlier.f == request.f)
+        .take_while(|earlier| timed_out(earlier) && earlier.outcome != Outcome::Ok)
+        .filter(|earlier| earlier.end_time() <= reply.invoked)
+        .collect();
+    if reply.f == request.f || earlier.len() < MIN_UNANSWERED {
+        return None;
+    }
+    Some(format!(
+        ". Its `{}` requests had already been timing out{}, while it still answered others",
+        short(request.f),
+        history.when("since", earlier.last()?.invoked),
+    ))
+}
+
 fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly {
     let first = last.first_unanswered.unwrap_or(last.unanswered[0]);
     // The silence may have begun with a request at the same instant as the last answered one.
@@ -300,6 +324,7 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
         short(request.f),
         history.when("at", request.invoked),
     );
+    text.extend(describe_earlier_timeouts(history, first));
     if !is_unresponsive(history, &last.unanswered) {
         text +=
             ". The run ended too soon to tell whether the node has hung; increase the time limit";

@@ -278,6 +278,21 @@ fn member_that_ignores_one_kind_of_request_is_invalid() {
     }
 }
 
+#[test]
+fn silence_during_the_last_reads_is_traced_to_the_first_ignored_read() {
+    let spec = spec("g-counter").time_limit(Duration::from_secs(12));
+    let checked = run(spec, Mode::Simulated, |request| {
+        ignore_if(request.node == 1 && request.kind == "read" && request.time > 2.0)
+    });
+    assert_eq!(checked.summary().0, Validity::Invalid);
+
+    let text = checked.text();
+    assert!(
+        text.contains("Its `read` requests had already been timing out since 2."),
+        "{text}"
+    );
+}
+
 /// Hides the number of attempts and the times from 100 s on, which depend on the retry policy.
 fn without_wait(text: &str) -> String {
     let mut words: Vec<&str> = Vec::new();

@@ -571,6 +571,10 @@ fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
 
 /// Formats the share of the values that reached all nodes. A page also has its range over the runs.
 fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
+    // The share leaves out the nodes that have crashed, so it would flatter their contender.
+    if Standing::of(node) == Standing::Failed {
+        return None;
+    }
     let [share, min, max] = reach_with_range(node)?;
     Some(with_range(percent(share), [min, max].map(percent), medium))
 }
