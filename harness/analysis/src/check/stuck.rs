@@ -63,7 +63,7 @@ fn describe(run: &FinishedRun, stuck: &StuckMember) -> String {
         let other = history.operation(index);
         let _ = write!(
             text,
-            " It still answered other requests, such as a `{}` that was sent at {}.",
+            " It still answered other requests, such as the `{}` that was sent at {}.",
             workload.requests(other).main,
             timestamp(other.invoked),
         );

@@ -278,13 +278,42 @@ fn member_that_ignores_one_kind_of_request_is_invalid() {
     }
 }
 
+/// A node that sends nothing to its peers, so only its replies to clients show that it is alive.
+/// After two seconds, n1 ignores reads.
+struct Loner {
+    store: Arc<Mutex<Store>>,
+    started: Time,
+}
+
+impl Node for Loner {
+    fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
+        self.started = cx.now();
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let body: Value = message.body.parse().unwrap();
+        let is_late = cx.now().since(self.started) > Duration::from_secs(2);
+        if is_late && cx.id() == &cx.members()[1] && body["type"] == "read" {
+            return;
+        }
+        let reply = self.store.lock().unwrap().execute("lin-kv", &body);
+        cx.reply(message, &reply);
+    }
+
+    fn timeout(&mut self, _timer: Timer, _cx: &mut Context) {}
+}
+
 #[test]
 fn silence_during_the_last_reads_is_traced_to_the_first_ignored_read() {
-    let spec = spec("g-counter").time_limit(Duration::from_secs(12));
-    let checked = run(spec, Mode::Simulated, |request| {
-        ignore_if(request.node == 1 && request.kind == "read" && request.time > 2.0)
+    let spec = spec("lin-kv").time_limit(Duration::from_secs(8)).build();
+    let store = Arc::<Mutex<Store>>::default();
+    let checked = run_nodes(&spec, Mode::Simulated, || {
+        Box::new(Loner {
+            store: store.clone(),
+            started: Time::ZERO,
+        })
     });
-    assert_eq!(checked.summary().0, Validity::Invalid);
+    checked.assert_finds(Validity::Invalid, "unresponsive n1");
 
     let text = checked.text();
     assert!(
