@@ -43,6 +43,10 @@ pub enum ViolationKind {
     LineTooLong,
     /// A blank line.
     BlankLine,
+    /// A message with a defect that Maelstrom overlooks too, such as a stray character after its end.
+    MalformedMessage,
+    /// A message to a service that is not one of the service's requests.
+    NotARequest,
     /// A message whose `dest` does not exist.
     UnknownDestination,
     /// A message whose `src` is another endpoint, as when a node relays a message unchanged.
@@ -137,6 +141,8 @@ impl ViolationKind {
             ViolationKind::IncompleteLine => "incomplete-line",
             ViolationKind::LineTooLong => "line-too-long",
             ViolationKind::BlankLine => "blank-line",
+            ViolationKind::MalformedMessage => "malformed-message",
+            ViolationKind::NotARequest => "not-a-request",
             ViolationKind::UnknownDestination => "unknown-destination",
             ViolationKind::ForgedSource => "forged-src",
             ViolationKind::UnknownSource => "unknown-src",

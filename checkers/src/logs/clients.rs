@@ -68,6 +68,16 @@ impl Consumer {
             }
         }
     }
+
+    /// Forgets the last value of each log among `entries` that a poll from the offsets `start` did not
+    /// ask for. `start` is `None` if the history does not record what the poll asked for.
+    fn forget_unrequested(&mut self, start: Option<&BTreeMap<Key, i64>>, entries: &[LogEntry]) {
+        for entry in entries {
+            if start.is_some_and(|start| !start.contains_key(&entry.key)) {
+                self.last.remove(&entry.key);
+            }
+        }
+    }
 }
 
 /// Adds the anomalies in the order of each process's operations to `findings`.
@@ -116,13 +126,20 @@ pub(super) fn check(
                 }
             }
             "poll" => {
-                checker.check_poll(index, parser.entries_of(index), consumer);
+                let start = parser.parse_poll_start(&operation.input);
+
+                // A node may also return a log that the poll did not ask for. The client named no
+                // offset for that log, so its messages need not continue from the previous poll, and
+                // the next poll need not continue from them.
+                let entries = parser.entries_of(index);
+                consumer.forget_unrequested(start.as_ref(), entries);
+                checker.check_poll(index, entries, consumer);
+                consumer.forget_unrequested(start.as_ref(), entries);
 
                 // Until the nodes recover, any poll may be stale.
                 if operation.phase != Phase::Main || !has_recovery {
-                    let start = parser.parse_poll_start(&operation.input);
                     let start = start.as_ref().unwrap_or(&consumer.next);
-                    empty_polls.record(operation, start, parser.entries_of(index));
+                    empty_polls.record(operation, start, entries);
                 }
             }
             _ => {}

@@ -176,6 +176,7 @@ impl<'a> Process<'a> {
             boot: 0,
             name: "checker".to_owned(),
             program: checker.program.clone().into(),
+            arg0: checker.program.clone().into(),
             args,
             env: Vec::new(),
             cwd: std::env::current_dir()?,

@@ -9,7 +9,9 @@ use swelkie_protocol::{Body, Time};
 use crate::circumstances::Circumstances;
 use crate::io::{Exit, Output};
 use crate::journal::Journal;
-use crate::messaging::{Directory, DropReason, Packet, Payload, Traffic};
+use crate::messaging::{
+    Directory, DropReason, Packet, Payload, Traffic, UndeliveredLog, UndeliveredReason,
+};
 use crate::violations::{ViolationKind, ViolationLog};
 
 /// A request from one part of the engine to another, or to the driver.
@@ -64,6 +66,7 @@ pub(crate) struct Context {
     pub journal: Journal,
     pub traffic: Traffic,
     pub violations: ViolationLog,
+    pub undelivered: UndeliveredLog,
     pub circumstances: Circumstances,
     /// The client that sends `init`, `topology` and `final`. Its messages bypass the network.
     pub control: Endpoint,
@@ -84,6 +87,7 @@ impl Context {
             directory,
             journal,
             violations: ViolationLog::default(),
+            undelivered: UndeliveredLog::default(),
             circumstances,
             was_shortened: false,
             effects: Vec::new(),
@@ -128,10 +132,24 @@ impl Context {
         self.traffic.record_delivery(packet.src, packet.dest, 0);
     }
 
-    /// Records that the message with this `id` was dropped, although no fault applied to it.
+    /// Records that the message with this `id` was dropped, although no link fault applied to it.
+    ///
+    /// A failed run must mention every such drop that a process fault does not explain. The caller
+    /// must therefore also record a violation, or call [`Context::record_undelivered`].
     pub(crate) fn record_drop(&mut self, now: Time, id: u64, reason: DropReason) {
         self.traffic.record_drop(reason);
         self.journal.record_drop(now, id, reason);
+    }
+
+    /// Records that a message was not delivered, for the summary of a failed run.
+    pub(crate) fn record_undelivered(
+        &mut self,
+        now: Time,
+        reason: UndeliveredReason,
+        packet: &Packet,
+    ) {
+        self.undelivered
+            .record(now, reason, packet, &self.directory);
     }
 
     /// Returns `true` if `node` has sent a message to another node, or was sent one.

@@ -116,7 +116,9 @@ pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityR
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};
 pub use journal::{Journal, Omitted};
 pub use lifecycle::{Breakdown, Membership, NodeExit, WriteOff, listed_actions};
-pub use messaging::{Directory, DropReason, Traffic, Volume};
+pub use messaging::{
+    Directory, DropReason, Traffic, UndeliveredLog, UndeliveredMessages, UndeliveredReason, Volume,
+};
 pub use nemesis::{Answer, FaultNote, FaultRecord, MessageTypes, NoEffectReason, UnfiredFault};
 pub use outcome::{Downtime, FinishedRun, Progress, Suspension};
 pub use process::{IncarnationId, ProcessId, ProcessKind};

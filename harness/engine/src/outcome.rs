@@ -14,7 +14,7 @@ use crate::circulation::Circulation;
 use crate::clients::{LateConvergence, ProgressRecord, StuckMember};
 use crate::engine::MajorityRecord;
 use crate::lifecycle::{Membership, NodeExit, WriteOff};
-use crate::messaging::{Directory, Traffic};
+use crate::messaging::{Directory, Traffic, UndeliveredLog};
 use crate::nemesis::{FaultRecord, MessageTypes, UnfiredFault};
 use crate::quorum::Quorum;
 use crate::sockets::SocketUsage;
@@ -73,6 +73,8 @@ pub struct FinishedRun {
     pub circulation: Option<Circulation>,
     /// The nodes' protocol violations.
     pub violations: ViolationLog,
+    /// The messages that were not delivered, although neither a fault nor a violation applied.
+    pub undelivered: UndeliveredLog,
     /// The assertions that the nodes reported.
     pub assertions: NodeAssertions,
     /// The data races that the nodes reported.

@@ -9,8 +9,8 @@ use swelkie_protocol::text::excerpt;
 use swelkie_workloads::ReplyFields;
 
 use crate::context::Context;
-use crate::messaging::Packet;
 use crate::messaging::wire::is_integer;
+use crate::messaging::{Packet, author};
 use crate::violations::{MAX_QUOTED_FIELD, MAX_QUOTED_MESSAGE, ViolationKind};
 
 /// Records the ways in which a successful reply deviates from Maelstrom's schema.
@@ -24,7 +24,7 @@ pub(crate) fn check_reply_schema(
     result_field: Option<&str>,
     cx: &mut Context,
 ) {
-    let node = packet.src.index();
+    let node = author(packet).index();
     let body = packet.payload.body.as_bytes();
 
     let mut names = fields.others.iter().map(|(name, _)| &**name);

@@ -11,6 +11,7 @@
 
 #![forbid(unsafe_code)]
 
+mod compact;
 mod corruption;
 mod crash_point;
 pub mod diagnostic;

@@ -1,7 +1,7 @@
 //! Messages, message bodies and error codes of the Maelstrom protocol.
 //!
 //! A message is `{"src": string, "dest": string, "body": object}` on one line. A [`Body`] holds the
-//! JSON text exactly as the sender wrote it, so numbers keep their precision and unknown keys survive.
+//! JSON text instead of a parsed value, so numbers keep their precision and unknown keys survive.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -142,6 +142,14 @@ impl Body {
         text.extend_from_slice(&self.0);
         splice(&mut text, field, json);
         Body(text.into())
+    }
+
+    /// Removes the whitespace between tokens, and all but the last of each repeated field, as
+    /// Maelstrom does with the messages that it passes on. The body must be on one line.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn compact(self) -> Body {
+        Body(crate::compact::compact(self.0))
     }
 
     /// Replaces line breaks with spaces, because a message must fit on one line.

@@ -55,9 +55,10 @@ impl RunSpec {
         }
 
         for program in self.programs_mut() {
-            if program.as_os_str().as_encoded_bytes().contains(&b'/') {
-                *program = join(directory, program);
-            }
+            *program = rebase_program(program, directory);
+        }
+        if let Some(wrapper) = self.wrap.iter_mut().flatten().next() {
+            *wrapper = rebase_program(Path::new(wrapper), directory).into();
         }
         for path in self.directories_mut() {
             *path = join(directory, path);
@@ -89,6 +90,14 @@ impl RunSpec {
             .chain(&mut self.checker)
             .chain(&mut self.model)
             .chain(&mut self.client)
+    }
+}
+
+fn rebase_program(program: &Path, directory: &Path) -> PathBuf {
+    if program.as_os_str().as_encoded_bytes().contains(&b'/') {
+        join(directory, program)
+    } else {
+        program.to_owned()
     }
 }
 

@@ -63,6 +63,8 @@ pub enum WarningKind {
     /// A simulated node tried to reach an address that the simulation does not contain, or a port
     /// that was never open.
     UnreachableAddress,
+    /// Messages of a failed run were not delivered, although no injected fault applied to them.
+    UndeliveredMessages,
     /// A server exited while it joined, and was restarted.
     FailedJoin,
     /// An uncaught error ended a node whose removal had been requested.

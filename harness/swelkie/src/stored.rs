@@ -271,9 +271,12 @@ fn make_absolute(spec: &mut RunSpec, directory: &Path) {
     resolve_paths(spec, directory);
 }
 
-/// Resolves the paths that `spec` sets against the absolute `directory`, including the nodes'
-/// arguments and the programs that are named without a slash.
+/// Resolves the paths that `spec` sets against `directory`, including the nodes' arguments and the
+/// programs that are named without a slash. An empty `directory` stands for the current one.
 pub(crate) fn resolve_paths(spec: &mut RunSpec, directory: &Path) {
+    if directory.as_os_str().is_empty() {
+        return;
+    }
     spec.rebase_paths(directory);
 
     for program in spec.programs_mut() {

@@ -40,6 +40,7 @@ pub fn lacking_resources() -> Vec<&'static str> {
 /// Always returns `Unsupported`.
 pub fn spawn(
     _: &Command,
+    _: &std::ffi::OsStr,
     _: &[OwnedFd; 3],
     _: &mut dyn FnMut(OwnedFd) -> io::Result<()>,
 ) -> io::Result<i32> {

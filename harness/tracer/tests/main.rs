@@ -48,7 +48,7 @@ fn spawn(program: &Path) -> Tracee {
     let stdio = [stdin.into(), stdout_writer.into(), stderr_writer.into()];
     // `spawn` blocks until `execve`, so it needs its own thread.
     std::thread::spawn(move || {
-        swelkie_tracer::spawn(&command, &stdio, &mut |_pidfd| {
+        swelkie_tracer::spawn(&command, command.get_program(), &stdio, &mut |_pidfd| {
             pid_writer.write_all(&std::process::id().to_le_bytes())
         })
         .unwrap();

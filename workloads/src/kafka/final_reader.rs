@@ -87,7 +87,8 @@ impl FinalReader {
         // Once the node has answered, a lost request must not leave the other logs unread.
         self.attempts_left = MAX_ATTEMPTS;
 
-        for log in polled {
+        // A log that was not requested may start anywhere, so it does not move the reader.
+        for log in polled.iter().filter(|log| requested.contains_key(&log.key)) {
             if let Some(next) = self.positions.get_mut(&log.key) {
                 *next = log.highest.saturating_add(1).max(*next);
                 let returned = self.returned.entry(log.key.clone()).or_default();

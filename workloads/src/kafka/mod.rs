@@ -237,11 +237,13 @@ impl Kafka {
     }
 
     /// Moves a client past the messages of a successful `poll`, and records them as polled.
+    ///
+    /// If the poll has returned a log that it did not ask for, the client follows that log from now
+    /// on, as Maelstrom's client does.
     fn on_polled(&mut self, poll: &Operation) {
         for log in polled_offsets(&poll.output) {
-            if let Some(client) = self.clients.get_mut(&poll.process)
-                && let Some(next) = client.get_mut(&log.key)
-            {
+            if let Some(client) = self.clients.get_mut(&poll.process) {
+                let next = client.entry(log.key.clone()).or_insert(0);
                 *next = log.highest.saturating_add(1).max(*next);
             }
             self.mark_polled(&log);

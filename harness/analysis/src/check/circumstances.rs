@@ -8,10 +8,10 @@ use swelkie_engine::FinishedRun;
 use swelkie_protocol::Time;
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::{circulation, damage, exits, progress, sockets};
+use super::{Requirements, circulation, damage, exits, progress, sockets};
 
 /// Returns the circumstances that the engine has reported, and those that its records show.
-pub(super) fn of_run(run: &FinishedRun) -> Vec<Circumstance> {
+pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
     let mut circumstances = run.circumstances.clone();
     for circumstance in &mut circumstances {
         if let Some(node) = circulation::kept_busy(run, circumstance) {
@@ -41,7 +41,7 @@ pub(super) fn of_run(run: &FinishedRun) -> Vec<Circumstance> {
     }
     circumstances.extend(exits::circumstances(run));
     circumstances.extend(damage::circumstance(run));
-    circumstances.extend(sockets::circumstances(run));
+    circumstances.extend(sockets::circumstances(run, requirements));
     circumstances.extend(progress::circumstances(run));
     circumstances
 }

@@ -36,6 +36,7 @@ mod storm;
 mod stuck;
 mod takedowns;
 mod termination;
+mod undelivered;
 mod unfired;
 mod violations;
 mod warnings;
@@ -80,6 +81,8 @@ pub struct Requirements {
     pub live_latency: Option<u64>,
     /// `true` if the nodes are programs whose own sockets bypass the simulated network.
     pub has_real_sockets: bool,
+    /// `true` if the user has chosen the nodes' working directory with `--cwd`.
+    pub has_chosen_cwd: bool,
     /// The origin of the operations. `--rate` has no effect on those of a schedule.
     pub operation_source: Source,
 }
@@ -172,7 +175,8 @@ pub fn check_run(
     let Explanation { verdict, causes } = explanation::explain(run, own_checks, &observed, &ruling);
 
     let mut warnings = warnings::of_run(run, requirements, &verdict);
-    warnings.extend(sockets::warnings(run, &verdict));
+    warnings.extend(sockets::warnings(run, requirements, &verdict));
+    warnings.extend(undelivered::warnings(run, verdict.validity));
     warnings.extend(membership::warnings(run));
     warnings.extend(exits::warnings(run));
     warnings.extend(damage::warnings(run));

@@ -112,7 +112,7 @@ impl Observations {
 
         Observations {
             anomalies: found.anomalies,
-            circumstances: circumstances::of_run(run),
+            circumstances: circumstances::of_run(run, requirements),
             gaps: Gaps {
                 untested,
                 unfired: unfired::check(run),

@@ -9,7 +9,7 @@ use swelkie_engine::{ClosedPort, Destination, DropReason, FailedAttempt, Finishe
 use swelkie_protocol::text::{list, short};
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::final_state;
+use super::{Requirements, final_state};
 
 /// The maximum number of nodes or addresses in a list.
 const MAX_LISTED: usize = 3;
@@ -30,7 +30,11 @@ const LOOKUP_ERRORS: [&str; 9] = [
 const BIND_ERRORS: [&str; 3] = ["address already in use", "address in use", "eaddrinuse"];
 
 /// Returns the warnings about the use of sockets in a run with this final `verdict`.
-pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
+pub(super) fn warnings(
+    run: &FinishedRun,
+    requirements: &Requirements,
+    verdict: &Verdict,
+) -> Vec<Warning> {
     let mut warnings = Vec::new();
 
     let mut anomalies = verdict.anomalies.iter();
@@ -41,7 +45,7 @@ pub(super) fn warnings(run: &FinishedRun, verdict: &Verdict) -> Vec<Warning> {
         )
     });
     if !is_reported && let Some(attempts) = describe_attempts(run) {
-        let text = format!("{attempts}: {}", advice(run));
+        let text = format!("{attempts}: {}", advice(run, requirements));
         warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
     }
 
@@ -75,7 +79,7 @@ pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
 
 /// Returns a circumstance for each process that could not reach an address, unless a fault had any
 /// effect. A node that works without faults has shown that it does not need the address.
-pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
+pub(super) fn circumstances(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
     // The network's baseline loss has no record.
     let had_faults = run.faults.iter().any(|fault| fault.affected > 0)
         || run.traffic.dropped.contains_key(&DropReason::Loss);
@@ -91,7 +95,7 @@ pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
             let process = attempts[0].process;
             Circumstance {
                 node: (process < run.nodes.len()).then_some(process),
-                help: Some(advice(run)),
+                help: Some(advice(run, requirements)),
                 ..Circumstance::new(CircumstanceKind::UnreachableAddress, WHOLE_RUN, text)
             }
         })
@@ -112,13 +116,17 @@ pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
 }
 
 /// Returns advice on the addresses that nodes could not reach.
-fn advice(run: &FinishedRun) -> &'static str {
+fn advice(run: &FinishedRun, requirements: &Requirements) -> &'static str {
     let mut attempts = run.sockets.failed_attempts();
     if attempts.any(|attempt| matches!(attempt.destination, Destination::Local(..))) {
         // A server that has rejected its configuration looks just like one that is on the host.
         "if the node starts that server itself, see the node's log for why it did not listen on \
          that port. If the server runs on the host, run without --sim, because a simulated node \
          has its own localhost"
+    } else if !requirements.has_chosen_cwd && run.exits.iter().any(|exit| exit.is_before_init) {
+        "a simulated node reaches only its peers, by their node ids. A launcher such as npx tries \
+         to download your packages if it does not find your project, so pass --cwd with the \
+         project's directory. If the node does need the host's network, pass --host-network"
     } else {
         "a simulated node reaches only its peers, by their node ids; pass --host-network to use \
          the host's network instead"

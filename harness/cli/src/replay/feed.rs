@@ -1,6 +1,7 @@
 //! Feeds one node the input that it received in a stored run, and compares its output.
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write};
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{self, Child, ChildStdout, Command, Stdio};
 use std::sync::{Arc, Mutex, mpsc};
@@ -312,6 +313,9 @@ fn program_command(spec: &RunSpec, node: &str) -> Result<Command> {
     });
 
     let mut command = Command::new(&words[0]);
-    command.args(&words[1..]).envs(resolved.env);
+    command
+        .arg0(resolved.arg0())
+        .args(&words[1..])
+        .envs(resolved.env);
     Ok(command)
 }

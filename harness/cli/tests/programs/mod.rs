@@ -4,6 +4,7 @@ mod buggy_protocols;
 mod buggy_raft;
 mod causes;
 mod client_programs;
+mod compatibility;
 mod corruption;
 mod data_races;
 mod dead_threads;

@@ -1,6 +1,6 @@
 //! The command line and environment of a node.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use swelkie_engine::IncarnationId;
@@ -36,11 +36,14 @@ pub(crate) struct NodePaths<'a> {
 pub struct NodeCommand {
     /// The absolute path of the executable. See [`resolve_program`](super::resolve_program).
     pub program: PathBuf,
+    /// The name that the program sees as `argv[0]`, if that is not `program`. It has no effect if
+    /// there is a wrapper.
+    pub arg0: Option<PathBuf>,
     /// The arguments, excluding the program name.
     pub args: Vec<OsString>,
     /// Variables to set in addition to those that the node inherits.
     pub env: Vec<(OsString, OsString)>,
-    /// The working directory. Defaults to the node's data directory.
+    /// The absolute path of the working directory. Defaults to the node's data directory.
     pub cwd: Option<PathBuf>,
     /// The directory whose contents a new or wiped data directory starts with.
     pub initial_data: Option<PathBuf>,
@@ -59,6 +62,15 @@ impl NodeCommand {
         words.push(self.program.clone().into());
         words.extend(self.args.iter().cloned());
         words
+    }
+
+    /// Returns the `argv[0]` of the process that is executed.
+    #[must_use]
+    pub fn arg0(&self) -> &OsStr {
+        match self.wrap.first() {
+            Some(wrapper) => wrapper,
+            None => self.arg0.as_ref().unwrap_or(&self.program).as_os_str(),
+        }
     }
 
     /// Builds the supervisor request that starts one incarnation of a node.
@@ -94,6 +106,7 @@ impl NodeCommand {
             boot: 0,
             name: name.as_str().to_owned(),
             program: argv.remove(0),
+            arg0: self.arg0().to_owned(),
             args: argv,
             env,
             cwd: self.cwd.as_deref().unwrap_or(paths.data_dir).to_owned(),

@@ -19,6 +19,9 @@ pub(crate) struct Spawn {
     /// The absolute path of the executable.
     #[serde(with = "os_string")]
     pub program: OsString,
+    /// The name under which the program is started, which it sees as `argv[0]`.
+    #[serde(with = "os_string")]
+    pub arg0: OsString,
     /// The arguments, excluding the program name.
     #[serde(with = "os_strings")]
     pub args: Vec<OsString>,
@@ -232,6 +235,7 @@ mod tests {
             boot: 0,
             name: "n3".into(),
             program: "/bin/é".into(),
+            arg0: "é".into(),
             args: vec![non_utf8.clone(), "plain".into()],
             env: vec![("K".into(), non_utf8)],
             cwd: "/tmp".into(),

@@ -190,6 +190,7 @@ impl Reaper {
         let stdio: [OwnedFd; 3] = fds.try_into().expect("a node has three standard streams");
         let mut command = Command::new(&spawn.program);
         command
+            .arg0(&spawn.arg0)
             .args(&spawn.args)
             .env_remove(ENVIRONMENT)
             .env(NODE, &spawn.name)
@@ -199,7 +200,9 @@ impl Reaper {
 
         let pid = if let Some(sandbox) = &self.sandbox {
             let socket = self.channel.fd();
-            retry_while_busy(|| sandbox.spawn(&command, &stdio, spawn.incarnation_id, socket))?
+            retry_while_busy(|| {
+                sandbox.spawn(&command, &spawn.arg0, &stdio, spawn.incarnation_id, socket)
+            })?
         } else {
             let [stdin, stdout, stderr] = stdio;
             command.stdin(stdin).stdout(stdout).stderr(stderr);

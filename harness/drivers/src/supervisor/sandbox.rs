@@ -167,13 +167,14 @@ impl Sandbox {
     pub(super) fn spawn(
         &self,
         command: &Command,
+        arg0: &OsStr,
         stdio: &[OwnedFd; 3],
         incarnation_id: IncarnationId,
         socket: BorrowedFd,
     ) -> io::Result<i32> {
         let mut channel: Channel<ProcessEvent, SupervisorRequest> =
             Channel::new(socket.try_clone_to_owned()?)?;
-        swelkie_tracer::spawn(command, stdio, &mut |pidfd| {
+        swelkie_tracer::spawn(command, arg0, stdio, &mut |pidfd| {
             let event = ProcessEvent::Spawned {
                 incarnation_id,
                 pid: std::process::id().cast_signed(),

@@ -104,6 +104,8 @@ pub(crate) struct Slots {
     timeouts: VecDeque<Timeout>,
     /// The number of slots that belong to the generator. They come first.
     concurrency: usize,
+    /// The highest `msg_id` that any slot has sent to each node.
+    highest_msg_ids: Vec<u64>,
 }
 
 impl Slots {
@@ -115,6 +117,7 @@ impl Slots {
             free: (0..concurrency).collect(),
             timeouts: VecDeque::new(),
             concurrency,
+            highest_msg_ids: vec![0; directory.node_count()],
         };
         for index in 0..concurrency {
             let client = match directory.program(index) {
@@ -206,11 +209,23 @@ impl Slots {
         self.slots[slot].pending = Some(pending);
     }
 
-    /// Allocates the `msg_id` for a request that is about to be sent. Each client counts from 1
-    /// without gaps.
+    /// Allocates the `msg_id` for a request that is about to be sent.
+    ///
+    /// Some nodes treat a `msg_id` as unique. That works in Maelstrom if a node has a single client,
+    /// because the client counts from 1 and is not replaced after a timeout. So each slot of the
+    /// generator counts from 1, and keeps counting when it gets a new client id. The clients that we
+    /// add later, such as those of the final reads, continue after the highest `msg_id` that their
+    /// node has been sent.
     pub(super) fn next_msg_id(&mut self, slot: usize) -> u64 {
+        let has_added_clients = self.slots.len() > self.concurrency;
         let slot = &mut self.slots[slot];
+        let highest = &mut self.highest_msg_ids[slot.node];
+
+        if has_added_clients {
+            slot.last_msg_id = slot.last_msg_id.max(*highest);
+        }
         slot.last_msg_id += 1;
+        *highest = slot.last_msg_id.max(*highest);
         slot.last_msg_id
     }
 
@@ -257,7 +272,6 @@ impl Slots {
         let slot = &mut self.slots[index];
         self.slot_of[directory.client_index(slot.client)] = None;
         slot.client = client;
-        slot.last_msg_id = 0;
         self.register(client, index, directory);
     }
 

@@ -11,12 +11,12 @@
 //! 5. `arrive` hands the message to its recipient. For a node, the engine asks the driver to
 //!    deliver it. A service replies at once, and a client completes its operation.
 //!
-//! A node that is initializing receives only `init` and replies from services. Its other messages
-//! wait in a queue, as do the messages for a paused node.
+//! The messages for a paused node wait in a queue. So do most messages for a node that has only just
+//! been sent `init`.
 
 use bytes::Bytes;
 use swelkie_network::{Arrival, Endpoint, FaultId, Role, SendOutcome};
-use swelkie_protocol::text::excerpt;
+use swelkie_protocol::text::{alternatives, excerpt};
 use swelkie_protocol::{Body, NodeId, Rng, Time};
 
 use super::Engine;
@@ -25,7 +25,7 @@ use crate::clients::{Operations, ReplyOutcome, deliver_to_program};
 use crate::config::Config;
 use crate::io::Output;
 use crate::lifecycle::{ControlReply, Reception};
-use crate::messaging::{DropReason, Packet, Payload, wire};
+use crate::messaging::{DropReason, Packet, Payload, author, wire};
 use crate::process::{ProcessId, ProcessKind};
 use crate::services::Service;
 use crate::stage::EndReason;
@@ -89,8 +89,8 @@ impl Router {
 impl Engine {
     /// Handles a line that a process wrote to stdout.
     pub(super) fn on_line(&mut self, now: Time, process: ProcessId, line: &Bytes) {
-        let fleet = &mut self.cluster.fleet;
-        let should_be_message = fleet.on_line(process, line);
+        let should_be_message = self.cluster.fleet.on_line(process, line, &mut self.cx);
+        self.apply_effects(now);
         if !should_be_message {
             return;
         }
@@ -101,6 +101,7 @@ impl Engine {
             }
             (ProcessKind::Client(slot), Some(programs)) => {
                 let slots = self.operations.slots();
+                let fleet = &mut self.cluster.fleet;
                 if let Err(problem) = programs.on_line(slot, line, slots, fleet, &mut self.cx) {
                     fleet.fail_client(now, process, &problem, &mut self.cx);
                 }
@@ -128,9 +129,9 @@ impl Engine {
             self.report_forged_src(now, node, &message.src);
             Payload::with_claimed_src(message.body, NodeId::from(&*message.src))
         };
-        if let Some(kind) = message.violation {
+        for defect in &message.defects {
             self.cx
-                .record_violation(now, node, kind, || wire::describe_violation(line));
+                .record_violation(now, node, defect.kind(), || defect.describe(line));
         }
 
         self.route(now, node, &message.dest, payload);
@@ -157,6 +158,10 @@ impl Engine {
     /// Sends a message from a node, or drops it if `dest` does not exist.
     fn route(&mut self, now: Time, node: usize, dest: &str, payload: Payload) {
         if let Some(dest) = self.cx.directory.find(dest) {
+            if self.cx.directory.is_node(dest) {
+                self.cluster.fleet.on_message_to_node(node, &mut self.cx);
+                self.apply_effects(now);
+            }
             self.send(now, Endpoint(node as u32), dest, payload);
             return;
         }
@@ -393,42 +398,71 @@ impl Engine {
 
     fn arrive_at_control_client(&mut self, now: Time, packet: &Packet) {
         let cx = &mut self.cx;
-        let sender = cx.directory.speaker(packet.src);
+        let sender = cx.directory.speaker(author(packet));
         let sender = sender.expect("only processes write to the control client");
         match self.cluster.fleet.on_control_reply(now, sender, packet, cx) {
             ControlReply::Awaited => self.settle(now),
             // A client program's reply to `final` has been checked, and is sent only to be recorded.
-            _ if !cx.directory.is_node(packet.src) => cx.record_client_delivery(now, packet),
+            _ if !cx.directory.is_node(author(packet)) => cx.record_client_delivery(now, packet),
             ControlReply::DuplicateInitOk => Operations::drop_duplicate_init_ok(now, packet, cx),
             ControlReply::Late => self.operations.drop_late_reply(now, packet, cx),
             ControlReply::Unexpected => Operations::drop_unexpected_message(now, packet, cx),
         }
     }
 
+    /// Lets a service answer a message, unless the message is a reply.
     fn arrive_at_service(&mut self, now: Time, packet: &Packet) {
-        // Replying to a reply could start an endless loop.
+        // The endpoints of the services follow those of the nodes.
+        let index = packet.dest.index() - self.cluster.fleet.len();
+        let service = &self.router.services[index];
         let body = &packet.payload.body;
-        let is_reply = body
-            .header()
-            .is_ok_and(|header| header.in_reply_to.is_some() || header.kind == "error");
-        if is_reply {
-            self.cx.record_drop(now, packet.id, DropReason::NotARequest);
-            return;
+        let node = author(packet);
+
+        let header = body.header().ok();
+        let kind = header.as_ref().map_or("", |header| &header.kind);
+        if !service.request_types().contains(&kind) {
+            self.cx.record_violation(now, node.index(), ViolationKind::NotARequest, || {
+                format!(
+                    "sent {} a message that is not one of its requests: `{}`; expected the type {}",
+                    service.name(),
+                    excerpt(body.as_bytes(), MAX_QUOTED_MESSAGE),
+                    alternatives(service.request_types().iter().copied(), "`")
+                )
+            });
+
+            // The service would answer with an error. Drop a reply instead, because a node that
+            // replies to every message would otherwise start an endless loop.
+            let has_in_reply_to = header
+                .as_ref()
+                .is_some_and(|each| each.in_reply_to.is_some());
+            if has_in_reply_to || kind == "error" || kind.ends_with("_ok") {
+                self.cx.record_drop(now, packet.id, DropReason::NotARequest);
+                return;
+            }
         }
         self.observe_delivery(now, packet, now);
 
-        // The endpoints of the services follow those of the nodes.
+        // As in Maelstrom, the service believes the `src` of the request. A node can thus pass on the
+        // request of a client, and let the service answer that client.
+        let claimed_src = packet.payload.claimed_src();
+        let requester = claimed_src.and_then(|src| self.cx.directory.find(src.as_str()));
+        let requester = requester.unwrap_or(node);
+
         let router = &mut self.router;
-        let service = &mut router.services[packet.dest.index() - self.cluster.fleet.len()];
-        let reply = service.handle(packet.src, body, &mut router.services_rng);
-        self.send(now, packet.dest, packet.src, Payload::new(reply));
+        let reply = router.services[index].handle(requester, body, &mut router.services_rng);
+        let payload = if requester == node {
+            Payload::new(reply)
+        } else {
+            Payload::on_behalf_of(reply, node)
+        };
+        self.send(now, packet.dest, requester, payload);
     }
 
     fn arrive_at_node(&mut self, now: Time, packet: Packet, due: Time) {
         match self.cluster.fleet.reception(&packet, &self.cx) {
             Reception::Deliver => self.deliver(now, packet, due),
             Reception::Queue => self.cluster.fleet.queue_message(packet),
-            Reception::Drop => self.cx.record_drop(now, packet.id, DropReason::NodeDown),
+            Reception::Drop => self.drop_at_node(now, &packet),
         }
     }
 
@@ -447,7 +481,15 @@ impl Engine {
     /// Drops the queued messages of a node that went down.
     pub(super) fn drop_queued(&mut self, now: Time, node: usize) {
         for packet in self.cluster.fleet.take_queued(node) {
-            self.cx.record_drop(now, packet.id, DropReason::NodeDown);
+            self.drop_at_node(now, &packet);
+        }
+    }
+
+    /// Drops a message for a node that cannot receive it.
+    fn drop_at_node(&mut self, now: Time, packet: &Packet) {
+        self.cx.record_drop(now, packet.id, DropReason::NodeDown);
+        if let Some(reason) = self.cluster.fleet.reason_for_drop(packet.dest.index()) {
+            self.cx.record_undelivered(now, reason, packet);
         }
     }
 

@@ -529,6 +529,7 @@ impl Engine {
         }
 
         self.cluster.fleet.report_partial_lines(now, &mut self.cx);
+        self.cluster.fleet.report_held_messages(now, &mut self.cx);
         self.cluster.fleet.report_dead_threads(&mut self.cx);
         self.operations.report_inconsistencies(&mut self.cx);
         let timeout = self.stages.recovery_config.timeout;
@@ -627,6 +628,7 @@ impl Engine {
             traffic: measured.traffic,
             circulation: self.router.circulation(stages.milestones.end),
             violations: cx.violations,
+            undelivered: cx.undelivered,
             assertions: self.assertions,
             races: self.races,
             faults: nemesis.records,

@@ -394,10 +394,12 @@ impl Fleet {
             });
         };
 
-        let awaits_others = self
-            .processes
-            .iter()
-            .any(|other| matches!(other.kind, ProcessKind::Node(_)) && other.status.is_starting());
+        // A node that is `Initialized` has no deadline, and would wait forever for the failed node.
+        let awaits_others = self.processes.iter().any(|other| {
+            matches!(other.kind, ProcessKind::Node(_))
+                && other.status.is_starting()
+                && other.status != Status::Initialized
+        });
         match failure.kind {
             Some(ViolationKind::SpawnFailed) => Some(EndReason::SpawnFailed { node }),
             Some(ViolationKind::InitTimeout | ViolationKind::TopologyTimeout) if awaits_others => {

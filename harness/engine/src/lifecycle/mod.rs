@@ -34,7 +34,7 @@ use swelkie_protocol::Time;
 use crate::config::{Config, NodeConfig};
 use crate::context::Context;
 use crate::io::Output;
-use crate::messaging::{Directory, Packet};
+use crate::messaging::{Directory, Packet, UndeliveredReason};
 use crate::process::{IncarnationId, ProcessId, ProcessKind};
 use crate::quorum::{Quorum, Redundancy};
 use control::ControlClient;
@@ -88,6 +88,9 @@ pub(crate) struct Fleet {
     starting: usize,
     /// The maximum of `starting`.
     spawn_limit: usize,
+    /// The latest time at which a process was found to be still starting after its timeout, while
+    /// others were waiting to be spawned.
+    last_spawn_backlog: Time,
     has_started: bool,
     /// `true` until all processes have been up.
     is_first_startup: bool,
@@ -139,6 +142,7 @@ impl Fleet {
             spawn_queue: VecDeque::new(),
             starting: 0,
             spawn_limit: config.options.spawn_limit.max(1),
+            last_spawn_backlog: Time::ZERO,
             has_started: false,
             is_first_startup: true,
             fatal_failure: None,
@@ -243,9 +247,24 @@ impl Fleet {
             self.spawn_queue.push_back(process);
         }
 
-        self.starting -= usize::from(state.holds_spawn_slot());
         state.status = status;
-        self.starting += usize::from(state.holds_spawn_slot());
+        state.holds_peer_messages = false;
+
+        // A server gives up its slot once it has been spawned, because it cannot become ready until
+        // its adapter has been spawned too.
+        if status == Status::Spawning {
+            state.holds_spawn_slot = true;
+            self.starting += 1;
+        } else if status != Status::Init || !state.kind.speaks_protocol() {
+            self.free_spawn_slot(process);
+        }
+    }
+
+    /// Stops counting a process toward the spawn limit, if it was counted.
+    fn free_spawn_slot(&mut self, process: ProcessId) {
+        if std::mem::take(&mut self.processes[process].holds_spawn_slot) {
+            self.starting -= 1;
+        }
     }
 
     fn set_deadline(&mut self, process: ProcessId, deadline: Time) {
@@ -277,6 +296,7 @@ impl Fleet {
         match (state.status, state.kind.node()) {
             (Status::Down, _) => self.restart_if_released(process, cx),
             (Status::Up, Some(node)) => self.nodes[node].unstable_since = None,
+            (Status::Initialized, _) => self.send_topology(now, process, cx),
             _ => self.on_startup_deadline(now, process, last_fault, cx),
         }
     }
@@ -413,6 +433,7 @@ impl Fleet {
                 Status::Waiting
                 | Status::Spawning
                 | Status::Init
+                | Status::Initialized
                 | Status::Topology
                 | Status::Dying => false,
             }
@@ -490,11 +511,12 @@ impl Fleet {
             return Reception::Drop;
         };
         let is_ready = match state.status {
-            Status::Up | Status::Topology => true,
-            // Services can reply during init. All other senders must wait for `init_ok`.
-            Status::Init => {
-                packet.src == cx.control || cx.directory.role(packet.src) == Role::Service
-            }
+            Status::Initialized | Status::Topology | Status::Up => true,
+            Status::Init => match cx.directory.role(packet.src) {
+                Role::Service => true,
+                Role::Node => !state.holds_peer_messages,
+                Role::Client => packet.src == cx.control,
+            },
             Status::Waiting | Status::Spawning => false,
             Status::Dying | Status::Down | Status::Failed => return Reception::Drop,
         };
@@ -503,6 +525,29 @@ impl Fleet {
             Reception::Deliver
         } else {
             Reception::Queue
+        }
+    }
+
+    /// Returns the reason why a message for `node` has been dropped, or `None` if the reason is an
+    /// injected fault.
+    pub(crate) fn reason_for_drop(&self, node: usize) -> Option<UndeliveredReason> {
+        let Some(speaker) = self.speaker(node) else {
+            return Some(UndeliveredReason::NoAdapter);
+        };
+        let is_down_by_fault =
+            speaker.kills > 0 || speaker.status == Status::Dying || self.is_damaged(node);
+        (speaker.has_failed() || !is_down_by_fault).then_some(UndeliveredReason::NotRunning)
+    }
+
+    /// Records the messages that are still queued at the end of the run, except those that a `pause`
+    /// fault is holding back.
+    pub(crate) fn report_held_messages(&self, now: Time, cx: &mut Context) {
+        for (node, state) in self.nodes.iter().enumerate() {
+            if self.speaker(node).is_some_and(|speaker| !speaker.is_paused) {
+                for packet in &state.inbox {
+                    cx.record_undelivered(now, UndeliveredReason::AwaitingInit, packet);
+                }
+            }
         }
     }
 

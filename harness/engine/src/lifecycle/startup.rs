@@ -8,6 +8,13 @@
 //!   server:  started ─► ready ─► up
 //! ```
 //!
+//! At the start of a run, no node gets its next request until all nodes have answered `init`, as in
+//! Maelstrom. A node that restarts later does not wait for the others.
+//!
+//! A node that handles `init` in a thread may not be ready for the next message. The messages from
+//! nodes are therefore held back until the node has answered `init`, but only for a limited time. A
+//! node may need those messages in order to answer, for example if it first elects a leader.
+//!
 //! The times in the fault schedule count from the moment at which all processes are first up.
 //!
 //! Each step has a timeout, which runs only while the process has a fair chance to complete the
@@ -35,6 +42,14 @@ use crate::violations::{MAX_QUOTED_MESSAGE, ViolationKind};
 
 /// The time that an unresponsive process gets to exit after its stdin is closed.
 const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
+
+/// The time between the last `init_ok` at the start of a run and the next request. Maelstrom leaves at
+/// least 7 ms, in which some nodes finish their setup, such as reading a value from a service.
+const PAUSE_AFTER_INIT: Duration = Duration::from_millis(10);
+
+/// Messages from nodes are held back for the `init` timeout divided by this number. A user who allows
+/// more time for a slow program thereby also protects that program for longer.
+const HOLD_DIVISOR: u32 = 10;
 
 /// The classification of a message to the control client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,6 +99,30 @@ impl Fleet {
                 .control
                 .init_body(kind, name, self.next_msg_id(process));
             self.send_request(now, process, init, cx);
+
+            if kind.speaks_for().is_some() {
+                self.processes[process].holds_peer_messages = true;
+                self.set_deadline(process, now + self.init_timeout / HOLD_DIVISOR);
+            }
+        }
+    }
+
+    /// Records that `node` is sending a message to a node, which may be itself.
+    pub(crate) fn on_message_to_node(&mut self, node: usize, cx: &mut Context) {
+        // The sender is evidently handling `init`, and may wait only briefly for an answer. After a
+        // restart, keep holding its messages, so that it usually gets `topology` before any gossip.
+        if self.is_first_startup {
+            self.release_peer_messages(ProcessId::of_node(node), cx);
+        }
+    }
+
+    /// Stops holding back the messages from nodes for a process that has not answered `init`.
+    fn release_peer_messages(&mut self, process: ProcessId, cx: &mut Context) {
+        let state = &mut self.processes[process];
+        if std::mem::take(&mut state.holds_peer_messages)
+            && let Some(node) = state.kind.speaks_for()
+        {
+            cx.emit(Effect::DeliverQueued { node });
         }
     }
 
@@ -137,7 +176,7 @@ impl Fleet {
             return ControlReply::Awaited;
         }
 
-        if header.kind == "init_ok" && matches!(state.status, Status::Topology | Status::Up) {
+        if header.kind == "init_ok" && state.status.has_answered_init() {
             return ControlReply::DuplicateInitOk;
         }
 
@@ -196,14 +235,42 @@ impl Fleet {
         };
 
         self.record_actions(now, init_ok, cx);
-        self.set_status(process, Status::Topology);
+        self.set_status(process, Status::Initialized);
         self.spawn_queued(cx);
 
-        match self.control.topology_body(self.next_msg_id(process)) {
-            Some(topology) => self.send_request(now, process, topology, cx),
-            None => self.mark_up(now, process, cx),
+        if !self.is_first_startup {
+            self.send_topology(now, process, cx);
+        } else if self.have_all_answered_init() {
+            for process in ProcessId::all(self.processes.len()) {
+                if self.processes[process].status == Status::Initialized {
+                    self.set_deadline(process, now + PAUSE_AFTER_INIT);
+                }
+            }
         }
         cx.emit(Effect::DeliverQueued { node });
+    }
+
+    /// Returns `true` if every node and adapter that starts with the run has answered `init`.
+    fn have_all_answered_init(&self) -> bool {
+        // The last processes answer last, so checking in reverse fails fastest.
+        ProcessId::all(self.processes.len()).rev().all(|process| {
+            let state = &self.processes[process];
+            state.status.has_answered_init()
+                || state.kind.speaks_for().is_none()
+                || self.is_withheld(process)
+        })
+    }
+
+    /// Sends `topology` to a process that has answered `init`. If the workload has no topology, the
+    /// process is up at once.
+    pub(super) fn send_topology(&mut self, now: Time, process: ProcessId, cx: &mut Context) {
+        match self.control.topology_body(self.next_msg_id(process)) {
+            Some(topology) => {
+                self.set_status(process, Status::Topology);
+                self.send_request(now, process, topology, cx);
+            }
+            None => self.mark_up(now, process, cx),
+        }
     }
 
     pub(super) fn mark_up(&mut self, now: Time, process: ProcessId, cx: &mut Context) {
@@ -240,9 +307,35 @@ impl Fleet {
             return self.mark_up(now, process, cx);
         }
 
+        let state = &self.processes[process];
+        if state.holds_peer_messages {
+            let running_since = if state.is_paused {
+                now
+            } else {
+                state.waiting_since
+            };
+            let end_of_hold = running_since + self.init_timeout / HOLD_DIVISOR;
+            if now < end_of_hold {
+                return self.set_deadline(process, end_of_hold);
+            }
+            self.release_peer_messages(process, cx);
+        }
+
         let deadline = self.timeout_start(now, process, last_fault, cx) + self.init_timeout;
         if now < deadline {
             return self.set_deadline(process, deadline);
+        }
+
+        // The process may be waiting in silence for one that the spawn limit keeps from starting. Free
+        // all spawn slots, and start the timeouts again.
+        let has_stdin = self.processes[process].stdin == Stdin::Open;
+        if has_stdin && !self.spawn_queue.is_empty() && self.fatal_failure.is_none() {
+            self.last_spawn_backlog = now;
+            self.set_deadline(process, now + self.init_timeout);
+            for each in ProcessId::all(self.processes.len()) {
+                self.free_spawn_slot(each);
+            }
+            return self.spawn_queued(cx);
         }
 
         if let Some(node) = kind.node()
@@ -275,7 +368,7 @@ impl Fleet {
         let state = &self.processes[process];
         let unhindered_since = match state.kind {
             // The timeout has already expired.
-            _ if state.stdin != Stdin::Open => Time::ZERO,
+            _ if state.stdin != Stdin::Open => return state.waiting_since,
             _ if state.is_paused => now,
             ProcessKind::Node(node) | ProcessKind::Server(node) => {
                 let may_await_others = !state.kind.speaks_protocol()
@@ -296,7 +389,10 @@ impl Fleet {
             ProcessKind::Adapter(_) => now,
             ProcessKind::Client(_) => Time::ZERO,
         };
-        state.waiting_since.max(unhindered_since)
+        state
+            .waiting_since
+            .max(unhindered_since)
+            .max(self.last_spawn_backlog)
     }
 
     /// Keeps a node down for good that has failed to come up, and may need a peer that is gone.
@@ -319,6 +415,7 @@ impl Fleet {
         state.owes_reply
             && state.requests == 1
             && state.stdin == Stdin::Open
+            && !state.has_written
             && state.partial_line.is_none()
             && cx.violations.iter().all(|each| Some(each.node) != node)
     }

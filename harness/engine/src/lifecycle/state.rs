@@ -1,11 +1,11 @@
 //! The state of one process, and of one node.
 //!
 //! ```text
-//!   Waiting ─ slot ─► Spawning ─► Init ─ ready ─► Topology ─ topology_ok ─► Up
-//!      ▲                 └──────────┴──────┬──────────┴─────────────┬────────┘
-//!      │                       kill, stop  ▼     exit that is       │ failure
-//!      │                                 Dying   no failure         ▼
-//!      └── nothing holds it down ─ Down ◄──┴─────────┘            Failed
+//!   Waiting ─► Spawning ─► Init ─► Initialized ─► Topology ─► Up
+//!      ▲          └─────────┴──────────┼─────────────┴───┬────┘
+//!      │                    kill, stop ▼   exit that is  │ failure
+//!      │                             Dying no failure    ▼
+//!      └─ nothing holds it down ─ Down ◄─┴──────┘      Failed
 //! ```
 //!
 //! Kills and pauses are counted so that faults compose: a process is down while any kill is active,
@@ -31,6 +31,8 @@ pub(super) enum Status {
     Spawning,
     /// Waiting for the reply to `init`, or for a server to become ready.
     Init,
+    /// At the start of the run, the node has answered `init` and waits for the other nodes to do so.
+    Initialized,
     /// Waiting for the reply to `topology`.
     Topology,
     /// Initialized.
@@ -46,7 +48,15 @@ pub(super) enum Status {
 impl Status {
     /// Returns `true` if the process has been spawned but is not up yet.
     pub(super) fn is_starting(self) -> bool {
-        matches!(self, Status::Spawning | Status::Init | Status::Topology)
+        matches!(
+            self,
+            Status::Spawning | Status::Init | Status::Initialized | Status::Topology
+        )
+    }
+
+    /// Returns `true` if the process is running, and has answered `init` or is a server that is ready.
+    pub(super) fn has_answered_init(self) -> bool {
+        matches!(self, Status::Initialized | Status::Topology | Status::Up)
     }
 
     /// Returns `true` if the process is meant to keep running.
@@ -89,6 +99,11 @@ pub(super) struct ProcessState {
     pub requests: u64,
     /// `true` if the current incarnation owes the reply to the last of these requests.
     pub owes_reply: bool,
+    /// `true` if the process counts toward the spawn limit.
+    pub holds_spawn_slot: bool,
+    /// `true` while messages from nodes are held back, because the process has only just been sent
+    /// `init`.
+    pub holds_peer_messages: bool,
 
     /// Number of active faults that keep the process down.
     pub kills: u32,
@@ -110,6 +125,8 @@ pub(super) struct ProcessState {
     pub was_wiped: bool,
 
     pub stdin: Stdin,
+    /// `true` if any incarnation has completed a line on stdout.
+    pub has_written: bool,
     pub partial_line: Option<PartialLine>,
     /// `true` if the last line of stdout was the banner of an Antithesis SDK.
     pub is_after_banner: bool,
@@ -127,6 +144,8 @@ impl ProcessState {
             waiting_since: Time::ZERO,
             requests: 0,
             owes_reply: false,
+            holds_spawn_slot: false,
+            holds_peer_messages: false,
             kills: 0,
             stays_down: false,
             is_stopping: false,
@@ -137,6 +156,7 @@ impl ProcessState {
             is_fresh: false,
             was_wiped: false,
             stdin: Stdin::Open,
+            has_written: false,
             partial_line: None,
             is_after_banner: false,
             stderr_tail: String::new(),
@@ -146,13 +166,6 @@ impl ProcessState {
     /// Returns the current or most recent incarnation, starting at 0.
     pub(super) fn incarnation(&self) -> u32 {
         self.starts.saturating_sub(1)
-    }
-
-    /// Returns `true` if the process counts toward the spawn limit. A server does not while it starts,
-    /// because it is ready only once its adapter has started too.
-    pub(super) fn holds_spawn_slot(&self) -> bool {
-        self.status == Status::Spawning
-            || (self.status == Status::Init && self.kind.speaks_protocol())
     }
 
     pub(super) fn has_failed(&self) -> bool {

@@ -20,7 +20,7 @@ const END_LINES: &str = "end every message with a newline and flush stdout";
 
 impl Fleet {
     /// Records that a process has completed a line. Returns `true` if the line should be a message.
-    pub(crate) fn on_line(&mut self, process: ProcessId, line: &[u8]) -> bool {
+    pub(crate) fn on_line(&mut self, process: ProcessId, line: &[u8], cx: &mut Context) -> bool {
         let state = &mut self.processes[process];
         state.partial_line = None;
 
@@ -36,6 +36,14 @@ impl Fleet {
         if state.stdin != Stdin::Open {
             state.stdin = Stdin::ClosedAndFlushed;
             return false;
+        }
+        state.has_written = true;
+
+        // The spawn limit only keeps too many programs from loading at once. This one has loaded, and
+        // may now wait for a node that has not been spawned.
+        if state.holds_spawn_slot {
+            self.free_spawn_slot(process);
+            self.spawn_queued(cx);
         }
         true
     }

@@ -4,12 +4,15 @@
 //! - [`directory`] maps names to network endpoints.
 //! - [`packet`] defines what the network carries.
 //! - [`traffic`] counts messages, bytes and drops.
+//! - [`undelivered`] keeps examples of the messages that were not delivered, although no fault applied.
 
 mod directory;
 mod packet;
 mod traffic;
+mod undelivered;
 pub(crate) mod wire;
 
 pub use directory::Directory;
-pub(crate) use packet::{Packet, Payload};
+pub(crate) use packet::{Packet, Payload, author};
 pub use traffic::{DropReason, Traffic, Volume};
+pub use undelivered::{UndeliveredLog, UndeliveredMessages, UndeliveredReason};

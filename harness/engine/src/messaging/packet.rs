@@ -1,11 +1,21 @@
 //! The messages that the engine passes through the network.
 
+use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, NodeId};
 
 use crate::sockets::Segment;
 
 /// A message with its id and endpoints.
 pub(crate) type Packet = swelkie_network::Packet<Payload>;
+
+/// Returns the endpoint that is responsible for a message. That is the sender, unless a service has
+/// replied to a request that a node sent under another name. The node is responsible for such a reply.
+pub(crate) fn author(packet: &Packet) -> Endpoint {
+    match packet.payload.special.as_deref() {
+        Some(&Special::OnBehalfOf(node)) => node,
+        _ => packet.src,
+    }
+}
 
 /// The contents of a network packet.
 #[derive(Clone, Debug)]
@@ -20,6 +30,8 @@ pub(crate) struct Payload {
 enum Special {
     /// The `src` that a message states, which differs from its actual sender.
     ClaimedSrc(NodeId),
+    /// The [`author`] of a service's reply.
+    OnBehalfOf(Endpoint),
     Segment(Segment),
 }
 
@@ -40,6 +52,14 @@ impl Payload {
         }
     }
 
+    /// Creates the payload of a service's reply to a request that `node` sent under another name.
+    pub(crate) fn on_behalf_of(body: Body, node: Endpoint) -> Payload {
+        Payload {
+            body,
+            special: Some(Box::new(Special::OnBehalfOf(node))),
+        }
+    }
+
     /// Creates the payload that carries a segment between the sockets of two nodes.
     pub(crate) fn from_segment(segment: Segment) -> Payload {
         Payload {
@@ -51,13 +71,13 @@ impl Payload {
     pub(crate) fn claimed_src(&self) -> Option<&NodeId> {
         match self.special.as_deref()? {
             Special::ClaimedSrc(src) => Some(src),
-            Special::Segment(_) => None,
+            Special::OnBehalfOf(_) | Special::Segment(_) => None,
         }
     }
 
     pub(crate) fn segment(&self) -> Option<&Segment> {
         match self.special.as_deref()? {
-            Special::ClaimedSrc(_) => None,
+            Special::ClaimedSrc(_) | Special::OnBehalfOf(_) => None,
             Special::Segment(segment) => Some(segment),
         }
     }

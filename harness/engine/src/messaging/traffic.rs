@@ -45,7 +45,7 @@ pub enum DropReason {
     UnknownDestination,
     /// The client was not waiting for the message.
     ClientGone,
-    /// A reply or error was sent to a service.
+    /// A reply was sent to a service.
     NotARequest,
     /// The recipient had no socket for the segment or datagram.
     NoSocket,

@@ -1,11 +1,14 @@
 //! Parses the lines that nodes write, and diagnoses those that are not messages.
+//!
+//! A node that works under Maelstrom must work here, so the parser accepts the lines that Maelstrom
+//! accepts, even if they are not valid JSON. It reports what was wrong with them as a [`Defect`].
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt::Write as _;
 
 use bytes::Bytes;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use swelkie_protocol::Body;
 use swelkie_protocol::envelope::Envelope;
@@ -31,13 +34,70 @@ pub(crate) struct Parsed<'a> {
     pub src: Cow<'a, str>,
     /// The stated recipient.
     pub dest: Cow<'a, str>,
-    /// The body, which is a JSON object.
+    /// The body, which is a JSON object in [compact](Body::compact) form.
     pub body: Body,
-    /// A defect of the envelope that Swelkie tolerates but Maelstrom rejects.
-    pub violation: Option<ViolationKind>,
+    /// The defects of the line, in spite of which the message is delivered.
+    pub defects: Vec<Defect>,
 }
 
-/// The envelope that Maelstrom accepts.
+/// A defect of a line that still contains a usable message.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Defect {
+    /// The message has a top-level field with this name, which the protocol does not define.
+    ExtraField(String),
+    /// The top-level `id` is not an integer.
+    InvalidId,
+    /// The `body` is missing or null. It is replaced with an empty object.
+    MissingBody,
+    /// A string contains a control character that is not escaped, such as a tab.
+    ControlCharacter,
+    /// Another JSON object follows the message, and is discarded.
+    SeveralObjects,
+    /// This text follows the message, and is discarded.
+    TrailingText(Bytes),
+}
+
+impl Defect {
+    pub(crate) fn kind(&self) -> ViolationKind {
+        match self {
+            Defect::ExtraField(_) => ViolationKind::ExtraField,
+            Defect::InvalidId => ViolationKind::InvalidId,
+            Defect::SeveralObjects => ViolationKind::SeveralObjects,
+            Defect::MissingBody | Defect::ControlCharacter | Defect::TrailingText(_) => {
+                ViolationKind::MalformedMessage
+            }
+        }
+    }
+
+    /// Returns `true` if a part of the line is lost.
+    pub(crate) fn discards_text(&self) -> bool {
+        matches!(self, Defect::SeveralObjects | Defect::TrailingText(_))
+    }
+
+    /// Describes this defect of `line`, as a verb phrase whose subject is the writer.
+    pub(crate) fn describe(&self, line: &[u8]) -> String {
+        let snippet = excerpt(line, MAX_QUOTED_MESSAGE);
+        let problem = match self {
+            Defect::ExtraField(name) => format!(
+                "unexpected top-level field `{}`",
+                excerpt(name, MAX_QUOTED_FIELD)
+            ),
+            Defect::InvalidId => "expected `id` to be an integer".to_owned(),
+            Defect::MissingBody => "expected a `body`, and used an empty one".to_owned(),
+            Defect::ControlCharacter => {
+                "expected the control characters in a string to be escaped".to_owned()
+            }
+            Defect::SeveralObjects => return describe_several_objects(&snippet),
+            Defect::TrailingText(text) => format!(
+                "expected a newline after the message, and discarded `{}`",
+                excerpt(text, MAX_QUOTED_FIELD)
+            ),
+        };
+        format!("wrote `{snippet}`; {problem}")
+    }
+}
+
+/// The envelope of a message that has no [`Defect`], except perhaps for its `id`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct StrictEnvelope<'a> {
@@ -66,63 +126,110 @@ pub(crate) fn is_antithesis_banner(line: &[u8]) -> bool {
 /// Parses a line as a message.
 ///
 /// # Errors
-/// Returns an error if the line is not a single valid message.
+/// Returns an error if the line does not start with a message.
 pub(crate) fn parse(line: &Bytes) -> Result<Parsed<'_>, InvalidLine> {
-    let (envelope, violation) = parse_envelope(line)?;
+    let envelope = match serde_json::from_slice::<StrictEnvelope>(line) {
+        Ok(envelope) if is_object(envelope.body) && envelope.id.is_none_or(is_integer) => envelope,
+        _ => return parse_leniently(line),
+    };
 
-    let body = envelope.body.get().as_bytes();
-    if body.first() != Some(&b'{') {
-        return Err(InvalidLine {
-            kind: ViolationKind::NotAMessage,
-            description: format!(
-                "wrote a message whose body is not an object: `{}`; expected {EXPECTED}",
-                excerpt(line, MAX_QUOTED_MESSAGE)
-            ),
-        });
-    }
-
+    let body = line.slice_ref(envelope.body.get().as_bytes());
     Ok(Parsed {
         src: envelope.src,
         dest: envelope.dest,
-        body: Body::from_json(line.slice_ref(body)),
-        violation,
+        body: Body::from_json(body).compact(),
+        defects: Vec::new(),
     })
 }
 
-/// Parses the envelope of a line, and returns it with the reason why Maelstrom would reject it.
-fn parse_envelope(line: &[u8]) -> Result<(Envelope<'_>, Option<ViolationKind>), InvalidLine> {
-    // Only a line that Maelstrom would reject is parsed a second time, leniently.
-    let Ok(strict) = serde_json::from_slice::<StrictEnvelope>(line) else {
-        let envelope = serde_json::from_slice(line).map_err(|error| diagnose(line, &error))?;
-        return Ok((envelope, Some(ViolationKind::ExtraField)));
-    };
-
-    let has_invalid_id = strict.id.is_some_and(|id| !is_integer(id));
-    let envelope = Envelope {
-        src: strict.src,
-        dest: strict.dest,
-        body: strict.body,
-    };
-    Ok((envelope, has_invalid_id.then_some(ViolationKind::InvalidId)))
+fn is_object(json: &RawValue) -> bool {
+    json.get().starts_with('{')
 }
 
-/// Describes the violation in [`Parsed::violation`] for a line.
-pub(crate) fn describe_violation(line: &[u8]) -> String {
-    let fields: BTreeMap<Cow<str>, IgnoredAny> = serde_json::from_slice(line).unwrap_or_default();
-    let known = ["src", "dest", "body", "id"];
-    let extra = fields.keys().find(|name| !known.contains(&name.as_ref()));
-    let problem = match extra {
-        Some(name) => format!(
-            "unexpected top-level field `{}`",
-            excerpt(name.as_bytes(), MAX_QUOTED_FIELD)
-        ),
-        None => "expected at most one `id`, which must be an integer".to_owned(),
+/// Parses a line that is not a flawless message. This is the cold path.
+fn parse_leniently(line: &[u8]) -> Result<Parsed<'static>, InvalidLine> {
+    let mut defects = Vec::new();
+
+    let escaped;
+    let (mut fields, rest) = match split_first_object(line) {
+        Some(parts) => parts,
+        None => {
+            defects.push(Defect::ControlCharacter);
+            escaped = escape_control_characters(line).ok_or_else(|| diagnose(line))?;
+            split_first_object(escaped.as_bytes()).ok_or_else(|| diagnose(line))?
+        }
     };
-    format!("wrote `{}`; {problem}", excerpt(line, MAX_QUOTED_MESSAGE))
+
+    let mut take_name = |field| serde_json::from_str::<String>(fields.remove(field)?.get()).ok();
+    let (Some(src), Some(dest)) = (take_name("src"), take_name("dest")) else {
+        return Err(diagnose(line));
+    };
+    if fields.remove("id").is_some_and(|id| !is_integer(id)) {
+        defects.push(Defect::InvalidId);
+    }
+
+    let body = match fields.remove("body").filter(|body| body.get() != "null") {
+        Some(body) if is_object(body) => body.get(),
+        None if fields.is_empty() => {
+            defects.push(Defect::MissingBody);
+            "{}"
+        }
+        // If other fields take the place of the body, an empty body would hide the mistake.
+        _ => return Err(diagnose(line)),
+    };
+    if let Some((name, _)) = fields.pop_first() {
+        defects.push(Defect::ExtraField(name));
+    }
+
+    if rest.starts_with(b"{") {
+        defects.push(Defect::SeveralObjects);
+    } else if !rest.is_empty() {
+        defects.push(Defect::TrailingText(Bytes::copy_from_slice(rest)));
+    }
+
+    Ok(Parsed {
+        src: src.into(),
+        dest: dest.into(),
+        body: Body::concat(&[body]).compact(),
+        defects,
+    })
 }
 
-/// Determines why a line failed to parse. This is the cold path.
-fn diagnose(line: &[u8], error: &serde_json::Error) -> InvalidLine {
+/// Returns the fields of the JSON object with which `line` starts, and the text after that object.
+/// If a field is repeated, its last value counts.
+fn split_first_object(line: &[u8]) -> Option<(BTreeMap<String, &RawValue>, &[u8])> {
+    let mut objects = serde_json::Deserializer::from_slice(line).into_iter();
+    let fields = objects.next()?.ok()?;
+    Some((fields, line[objects.byte_offset()..].trim_ascii()))
+}
+
+/// Escapes the control characters in the JSON strings of `line`. Returns `None` if the line is not
+/// UTF-8.
+fn escape_control_characters(line: &[u8]) -> Option<String> {
+    let mut escaped = String::with_capacity(line.len());
+    let mut is_in_string = false;
+    let mut follows_backslash = false;
+    for character in str::from_utf8(line).ok()?.chars() {
+        if is_in_string && !follows_backslash && character < ' ' {
+            let _ = write!(escaped, "\\u{:04x}", u32::from(character));
+        } else {
+            escaped.push(character);
+        }
+        is_in_string ^= character == '"' && !follows_backslash;
+        follows_backslash = character == '\\' && !follows_backslash;
+    }
+    Some(escaped)
+}
+
+fn describe_several_objects(snippet: &str) -> String {
+    format!(
+        "wrote several JSON values on one line: `{snippet}`; expected {EXPECTED}; print a newline \
+         after each message"
+    )
+}
+
+/// Determines why a line is not a message.
+fn diagnose(line: &[u8]) -> InvalidLine {
     if line.iter().all(u8::is_ascii_whitespace) {
         return InvalidLine {
             kind: ViolationKind::BlankLine,
@@ -131,16 +238,21 @@ fn diagnose(line: &[u8], error: &serde_json::Error) -> InvalidLine {
     }
 
     let snippet = excerpt(line, MAX_QUOTED_MESSAGE);
+    let Err(error) = serde_json::from_slice::<Envelope>(line) else {
+        return InvalidLine {
+            kind: ViolationKind::NotAMessage,
+            description: format!(
+                "wrote a message whose body is not an object: `{snippet}`; expected {EXPECTED}"
+            ),
+        };
+    };
 
     // Parsing the line as a stream tells several values and one value apart from invalid JSON.
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<&RawValue>();
     match (values.next(), values.next()) {
         (Some(Ok(_)), Some(Ok(_))) => InvalidLine {
             kind: ViolationKind::SeveralObjects,
-            description: format!(
-                "wrote several JSON values on one line: `{snippet}`; expected {EXPECTED}; print a \
-                 newline after each message"
-            ),
+            description: describe_several_objects(&snippet),
         },
         (Some(Ok(_)), None) => InvalidLine {
             kind: ViolationKind::NotAMessage,
@@ -198,47 +310,51 @@ mod tests {
         }
     }
 
-    #[test]
-    fn preserves_body_bytes() {
-        let line = br#"{"id": 18446744073709551999, "src":"n0","dest":"n1","x":[], "body": {"a" : 1e400,"a":"\u00e9"} }"#;
-        let line = Bytes::from_static(line);
-        let parsed = parse(&line).expect("the line should parse");
-        assert_eq!(
-            parsed.body.as_bytes(),
-            &br#"{"a" : 1e400,"a":"\u00e9"}"#[..]
-        );
+    /// Returns the body and the defects of a line from n0 to n1, which continues with `rest`.
+    fn body_and_defects(rest: &str) -> (String, Vec<Defect>) {
+        let line = Bytes::from(format!(r#"{{"src": "n0", "dest": "n1"{rest}"#));
+        let parsed = parse(&line).expect(rest);
         assert_eq!((&*parsed.src, &*parsed.dest), ("n0", "n1"));
+        (parsed.body.text().to_owned(), parsed.defects)
     }
 
     #[test]
-    fn reports_envelopes_that_maelstrom_rejects() {
-        let violation_for = |extra: &str| {
-            let line = format!(r#"{{"src": "n0", "dest": "n1", "body": {{}}{extra}}}"#);
-            let line = Bytes::from(line);
-            let violation = parse(&line).expect("the line should parse").violation;
-            violation.map(|kind| (kind, describe_violation(&line)))
-        };
-        for valid in ["", r#", "id": 7"#, r#", "id": 18446744073709551999"#] {
-            assert_eq!(violation_for(valid), None, "{valid}");
+    fn compacts_the_body() {
+        for envelope in ["", r#", "id": 18446744073709551999"#, r#", "src": "n0""#] {
+            let rest = format!(r#"{envelope}, "body": {{"a": 1, "b" : 1e400, "a": "\u00e9"}} }}"#);
+            let (body, defects) = body_and_defects(&rest);
+            assert_eq!(body, r#"{"b":1e400,"a":"\u00e9"}"#);
+            assert_eq!(defects, []);
         }
-        for (extra, kind, expected) in [
-            (
-                r#", "id": null"#,
-                ViolationKind::InvalidId,
-                "at most one `id`",
-            ),
-            (r#", "id": "7""#, ViolationKind::InvalidId, "an integer"),
-            (r#", "id": 7.0"#, ViolationKind::InvalidId, "an integer"),
-            (
-                r#", "x\ty": 7"#,
-                ViolationKind::ExtraField,
-                "top-level field `x\\ty`",
-            ),
+    }
+
+    #[test]
+    fn accepts_messages_with_defects() {
+        let trailing = |text: &'static str| Defect::TrailingText(Bytes::from(text));
+        for (rest, defect) in [
+            (r#", "body": {}, "id": null}"#, Defect::InvalidId),
+            (r#", "body": {}, "id": "7"}"#, Defect::InvalidId),
+            (r#", "body": {}, "id": 7.0}"#, Defect::InvalidId),
+            (r#", "body": {}, "x": 7}"#, Defect::ExtraField("x".into())),
+            ("}", Defect::MissingBody),
+            (r#", "body": null}"#, Defect::MissingBody),
+            (", \"body\": {}}\0", trailing("\0")),
+            (r#", "body": {}}}"#, trailing("}")),
+            (r#", "body": {}} {"src": "n0""#, Defect::SeveralObjects),
         ] {
-            let (found, description) = violation_for(extra).expect(extra);
-            assert_eq!(found, kind, "{extra}");
-            assert!(description.contains(expected), "{description}");
+            assert_eq!(body_and_defects(rest), ("{}".into(), vec![defect]));
         }
+
+        let (body, defects) = body_and_defects(",\t\"body\": {\"a\": \"\\\"\t\\\\\",\t\"b\": 1}}");
+        assert_eq!(body, r#"{"a":"\"\u0009\\","b":1}"#);
+        assert_eq!(defects, [Defect::ControlCharacter]);
+    }
+
+    #[test]
+    fn description_of_a_defect_is_escaped() {
+        let description = Defect::ExtraField("x\ty".into()).describe(b"\x1b");
+        assert!(description.contains("field `x\\ty`"), "{description}");
+        assert!(!description.contains('\x1b'), "{description}");
     }
 
     #[test]
@@ -254,15 +370,10 @@ mod tests {
             ViolationKind::NotAMessage
         );
         assert_eq!(
-            violation_kind(
-                br#"{"src":"n0","dest":"n1","body":{}}{"src":"n0","dest":"n1","body":{}}"#
-            ),
-            ViolationKind::SeveralObjects
+            violation_kind(br#"{"src":"n0","dest":"c1","type":"init_ok"}"#),
+            ViolationKind::NotAMessage
         );
-        assert_eq!(
-            violation_kind(b"{\"src\":\"n0\",\"dest\":\"n1\",\"body\":{\"a\":\"\x00\"}}"),
-            ViolationKind::NotJson
-        );
+        assert_eq!(violation_kind(b"{}{}"), ViolationKind::SeveralObjects);
     }
 
     #[test]

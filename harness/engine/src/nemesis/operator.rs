@@ -20,7 +20,7 @@ use super::{Answer, FaultNote, Nemesis, Step};
 use crate::config::Config;
 use crate::context::Context;
 use crate::lifecycle::Fleet;
-use crate::messaging::{DropReason, Packet};
+use crate::messaging::{DropReason, Packet, UndeliveredReason};
 use crate::violations::MAX_QUOTED_MESSAGE;
 
 /// The shortest timeout. Actions such as a change of membership take longer than operations.
@@ -224,6 +224,7 @@ impl Nemesis {
         let call = self.operator.calls.get_mut(&index);
         let Some(node) = call.and_then(|call| call.awaited.remove(&packet.dest)) else {
             cx.record_drop(now, packet.id, DropReason::ClientGone);
+            cx.record_undelivered(now, UndeliveredReason::NotAwaited, packet);
             return;
         };
 

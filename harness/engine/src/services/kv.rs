@@ -6,7 +6,10 @@ use swelkie_protocol::text::short;
 
 use super::request::{Request, ServiceReply, malformed, unsupported};
 
-/// An operation on one key. Values are JSON text, exactly as the node wrote them.
+/// The types of the requests that a key-value service supports.
+pub(super) const REQUEST_TYPES: &[&str] = &["read", "write", "cas"];
+
+/// An operation on one key. Values are JSON text, in which numbers are as the node wrote them.
 pub(super) struct KeyOperation<'a> {
     /// The key as canonical JSON, so that equal values are equal keys.
     pub key: String,
@@ -40,7 +43,7 @@ impl<'a> KeyOperation<'a> {
     /// Parses a request to `service`.
     ///
     /// # Errors
-    /// Returns the error reply if the type is unknown, or the key is missing or malformed.
+    /// Returns the error reply if the type is unknown, or the key is nested too deeply.
     pub(super) fn parse(
         service: &str,
         request: &Request<'a>,
@@ -59,7 +62,7 @@ impl<'a> KeyOperation<'a> {
             other => return Err(unsupported(service, "read, write and cas", other)),
         };
 
-        let key = canonical(request.key(&kind)?)
+        let key = canonical(request.key())
             .map_err(|error| malformed(format!("invalid `key`: {error}")))?;
         Ok(KeyOperation { key, action })
     }

@@ -5,7 +5,7 @@ use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Rng};
 
 use super::Service;
-use super::kv::KeyOperation;
+use super::kv::{KeyOperation, REQUEST_TYPES};
 use super::request::respond;
 
 /// The linearizable key-value store.
@@ -18,6 +18,10 @@ pub struct LinKv {
 impl Service for LinKv {
     fn name(&self) -> &'static str {
         "lin-kv"
+    }
+
+    fn request_types(&self) -> &'static [&'static str] {
+        REQUEST_TYPES
     }
 
     fn handle(&mut self, _client: Endpoint, body: &Body, _rng: &mut Rng) -> Body {

@@ -17,6 +17,10 @@ impl Service for LinTso {
         "lin-tso"
     }
 
+    fn request_types(&self) -> &'static [&'static str] {
+        &["ts"]
+    }
+
     fn handle(&mut self, _client: Endpoint, body: &Body, _rng: &mut Rng) -> Body {
         respond(body, |request| {
             let kind = request.kind()?;

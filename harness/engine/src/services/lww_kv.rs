@@ -19,7 +19,7 @@ use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Rng};
 
 use super::Service;
-use super::kv::{KeyAction, KeyOperation};
+use super::kv::{KeyAction, KeyOperation, REQUEST_TYPES};
 use super::request::respond;
 
 /// The last-write-wins key-value store.
@@ -46,6 +46,10 @@ struct Stamped {
 impl Service for LwwKv {
     fn name(&self) -> &'static str {
         "lww-kv"
+    }
+
+    fn request_types(&self) -> &'static [&'static str] {
+        REQUEST_TYPES
     }
 
     fn handle(&mut self, _client: Endpoint, body: &Body, rng: &mut Rng) -> Body {

@@ -12,9 +12,9 @@
 //!
 //! The stores support `read {key}` → `read_ok {value}`, `write {key, value}` → `write_ok` and
 //! `cas {key, from, to}` → `cas_ok`. The oracle supports `ts` → `ts_ok {ts}`. Keys and values can
-//! be any JSON, and a missing `value`, `from` or `to` is treated as null. An unknown type results
-//! in error 10, and a missing `key` field in error 12. A reply's `in_reply_to` is a verbatim copy
-//! of the request's `msg_id`.
+//! be any JSON, and a missing `key`, `value`, `from` or `to` is treated as null. An unknown type
+//! results in error 10. A reply's `in_reply_to` is a verbatim copy of the request's `msg_id`, or null
+//! if the request has none.
 
 mod kv;
 mod lin_kv;
@@ -36,11 +36,14 @@ pub trait Service: Send {
     /// Returns the service's id on the network, such as `lin-kv`.
     fn name(&self) -> &'static str;
 
-    /// Handles a request from `client` and returns the reply.
+    /// Returns the types of the requests that the service supports.
+    fn request_types(&self) -> &'static [&'static str];
+
+    /// Handles a request from `client` and returns the reply, which is an error if the service does
+    /// not support the request.
     ///
-    /// `rng` makes the choices that the service's consistency model leaves open. `body` must not be
-    /// a reply (a message with `in_reply_to`), because the resulting error could start an endless
-    /// loop.
+    /// `body` must be [compact](Body::compact). `rng` makes the choices that the service's
+    /// consistency model leaves open.
     fn handle(&mut self, client: Endpoint, body: &Body, rng: &mut Rng) -> Body;
 }
 

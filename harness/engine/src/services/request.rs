@@ -8,15 +8,15 @@ use swelkie_protocol::json::present;
 use swelkie_protocol::text::short;
 use swelkie_protocol::{Body, ErrorCode};
 
-/// The unparsed fields of a service request. A null `key` is distinct from a missing one, but a
-/// missing `value`, `from` or `to` is treated as null.
+/// The unparsed fields of a service request. As in Maelstrom, a missing `msg_id`, `key`, `value`,
+/// `from` or `to` is treated as null.
 #[derive(Deserialize)]
 pub(super) struct Request<'a> {
     #[serde(rename = "type", borrow, default, deserialize_with = "present")]
     kind: Option<&'a RawValue>,
     #[serde(borrow, default)]
     msg_id: Option<&'a RawValue>,
-    #[serde(borrow, default, deserialize_with = "present")]
+    #[serde(borrow, default)]
     key: Option<&'a RawValue>,
     #[serde(borrow, default)]
     value: Option<&'a RawValue>,
@@ -35,11 +35,8 @@ pub(super) fn respond(
 ) -> Body {
     match body.parse::<Request>() {
         Ok(request) => serve(&request).unwrap_or_else(|error| request.reply(&error)),
-        Err(error) => {
-            // A field is duplicated. If it is `type` or `msg_id`, the header is unreadable too.
-            let header = body.header().ok();
-            malformed(error.to_string()).body(header.and_then(|header| header.msg_id))
-        }
+        // A compact body can repeat a field only by spelling its name with escapes.
+        Err(error) => malformed(error.to_string()).body(None),
     }
 }
 
@@ -70,15 +67,9 @@ impl<'a> Request<'a> {
         })
     }
 
-    /// Returns the request's `key` as JSON text. `kind` is the request's type, for the error text.
-    ///
-    /// # Errors
-    /// Returns the error reply if `key` is missing.
-    pub(super) fn key(&self, kind: &str) -> Result<&'a str, ServiceReply<'static>> {
-        match self.key {
-            Some(key) => Ok(key.get()),
-            None => Err(malformed(format!("missing field `key` in {kind} request"))),
-        }
+    /// Returns the request's `key` as JSON text.
+    pub(super) fn key(&self) -> &'a str {
+        text_or_null(self.key)
     }
 
     /// Returns the `value` of a write.
@@ -137,10 +128,7 @@ impl ServiceReply<'_> {
             }),
         };
 
-        match msg_id {
-            Some(id) => body.with_field("in_reply_to", id.get()),
-            None => body,
-        }
+        body.with_field("in_reply_to", text_or_null(msg_id))
     }
 }
 

@@ -26,7 +26,7 @@ use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Rng};
 
 use super::Service;
-use super::kv::{KeyAction, KeyOperation, Transition, json_equal};
+use super::kv::{KeyAction, KeyOperation, REQUEST_TYPES, Transition, json_equal};
 use super::request::respond;
 
 /// A state of the store, identified by the number of changes that led to it.
@@ -62,6 +62,10 @@ impl Default for SeqKv {
 impl Service for SeqKv {
     fn name(&self) -> &'static str {
         "seq-kv"
+    }
+
+    fn request_types(&self) -> &'static [&'static str] {
+        REQUEST_TYPES
     }
 
     fn handle(&mut self, client: Endpoint, body: &Body, rng: &mut Rng) -> Body {

@@ -13,7 +13,7 @@ use super::{LinKv, LinTso, Service, all};
 
 /// Sends a request and returns the text of the reply.
 pub(super) fn call(service: &mut dyn Service, client: u32, request: &str, rng: &mut Rng) -> String {
-    let body = Body::from_json(Bytes::copy_from_slice(request.as_bytes()));
+    let body = Body::from_json(Bytes::copy_from_slice(request.as_bytes())).compact();
     let reply = service.handle(Endpoint(client), &body, rng);
     String::from_utf8(reply.as_bytes().to_vec()).unwrap()
 }
@@ -44,7 +44,7 @@ fn in_reply_to_copies_msg_id_verbatim() {
             ("7", Some("7")),
             ("0", Some("0")),
             (r#""uuid""#, Some(r#""uuid""#)),
-            ("null", None),
+            ("null", Some("null")),
         ] {
             let request = format!(r#"{{"type":"read","key":1,"msg_id":{id}}}"#);
             let [answer] = replies(&mut *service, [&request]);
@@ -55,7 +55,11 @@ fn in_reply_to_copies_msg_id_verbatim() {
             );
         }
         let [reply] = replies(&mut *service, [r#"{"type":"read","key":1}"#]);
-        assert_eq!(field(&reply, "in_reply_to"), None, "{reply}");
+        assert_eq!(
+            field(&reply, "in_reply_to").as_deref(),
+            Some("null"),
+            "{reply}"
+        );
     }
 }
 
@@ -79,21 +83,6 @@ fn invalid_requests_get_descriptive_errors() {
             "12",
             "`type` must be a string, found 7",
         ),
-        (
-            r#"{"type":"read"}"#,
-            "12",
-            "missing field `key` in read request",
-        ),
-        (
-            r#"{"type":"write","value":1}"#,
-            "12",
-            "missing field `key` in write request",
-        ),
-        (
-            r#"{"type":"read","key":1,"key":2}"#,
-            "12",
-            "duplicate field `key`",
-        ),
     ] {
         for mut service in all().into_iter().filter(|service| is_store(service.name())) {
             let request = request.replacen('{', r#"{"msg_id":5,"#, 1);
@@ -115,8 +104,75 @@ fn invalid_requests_get_descriptive_errors() {
     let [reply] = replies(&mut LinTso::default(), [r#"{"type":"tso"}"#]);
     assert_eq!(
         reply,
-        r#"{"type":"error","code":10,"text":"lin-tso supports ts, not tso"}"#
+        r#"{"type":"error","code":10,"text":"lin-tso supports ts, not tso","in_reply_to":null}"#
     );
+}
+
+/// The requests of `maelstrom_replies.tsv` to which our services reply differently, by `msg_id`.
+/// Each has our reply's `type` or `code`, and the reason for the difference.
+const DIFFERENCES: [(u64, &str, &str); 7] = [
+    (
+        21,
+        r#""read_ok""#,
+        "1e3 is returned as it was written, and not as 1000.0",
+    ),
+    (
+        23,
+        "22",
+        "a number with more digits than a double is not rounded, so that none are lost",
+    ),
+    (
+        39,
+        "22",
+        "the text shows the value as JSON instead of EDN, and shortens it",
+    ),
+    (28, "22", "the text shows the value as JSON instead of EDN"),
+    (
+        51,
+        "10",
+        "an error tells the node's author more than silence does",
+    ),
+    (
+        52,
+        "12",
+        "an error tells the node's author more than silence does",
+    ),
+    (
+        56,
+        "10",
+        "an error tells the node's author more than silence does",
+    ),
+];
+
+#[test]
+fn replies_match_those_of_maelstrom() {
+    let mut services = all();
+    let mut rng = Seed(7).fork("services");
+    let rows = include_str!("maelstrom_replies.tsv").lines().skip(2);
+    assert_eq!(rows.clone().count(), 60);
+
+    for row in rows {
+        let [name, request, expected] = row.split('\t').collect::<Vec<_>>()[..] else {
+            panic!("expected three columns: {row}");
+        };
+        // The engine drops an error before it reaches a service.
+        if field(request, "type").as_deref() == Some(r#""error""#) {
+            assert_eq!(expected, "none");
+            continue;
+        }
+
+        let service = services.iter_mut().find(|each| each.name() == name);
+        let reply = call(&mut **service.unwrap(), 0, request, &mut rng);
+        let msg_id = field(request, "msg_id").and_then(|id| id.parse().ok());
+        match DIFFERENCES.iter().find(|&&(id, ..)| Some(id) == msg_id) {
+            Some(&(_, outcome, reason)) => {
+                assert_ne!(reply, expected, "no longer a difference: {reason}");
+                let found = field(&reply, "code").or(field(&reply, "type"));
+                assert_eq!(found.as_deref(), Some(outcome), "{request}");
+            }
+            None => assert_eq!(reply, expected, "{request}"),
+        }
+    }
 }
 
 #[test]
@@ -130,7 +186,7 @@ fn rejects_deeply_nested_keys() {
 
 #[test]
 fn keys_are_canonical_and_values_verbatim() {
-    let value = r#"{"z":123456789012345678901234567890, "a":1.50}"#;
+    let value = r#"{"z":123456789012345678901234567890,"a":1.50}"#;
     let write = format!(r#"{{"type":"write","key":{{"b":1,"a":[2]}},"value":{value}}}"#);
     let [_, read, number, string] = replies(
         &mut LinKv::default(),
@@ -141,7 +197,10 @@ fn keys_are_canonical_and_values_verbatim() {
             r#"{"type":"read","key":"1"}"#,
         ],
     );
-    assert_eq!(read, format!(r#"{{"type":"read_ok","value":{value}}}"#));
+    assert_eq!(
+        read,
+        format!(r#"{{"type":"read_ok","value":{value},"in_reply_to":null}}"#)
+    );
     assert_eq!(field(&number, "code").as_deref(), Some("20"));
     assert_eq!(field(&string, "code").as_deref(), Some("20"));
 }
@@ -156,9 +215,12 @@ fn null_is_a_valid_key_and_value() {
             r#"{"type":"cas","key":null,"from":null,"to":1}"#,
         ],
     );
-    assert_eq!(write, r#"{"type":"write_ok"}"#);
-    assert_eq!(read, r#"{"type":"read_ok","value":null}"#);
-    assert_eq!(cas, r#"{"type":"cas_ok"}"#);
+    assert_eq!(write, r#"{"type":"write_ok","in_reply_to":null}"#);
+    assert_eq!(
+        read,
+        r#"{"type":"read_ok","value":null,"in_reply_to":null}"#
+    );
+    assert_eq!(cas, r#"{"type":"cas_ok","in_reply_to":null}"#);
 }
 
 #[test]
@@ -175,7 +237,10 @@ fn missing_value_is_null() {
         };
         let read = r#"{"type":"read","key":1}"#;
         assert!(retry(r#"{"type":"write","key":1}"#).is_some());
-        assert_eq!(retry(read).unwrap(), r#"{"type":"read_ok","value":null}"#);
+        assert_eq!(
+            retry(read).unwrap(),
+            r#"{"type":"read_ok","value":null,"in_reply_to":null}"#
+        );
         assert!(retry(r#"{"type":"cas","key":1,"to":2}"#).is_some());
         assert!(retry(r#"{"type":"cas","key":1,"from":2}"#).is_some());
         assert!(retry(r#"{"type":"cas","key":1,"from":null,"to":3}"#).is_some());
@@ -196,16 +261,16 @@ fn cas_compares_canonical_values() {
     );
     assert_eq!(
         absent,
-        r#"{"type":"error","code":20,"text":"key does not exist"}"#
+        r#"{"type":"error","code":20,"text":"key does not exist","in_reply_to":null}"#
     );
-    assert_eq!(created, r#"{"type":"cas_ok"}"#);
+    assert_eq!(created, r#"{"type":"cas_ok","in_reply_to":null}"#);
     let text = r#""current value {\"a\":1,\"b\":2} is not {\"a\":1}""#;
     assert_eq!(
         failed,
-        format!(r#"{{"type":"error","code":22,"text":{text}}}"#)
+        format!(r#"{{"type":"error","code":22,"text":{text},"in_reply_to":null}}"#)
     );
-    assert_eq!(done, r#"{"type":"cas_ok"}"#);
-    assert_eq!(read, r#"{"type":"read_ok","value":3}"#);
+    assert_eq!(done, r#"{"type":"cas_ok","in_reply_to":null}"#);
+    assert_eq!(read, r#"{"type":"read_ok","value":3,"in_reply_to":null}"#);
 }
 
 #[test]

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use serde_json::json;
 use swelkie_engine::{EndReason, Output, ProcessId, ViolationKind};
+use swelkie_protocol::Seed;
+use swelkie_workloads::topology::Shape;
 
 use crate::driver::{Reaction, config, echo, is_kill_of, run, seconds};
 
@@ -16,9 +18,31 @@ fn spawn_limit_holds_back_nodes_until_others_have_initialized() {
         _ => echo(delivery),
     });
 
+    // The silent nodes may be waiting for the others, so they get a second timeout once those run.
     let starts = run.times_of(|command| matches!(command, Output::Start { .. }));
-    assert_eq!(starts.len(), 2);
+    assert_eq!(starts, [0, 0, 60, 60, 60].map(seconds));
+    assert_eq!(run.times_of(is_kill_of(0)), [seconds(121)]);
     assert_eq!(run.outcome.end_reason, EndReason::StartFailed { node: 0 });
+}
+
+#[test]
+fn first_topology_follows_the_last_init_ok_after_a_pause() {
+    let mut config = config(3, "");
+    config.options.spawn_limit = 1;
+    config.topology = Some(Shape::Line.build(3, &mut Seed(1).fork("topology")).unwrap());
+
+    let mut deliveries = Vec::new();
+    run(config, |delivery| {
+        deliveries.push((delivery.time, delivery.body["type"].clone()));
+        if delivery.is("topology") {
+            return Reaction::Reply(json!({"type": "topology_ok"}));
+        }
+        echo(delivery)
+    });
+
+    let after_pause = seconds(0) + Duration::from_millis(10);
+    assert_eq!(deliveries[..3], vec![(seconds(0), json!("init")); 3]);
+    assert_eq!(deliveries[3..6], vec![(after_pause, json!("topology")); 3]);
 }
 
 #[test]

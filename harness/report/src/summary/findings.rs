@@ -240,7 +240,8 @@ pub(crate) fn write_violations(
         .partition(|violation| violation.kind == ViolationKind::LateReply);
 
     write_violation_kinds(out, &others, detail);
-    if detail != Detail::Brief {
+    // A failed run has a warning about its late replies.
+    if detail != Detail::Brief && anomalies.is_empty() {
         write_late_replies(out, &late);
     }
     write_maelstrom_rejections(out, violations);

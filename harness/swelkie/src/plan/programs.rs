@@ -115,7 +115,7 @@ fn server_command(
     Ok(NodeCommand {
         program: resolve_helper(Key::Server, server, harness)?,
         env: variables(spec),
-        cwd: spec.cwd.clone(),
+        cwd: working_directory(spec)?,
         home: spec.home(),
         ..NodeCommand::default()
     })
@@ -179,6 +179,21 @@ pub(crate) fn user_commands(spec: &RunSpec, harness: &Harness) -> Vec<NodeComman
     commands
 }
 
+/// Resolves the directory of `--cwd`. It must be absolute, because simulated nodes are started from
+/// the root directory.
+fn working_directory(spec: &RunSpec) -> Result<Option<PathBuf>, UsageError> {
+    let Some(path) = &spec.cwd else {
+        return Ok(None);
+    };
+    // The `.` makes this fail if the path names a file.
+    let directory = path.join(".");
+    directory
+        .metadata()
+        .and_then(|_| directory.canonicalize())
+        .map(Some)
+        .map_err(|error| UsageError::invalid_value(Key::Cwd, path.display(), error))
+}
+
 /// Resolves the directory of `--initial-data` for `node`.
 fn initial_data(spec: &RunSpec, node: &str) -> Result<Option<PathBuf>, UsageError> {
     let Some(path) = spec.path_for(spec.initial_data(), node) else {
@@ -238,13 +253,13 @@ fn find_outside_link(root: &Path, directory: &Path) -> Option<PathBuf> {
 }
 
 fn bin_command(spec: &RunSpec, node: &str, harness: &Harness) -> Result<NodeCommand, UsageError> {
-    match spec.path_for(spec.bin(), node) {
-        Some(name) => program_command(Key::Bin, name, spec, harness),
-        None => Err(UsageError::NoProgram {
+    let Some(name) = spec.path_for(spec.bin(), node) else {
+        return Err(UsageError::NoProgram {
             key: Key::Bin,
             node: node.to_owned(),
-        }),
-    }
+        });
+    };
+    program_command(Key::Bin, name, spec, harness)
 }
 
 /// Resolves the program `name` of the option `key`, with the run's arguments and wrapper.
@@ -267,7 +282,7 @@ fn program_command(
     } else {
         resolve_program(name.as_os_str(), &current_dir, search_path)
     };
-    let program = match lookup {
+    let given_path = match lookup {
         Ok(program) => program,
         // Shells and Maelstrom run such a file in this way, and some build tools rely on that.
         Err(ProgramError::NeedsShell(script)) => {
@@ -277,6 +292,18 @@ fn program_command(
         Err(error) => return Err(UsageError::invalid(key, error)),
     };
 
+    // Maelstrom follows a `--bin` that is a symbolic link, so that a script can find its files through
+    // `dirname "$0"`. A compiled program, such as the Python of a virtual environment, may need the
+    // name of the link, and gets it as `argv[0]`. A wrapper could not pass that name on, and the
+    // script of a server often decides by its own name what to start, so those links are kept.
+    let program = if key == Key::Bin && spec.wrap.is_none() {
+        given_path
+            .canonicalize()
+            .unwrap_or_else(|_| given_path.clone())
+    } else {
+        given_path.clone()
+    };
+
     let args = spec
         .args()
         .iter()
@@ -284,9 +311,10 @@ fn program_command(
         .collect();
     Ok(NodeCommand {
         program,
+        arg0: Some(given_path),
         args,
         env: variables(spec),
-        cwd: spec.cwd.clone(),
+        cwd: working_directory(spec)?,
         home: spec.home(),
         wrap,
         initial_data: None,

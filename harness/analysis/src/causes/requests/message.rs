@@ -54,8 +54,14 @@ struct BodyFields<'a> {
 
 impl RpcMessage {
     /// Returns `None` if the body is missing or malformed, or is neither a request nor a reply.
-    pub(super) fn parse(message: &SentMessage) -> Option<RpcMessage> {
-        let body: BodyFields = serde_json::from_str(str::from_utf8(message.body?).ok()?).ok()?;
+    pub(super) fn parse(message: &SentMessage, is_for_service: bool) -> Option<RpcMessage> {
+        let mut body: BodyFields =
+            serde_json::from_str(str::from_utf8(message.body?).ok()?).ok()?;
+        // A service answers a request even if the request has a leftover `in_reply_to`.
+        if is_for_service && body.kind != "error" && !body.kind.ends_with("_ok") {
+            body.in_reply_to = None;
+        }
+
         let (sender, server, msg_id) = match body.in_reply_to {
             Some(msg_id) => (&message.dest, &message.src, msg_id),
             None => (&message.src, &message.dest, body.msg_id?),

@@ -116,8 +116,13 @@ impl Observer for RequestReader<'_> {
     type Message = InFlight;
 
     fn on_send(&mut self, at: Stamp, sent: &SentMessage) -> Option<Self::Message> {
+        // A service's reply to a request with a forged `src` cannot be matched with that request.
+        let is_for_service = (self.is_service)(&sent.dest);
+        self.is_incomplete |= is_for_service && sent.claimed_src.is_some();
+
         if !self.is_server(&sent.src) {
-            if RpcMessage::parse(sent).is_some_and(|request| request.kind == "init") {
+            if RpcMessage::parse(sent, is_for_service).is_some_and(|request| request.kind == "init")
+            {
                 self.waits.on_start(&sent.dest);
             }
             return None;
@@ -129,7 +134,7 @@ impl Observer for RequestReader<'_> {
         }
 
         let mut message = InFlight {
-            rpc: RpcMessage::parse(sent),
+            rpc: RpcMessage::parse(sent, is_for_service),
             ..InFlight::default()
         };
         if let Some(rpc) = &message.rpc {

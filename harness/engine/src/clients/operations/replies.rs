@@ -14,7 +14,7 @@ use super::{Failure, Operations};
 use crate::clients::slots::HeldResult;
 use crate::cluster::Cluster;
 use crate::context::Context;
-use crate::messaging::{DropReason, Packet};
+use crate::messaging::{DropReason, Packet, UndeliveredReason, author};
 use crate::schema::check_reply_schema;
 use crate::violations::{MAX_QUOTED_MESSAGE, ViolationKind};
 
@@ -73,7 +73,7 @@ impl Operations {
 
         // The node that was asked may have forwarded the request to the one that replied.
         self.mark_served(state.node_endpoint(), invoked);
-        self.mark_served(packet.src, invoked);
+        self.mark_served(author(packet), invoked);
         cx.record_client_delivery(now, packet);
 
         let reply = AwaitedReply {
@@ -131,12 +131,10 @@ impl Operations {
         kind: &str,
         cx: &mut Context,
     ) -> Result<(), Failure> {
-        let mut packet = Box::new(reply.packet.clone());
-        packet.payload.body = packet.payload.body.on_one_line();
-        let body = packet.payload.body.clone();
+        let body = &reply.packet.payload.body;
 
         let pending = self.slots.expect_pending(reply.slot);
-        pending.reply = Some(packet);
+        pending.reply = Some(Box::new(reply.packet.clone()));
         let f = pending.invocation.f;
 
         match kind {
@@ -244,8 +242,10 @@ impl Operations {
     /// Drops a reply to a request that has already completed or timed out.
     pub(crate) fn drop_late_reply(&mut self, now: Time, packet: &Packet, cx: &mut Context) {
         cx.record_drop(now, packet.id, DropReason::ClientGone);
+        cx.record_undelivered(now, UndeliveredReason::NotAwaited, packet);
+
         // A late reply cannot answer a request that is invoked at this same instant.
-        self.mark_served(packet.src, now.nanos().saturating_sub(1));
+        self.mark_served(author(packet), now.nanos().saturating_sub(1));
 
         let header = packet.payload.body.header();
         if let Some(in_reply_to) = header.as_ref().ok().and_then(|header| header.in_reply_to()) {
@@ -254,13 +254,13 @@ impl Operations {
 
         // An adapter only passes on the timeout of its client library.
         let is_error = header.is_ok_and(|header| header.kind == "error");
-        let is_node = cx.directory.is_node(packet.src);
-        if is_error && is_node && cx.directory.adapter(packet.src.index()).is_some() {
+        let node = author(packet).index();
+        if is_error && cx.directory.adapter(node).is_some() {
             return;
         }
 
         let client = cx.directory.name(packet.dest).clone();
-        cx.record_violation(now, packet.src.index(), ViolationKind::LateReply, || {
+        cx.record_violation(now, node, ViolationKind::LateReply, || {
             format!(
                 "replied to {client} after the request had timed out or was already answered: `{}`",
                 excerpt(packet.payload.body.as_bytes(), MAX_QUOTED_MESSAGE)
@@ -274,7 +274,7 @@ impl Operations {
         cx.record_drop(now, packet.id, DropReason::ClientGone);
 
         let kind = ViolationKind::DuplicateInitOk;
-        cx.record_violation(now, packet.src.index(), kind, || {
+        cx.record_violation(now, author(packet).index(), kind, || {
             "sent a second `init_ok`; expected one, which a library may send for you".to_owned()
         });
     }
@@ -285,7 +285,7 @@ impl Operations {
 
         let client = cx.directory.name(packet.dest).clone();
         let kind = ViolationKind::UnexpectedReply;
-        cx.record_violation(now, packet.src.index(), kind, || {
+        cx.record_violation(now, author(packet).index(), kind, || {
             format!(
                 "sent {client} a message that matches none of its requests: `{}`; expected \
                  `in_reply_to` to be the request's `msg_id`, as an integer",
@@ -344,7 +344,7 @@ fn malformed(
     let packet = reply.packet;
     cx.record_violation(
         now,
-        packet.src.index(),
+        author(packet).index(),
         ViolationKind::MalformedReply,
         || {
             let snippet = excerpt(packet.payload.body.as_bytes(), 160);

@@ -130,7 +130,12 @@ impl ClientPrograms {
         }
 
         let message = wire::parse(line).map_err(|invalid| invalid.description)?;
-        let body = message.body.on_one_line();
+        // The discarded part of a line may have been a request.
+        let mut defects = message.defects.iter();
+        if let Some(defect) = defects.find(|defect| defect.discards_text()) {
+            return Err(defect.describe(line));
+        }
+        let body = message.body;
 
         let client = slots.get(slot).client;
         let name = cx.directory.name(client);

@@ -141,7 +141,7 @@ impl SuiteFile {
         let specs = tests.chain([&mut self.defaults]);
         let Some(marker) = &self.root_marker else {
             for spec in specs {
-                spec.rebase_paths(directory);
+                resolve_paths(spec, directory);
             }
             return;
         };

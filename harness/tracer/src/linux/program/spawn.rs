@@ -49,8 +49,9 @@ const CAPABILITIES: CapabilitySet = CapabilitySet::CHOWN
     .union(CapabilitySet::SYS_CHROOT);
 
 /// Starts the program of `command` in its own process group, and returns its PID. Only the
-/// arguments, the working directory and the variables that `command` sets apply. `stdio` holds the
-/// child's stdin, stdout and stderr, whose numbers must be greater than 2.
+/// arguments, the working directory and the variables that `command` sets apply. The program gets
+/// `arg0` as its `argv[0]`. `stdio` holds the child's stdin, stdout and stderr, whose numbers must be
+/// greater than 2.
 ///
 /// The program inherits neither the caller's environment nor its umask, resource limits, signal
 /// state or privileges over the host.
@@ -67,12 +68,14 @@ const CAPABILITIES: CapabilitySet = CapabilitySet::CHOWN
 /// Returns the error of `send_pidfd`, or of the system call that failed.
 pub fn spawn(
     command: &Command,
+    arg0: &OsStr,
     stdio: &[OwnedFd; 3],
     send_pidfd: &mut dyn FnMut(OwnedFd) -> io::Result<()>,
 ) -> io::Result<i32> {
     let mut child = Child {
         command,
-        arguments: StringArray::new(arguments(command))?,
+        program: CString::new(command.get_program().as_bytes())?,
+        arguments: StringArray::new(std::iter::once(arg0).chain(command.get_args()))?,
         environment: StringArray::new(environment(command))?,
         filter: filter::program(),
         stdio,
@@ -103,6 +106,7 @@ pub fn spawn(
 /// The state of the child, which the parent prepares and frees.
 struct Child<'a> {
     command: &'a Command,
+    program: CString,
     arguments: StringArray,
     environment: StringArray,
     filter: &'a [libc::sock_filter],
@@ -138,7 +142,7 @@ impl Child<'_> {
         // SAFETY: both arrays end with a null pointer, and their other elements are C strings.
         unsafe {
             libc::execvpe(
-                self.arguments.strings[0].as_ptr(),
+                self.program.as_ptr(),
                 self.arguments.pointers.as_ptr(),
                 self.environment.pointers.as_ptr(),
             );
@@ -169,11 +173,6 @@ fn drop_capabilities() -> io::Result<()> {
     Ok(rustix::thread::set_capabilities(None, sets)?)
 }
 
-/// Returns the program and the arguments of `command`.
-fn arguments(command: &Command) -> impl Iterator<Item = &OsStr> {
-    std::iter::once(command.get_program()).chain(command.get_args())
-}
-
 /// Returns the variables that `command` sets, as sorted `NAME=value`.
 fn environment(command: &Command) -> impl Iterator<Item = OsString> {
     command
@@ -183,7 +182,8 @@ fn environment(command: &Command) -> impl Iterator<Item = OsString> {
 
 /// A null-terminated array of C strings.
 struct StringArray {
-    strings: Vec<CString>,
+    /// The strings to which `pointers` refers.
+    _strings: Vec<CString>,
     pointers: Vec<*const libc::c_char>,
 }
 
@@ -196,6 +196,9 @@ impl StringArray {
 
         let mut pointers: Vec<_> = strings.iter().map(|string| string.as_ptr()).collect();
         pointers.push(std::ptr::null());
-        Ok(StringArray { strings, pointers })
+        Ok(StringArray {
+            _strings: strings,
+            pointers,
+        })
     }
 }
