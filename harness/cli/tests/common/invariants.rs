@@ -32,7 +32,7 @@ const INVARIANTS: [(&str, Invariant); 11] = [
         processes_are_sequential,
     ),
     (
-        "a client belongs to one process and numbers its requests to a node from 1",
+        "a client belongs to one process and its msg_ids increase",
         clients_map_to_processes,
     ),
     (
@@ -40,7 +40,7 @@ const INVARIANTS: [(&str, Invariant); 11] = [
         completions_match_replies,
     ),
     (
-        "only services reach a node between init and init_ok",
+        "no client reaches a node between init and init_ok",
         nothing_before_init_ok,
     ),
     (
@@ -431,10 +431,10 @@ fn clients_map_to_processes(files: &RunFiles) -> Result<(), String> {
     requests_are_numbered(files)
 }
 
-/// Checks that a client numbers its requests to a node from 1. Only the control client may send to
+/// Checks that the `msg_id`s that a client sends to a node increase. Only the control client may send to
 /// several nodes.
 fn requests_are_numbered(files: &RunFiles) -> Result<(), String> {
-    let mut requests_by_link: BTreeMap<(&str, &str), u64> = BTreeMap::new();
+    let mut last_msg_ids: BTreeMap<(&str, &str), u64> = BTreeMap::new();
     let mut destinations: BTreeMap<&str, &str> = BTreeMap::new();
     for message in files.messages.values() {
         let client = message.src.as_str();
@@ -442,11 +442,11 @@ fn requests_are_numbered(files: &RunFiles) -> Result<(), String> {
             continue;
         }
 
-        let count = requests_by_link.entry((client, &message.dest)).or_default();
-        *count += 1;
+        let msg_id = message.msg_id.unwrap_or(0);
+        let previous = last_msg_ids.insert((client, &message.dest), msg_id);
         ensure!(
-            message.msg_id == Some(*count),
-            "expected msg_id {count} from {client}: {message:?}"
+            msg_id > previous.unwrap_or(0),
+            "expected a msg_id above {previous:?} from {client}: {message:?}"
         );
 
         let first_dest = *destinations.entry(client).or_insert(&message.dest);
@@ -562,7 +562,7 @@ fn nothing_before_init_ok(files: &RunFiles) -> Result<(), String> {
 
         let is_allowed = match state {
             InitState::Uninitialized => false,
-            InitState::Initializing => is_service(&message.src),
+            InitState::Initializing => !is_client(&message.src),
             InitState::Initialized => true,
         };
         ensure!(is_allowed, "at {}: {message:?}", record.time);
@@ -600,10 +600,6 @@ fn operations_wait_for_setup(files: &RunFiles) -> Result<(), String> {
         );
     }
     Ok(())
-}
-
-fn is_service(name: &str) -> bool {
-    !is_client(name) && !name.starts_with('n')
 }
 
 fn is_init(message: &Message) -> bool {

@@ -467,10 +467,10 @@ fn report_command_writes_file_and_validates_arguments() {
 }
 
 #[test]
-fn run_that_ends_at_time_zero_is_finished() {
+fn run_without_a_main_phase_is_finished() {
     let run = Run::sim("echo", "echo").with(|options| options.time_limit = Some(Duration::ZERO));
     let report = run.report();
-    assert_eq!(report.milestones.end.nanos(), 0);
+    assert_eq!(Some(report.milestones.end), report.milestones.zero);
 
     let archive = Archive::open(report.run.directory.as_ref().unwrap()).unwrap();
     assert_eq!(archive.state, swelkie_store::archive::RunState::Unknown);

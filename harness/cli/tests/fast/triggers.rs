@@ -93,13 +93,13 @@ fn counted_hold_releases_its_messages_when_it_ends() {
         let replies = messages(&files, "echo_ok");
         let sent = [0, 1, 2].map(|index| replies[index].sent_at);
         let delivered = [0, 1, 2].map(|index| replies[index].outcomes[0].time);
-        (sent, delivered, span(&report.faults[0]).1)
+        (sent, delivered, span(&report.faults[0]))
     };
-    let (sent, delivered, end) = deliveries(hold);
+    let (sent, delivered, (_, end)) = deliveries(hold);
     assert_eq!((delivered, end), ([sent[1], sent[1], sent[2]], sent[1]));
 
-    let (sent, delivered, end) = deliveries(&format!("{hold}for = '500ms'"));
-    assert_eq!((delivered, end), ([end, end, sent[2]], 500 * MILLISECOND));
+    let (sent, delivered, (start, end)) = deliveries(&format!("{hold}for = '500ms'"));
+    assert_eq!((delivered, end), ([end, end, sent[2]], start + 500 * MILLISECOND));
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn each_activation_has_its_own_record() {
     let report = run.report();
     let files = run.files();
     let mut replies = messages(&files, "echo_ok");
-    replies.retain(|reply| reply.sent_at >= 1000 * MILLISECOND && reply.src != "n0");
+    replies.retain(|reply| reply.sent_at >= files.zero + 1000 * MILLISECOND && reply.src != "n0");
     assert_eq!(report.faults.len(), 3);
     for (number, reply) in replies.iter().enumerate().skip(1).take(3) {
         let record = fault(&report, &format!("crash.{number}"));
@@ -178,7 +178,7 @@ fn faults_chain_and_share_targets() {
     let pair = fault(&report, "pair");
     let crash = fault(&report, "crash");
     let mut appends = messages(&files, "append");
-    appends.retain(|message| message.sent_at >= 4000 * MILLISECOND);
+    appends.retain(|message| message.sent_at >= files.zero + 4000 * MILLISECOND);
     let first = appends[0];
     let mut nodes = [first.src.as_str(), first.dest.as_str()];
     nodes.sort_unstable();
@@ -213,7 +213,7 @@ fn triggering_message_passes_its_partition() {
     run.report();
     let files = run.files();
     let mut appends = messages(&files, "append");
-    appends.retain(|message| message.sent_at >= 4000 * MILLISECOND);
+    appends.retain(|message| message.sent_at >= files.zero + 4000 * MILLISECOND);
     assert_eq!(
         [0, 1].map(|index| appends[index].drops("partition")),
         [0, 1]

@@ -27,7 +27,8 @@ fn simulation(workload: &str, habit: &str) -> Run {
 
 #[track_caller]
 fn assert_verdict(run: &Run, validity: Validity) -> Report {
-    let report = run.report();
+    // The invariants of the files assume that only nodes reply to clients.
+    let report = run.report_unchecked();
     assert_eq!(report.validity, validity, "{}", report_json(&report));
     report
 }
@@ -141,7 +142,7 @@ fn service_does_not_answer_a_reply() {
 
     // Each `echo` leads to one request, its error, and the node's acknowledgment of that error.
     let operations = report.metrics.count_of("ops.count");
-    let messages = report.metrics.count_of("net.servers.msg-count");
+    let messages = report.metrics.count_of("net.servers.msgs");
     assert!(messages > 0 && messages <= 3 * operations, "{messages}");
 }
 

@@ -146,7 +146,7 @@ fn run_flapping(from: u64, to: u64) -> (Validity, Option<Duration>) {
     let recovered = outcome.milestones.recovered;
     (
         validity(&outcome),
-        recovered.map(|time| time.since(Time::ZERO + TIME_LIMIT)),
+        recovered.map(|time| time.since(outcome.milestones.limit)),
     )
 }
 

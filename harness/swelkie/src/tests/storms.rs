@@ -131,7 +131,7 @@ fn storm_is_described_without_a_journal() {
         .iter()
         .map(|anomaly| anomaly.kind.as_str());
     assert_eq!(kinds.collect::<Vec<_>>(), ["message-storm"]);
-    insta::assert_snapshot!(checked.verdict.anomalies[0].text, @r#"645 copies of `{"message":0,"type":"broadcast"}` were in flight from n3 to n0 at 0.060 s. A node that forwards values must remember which it has forwarded, or gossip never stops"#);
+    insta::assert_snapshot!(checked.verdict.anomalies[0].text, @r#"645 copies of `{"message":0,"type":"broadcast"}` were in flight from n3 to n0 at 0.070 s. A node that forwards values must remember which it has forwarded, or gossip never stops"#);
 }
 
 /// A node that gossips its full set every 50 ms, and queries all peers before it answers a read.

@@ -42,11 +42,12 @@ fn fault<'a>(report: &'a Report, name: &str) -> &'a FaultRecord {
 }
 
 /// Returns the times at which `node` received `init`, in milliseconds since operations started.
+/// The first `init`, which precedes the operations, counts as 0.
 fn init_times(files: &RunFiles, node: &str) -> Vec<u64> {
     let delivered = files.delivered_to(node).into_iter();
     let init_messages =
         delivered.filter(|(_, message)| message.src == CONTROL && message.kind == "init");
     init_messages
-        .map(|(time, _)| (time - files.zero) / 1_000_000)
+        .map(|(time, _)| time.saturating_sub(files.zero) / 1_000_000)
         .collect()
 }
