@@ -99,7 +99,10 @@ fn counted_hold_releases_its_messages_when_it_ends() {
     assert_eq!((delivered, end), ([sent[1], sent[1], sent[2]], sent[1]));
 
     let (sent, delivered, (start, end)) = deliveries(&format!("{hold}for = '500ms'"));
-    assert_eq!((delivered, end), ([end, end, sent[2]], start + 500 * MILLISECOND));
+    assert_eq!(
+        (delivered, end),
+        ([end, end, sent[2]], start + 500 * MILLISECOND)
+    );
 }
 
 #[test]

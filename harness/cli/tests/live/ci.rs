@@ -54,8 +54,10 @@ fn commands(output: &Output) -> Vec<String> {
     let mut found = Vec::new();
     for stream in [&output.stdout, &output.stderr] {
         for line in text(stream).split(['\n', '\r']) {
-            // A busy machine can add this warning to any live run.
-            if line.contains("::the harness stalled") {
+            // Whether a live run gets these warnings depends on its timing.
+            let is_timing_dependent =
+                line.contains("::the harness stalled") || line.contains("::Swelkie dropped");
+            if is_timing_dependent && !line.contains("##[") {
                 continue;
             }
             let command = line.trim_start().strip_prefix("::");

@@ -66,7 +66,7 @@ def misbehave(msg):
     elif mode == "invalid-utf8" and first:
         write_raw(b'{"src": "n0", "dest": "c1", "body": {"a": "\xff\xfe"}}\n')
     elif mode == "nul" and first:
-        write_raw(b'{"src": "n0\x00", "dest": "c1", "body": {}}\n')
+        write_raw(b'{"src": "n0",\x00 "dest": "c1", "body": {}}\n')
     elif mode == "long-line" and first:
         for _ in range(100):
             write_raw(b"x" * 1_000_000)

@@ -155,7 +155,8 @@ fn silent_node_reports_on_time() {
             if sim {
                 let zero = report.milestones.zero.unwrap().nanos();
                 let time = report.anomalies[0].time.unwrap();
-                assert_eq!((time - zero) / 10_000_000, 30, "{channel}");
+                // The node's timer starts with `init`, 10 ms before the operations.
+                assert_eq!((time - zero) / 10_000_000, 29, "{channel}");
             }
         }
     }

@@ -347,7 +347,7 @@ fn disk_calls_for_different_messages_have_their_own_lines() {
 fn message_that_differs_in_more_than_a_counter_is_not_routine() {
     let votes = late_grant_lines("", "granted");
     assert!(
-        votes.iter().any(|vote| vote.contains(r#""granted": 1"#)),
+        votes.iter().any(|vote| vote.contains(r#""granted":1"#)),
         "{votes:#?}"
     );
     assert!(votes.len() < 15, "{votes:#?}");
@@ -368,7 +368,7 @@ fn delayed_and_duplicated_messages_are_shown_where_they_arrive_and_folded() {
         };
         // The refusals before the grant are one run, and those after it another.
         assert_eq!(count([outcome, " similar"]), 2, "{votes:#?}");
-        assert_eq!(count(["receive", r#""granted": 1"#]), 1, "{votes:#?}");
+        assert_eq!(count(["receive", r#""granted":1"#]), 1, "{votes:#?}");
         assert!(votes.len() < 20, "{votes:#?}");
     }
 }

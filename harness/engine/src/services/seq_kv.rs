@@ -238,7 +238,7 @@ mod tests {
                 let body = format!(r#"{{"type":"write","key":{key},"value":{number}}}"#);
                 assert_eq!(
                     call(&mut service, client, &body, &mut rng),
-                    r#"{"type":"write_ok"}"#
+                    r#"{"type":"write_ok","in_reply_to":null}"#
                 );
                 timeline.changes.push((key, number));
                 *view = timeline.changes.len();

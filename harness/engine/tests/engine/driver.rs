@@ -60,7 +60,13 @@ pub(crate) fn circumstances_at(
         .collect()
 }
 
+/// Returns the time this many seconds into the operations, which start 10 ms after `init_ok`.
 pub(crate) fn seconds(seconds: u64) -> Time {
+    since_spawn(seconds) + Duration::from_millis(10)
+}
+
+/// Returns the time this many seconds after the first nodes were spawned.
+pub(crate) fn since_spawn(seconds: u64) -> Time {
     Time::ZERO + Duration::from_secs(seconds)
 }
 

@@ -9,7 +9,7 @@ use swelkie_engine::{Config, EndReason, Exit, ExitReport, Output, Rate, Violatio
 use swelkie_workloads::registry;
 
 use crate::driver::{
-    Delivery, Reaction, Run, circumstances_at, config, echo, is_start_of, run, seconds,
+    Delivery, Reaction, Run, circumstances_at, config, echo, is_start_of, run, seconds, since_spawn,
 };
 
 fn supervised(schedule: &str) -> Config {
@@ -53,7 +53,7 @@ fn node_is_restarted_a_second_after_it_exits_on_purpose() {
         assert_eq!(exit.excuse, Some(CircumstanceKind::Supervised));
         assert_eq!(
             run.times_of(is_start_of(0)),
-            [seconds(0), exit.time + Duration::from_secs(1)]
+            [since_spawn(0), exit.time + Duration::from_secs(1)]
         );
         assert_eq!(run.violations(), []);
 
@@ -73,7 +73,7 @@ fn fatal_signal_or_panic_is_a_crash() {
     for report in signals.map(ExitReport::silent).into_iter().chain([panic]) {
         let run = exit_once(report);
         assert_eq!(run.violations(), [(ViolationKind::Crashed, 0)]);
-        assert_eq!(run.times_of(is_start_of(0)), [seconds(0)]);
+        assert_eq!(run.times_of(is_start_of(0)), [since_spawn(0)]);
     }
 }
 
@@ -157,13 +157,13 @@ fn node_that_exits_over_one_kind_of_request_has_crashed() {
 fn node_that_never_starts_fails_the_startup() {
     let run = run(supervised(""), |_| Reaction::Exit);
     assert_eq!(run.outcome.end_reason, EndReason::StartFailed { node: 0 });
-    assert_eq!(run.outcome.milestones.end, seconds(60));
+    assert_eq!(run.outcome.milestones.end, since_spawn(60));
 }
 
 #[test]
 fn node_may_exit_until_the_others_have_started() {
     let run = run(supervised(""), |delivery| {
-        if delivery.node == 0 && delivery.time < seconds(5) {
+        if delivery.node == 0 && delivery.time < since_spawn(5) {
             Reaction::Exit
         } else {
             echo(delivery)
@@ -199,7 +199,7 @@ fn kill_fault_postpones_a_restart() {
         }
     });
     let restart = seconds(5) + Duration::from_millis(500);
-    assert_eq!(run.times_of(is_start_of(0)), [seconds(0), restart]);
+    assert_eq!(run.times_of(is_start_of(0)), [since_spawn(0), restart]);
     assert_eq!(
         run.times_of(|command| matches!(command, Output::Kill { .. })),
         []

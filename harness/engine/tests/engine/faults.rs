@@ -3,7 +3,7 @@
 use swelkie_checkers::{CauseKind, Outcome};
 use swelkie_engine::{FaultNote, NoEffectReason, Output};
 
-use crate::driver::{config, echo, is_kill_of, is_start_of, run, seconds};
+use crate::driver::{config, echo, is_kill_of, is_start_of, run, seconds, since_spawn};
 
 #[test]
 fn node_stays_down_while_any_kill_is_active() {
@@ -14,7 +14,7 @@ fn node_stays_down_while_any_kill_is_active() {
     let run = run(config(2, schedule), echo);
 
     assert_eq!(run.times_of(is_kill_of(0)), [seconds(1)]);
-    assert_eq!(run.times_of(is_start_of(0)), [seconds(0), seconds(6)]);
+    assert_eq!(run.times_of(is_start_of(0)), [since_spawn(0), seconds(6)]);
     let no_effect = FaultNote::NoEffect {
         node: "n0".to_owned(),
         reason: NoEffectReason::AlreadyDown,
@@ -50,7 +50,7 @@ fn node_that_ignores_sigterm_is_killed_when_the_fault_ends() {
     let terminations = run.times_of(|command| matches!(command, Output::Terminate { .. }));
     assert_eq!(terminations, [seconds(1)]);
     assert_eq!(run.times_of(is_kill_of(0)), [seconds(3)]);
-    assert_eq!(run.times_of(is_start_of(0)), [seconds(0), seconds(3)]);
+    assert_eq!(run.times_of(is_start_of(0)), [since_spawn(0), seconds(3)]);
 }
 
 #[test]

@@ -22,8 +22,8 @@ use crate::driver::{self, circumstances_at, seconds};
 const SERVER: usize = 0;
 const CLIENT: usize = 1;
 const PORT: u16 = 2380;
-/// The end of the operations, which start at 10 ms.
-const TIME_LIMIT: Time = Time(3_010_000_000);
+/// The end of the operations, which start at 20 ms.
+const TIME_LIMIT: Time = Time(3_020_000_000);
 const LISTEN: Command = Command::Listen {
     protocol: Protocol::Tcp,
     port: PORT,
@@ -236,7 +236,7 @@ fn millis(millis: u64) -> Time {
 #[test]
 fn journal_has_one_record_for_each_write() {
     let run = run("");
-    assert_eq!(run.outcome.milestones.zero, Some(millis(10)));
+    assert_eq!(run.outcome.milestones.zero, Some(millis(20)));
     assert_eq!(run.segments("tcp-connect").len(), 1);
     assert_eq!(run.segments("tcp-accept").len(), 1);
     assert_eq!(run.segments("tcp-data").len() as u64, run.nodes.lines);
@@ -310,7 +310,7 @@ fn trigger_and_busiest_see_segments() {
 #[test]
 fn kill_closes_at_once_and_power_failure_resets_after_the_restart() {
     let killed = run(r#"fault = [{ kind = "kill", targets = ["n0"], at = "1s", for = "1s" }]"#);
-    assert_eq!(killed.nodes.ends, [(millis(1015), None)]);
+    assert_eq!(killed.nodes.ends, [(millis(1025), None)]);
 
     let crashed = run(r#"fault = [{ kind = "power", targets = ["n0"], at = "1s", for = "1s" }]"#);
     let [(time, error)] = crashed.nodes.ends[..] else {
@@ -333,7 +333,7 @@ fn reset_ends_the_connections_that_it_selects() {
         let reset = format!(r#"{{ kind = "reset", at = "1s", {selection} }}"#);
         let run = run(&format!("fault = [{partition}, {reset}]"));
 
-        let end = (millis(1010), Some(ConnectionError::Reset));
+        let end = (millis(1020), Some(ConnectionError::Reset));
         assert_eq!(run.nodes.ends, Vec::from_iter(is_selected.then_some(end)));
         assert_eq!(run.outcome.faults[1].affected, u64::from(is_selected));
         assert!(run.nodes.has_read_between(millis(2100), millis(3000)));
@@ -388,7 +388,7 @@ fn restarted_node_that_hangs_is_blamed_after_the_faults() {
 
     let violation = run.outcome.violations.iter().next().unwrap();
     assert_eq!(violation.kind, ViolationKind::InitTimeout);
-    assert_eq!(violation.first_time, millis(2510));
+    assert_eq!(violation.first_time, millis(2520));
 }
 
 #[test]

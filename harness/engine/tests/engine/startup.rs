@@ -7,7 +7,7 @@ use swelkie_engine::{EndReason, Output, ProcessId, ViolationKind};
 use swelkie_protocol::Seed;
 use swelkie_workloads::topology::Shape;
 
-use crate::driver::{Reaction, config, echo, is_kill_of, run, seconds};
+use crate::driver::{Reaction, config, echo, is_kill_of, run, seconds, since_spawn};
 
 #[test]
 fn spawn_limit_holds_back_nodes_until_others_have_initialized() {
@@ -20,8 +20,8 @@ fn spawn_limit_holds_back_nodes_until_others_have_initialized() {
 
     // The silent nodes may be waiting for the others, so they get a second timeout once those run.
     let starts = run.times_of(|command| matches!(command, Output::Start { .. }));
-    assert_eq!(starts, [0, 0, 60, 60, 60].map(seconds));
-    assert_eq!(run.times_of(is_kill_of(0)), [seconds(121)]);
+    assert_eq!(starts, [0, 0, 60, 60, 60].map(since_spawn));
+    assert_eq!(run.times_of(is_kill_of(0)), [since_spawn(121)]);
     assert_eq!(run.outcome.end_reason, EndReason::StartFailed { node: 0 });
 }
 
@@ -40,8 +40,8 @@ fn first_topology_follows_the_last_init_ok_after_a_pause() {
         echo(delivery)
     });
 
-    let after_pause = seconds(0) + Duration::from_millis(10);
-    assert_eq!(deliveries[..3], vec![(seconds(0), json!("init")); 3]);
+    let after_pause = since_spawn(0) + Duration::from_millis(10);
+    assert_eq!(deliveries[..3], vec![(since_spawn(0), json!("init")); 3]);
     assert_eq!(deliveries[3..6], vec![(after_pause, json!("topology")); 3]);
 }
 
@@ -61,8 +61,8 @@ fn silent_node_has_its_stdin_closed_before_it_is_killed() {
         )
     });
     let kills = run.times_of(is_kill_of(1));
-    assert_eq!(closes, [seconds(60)]);
-    assert_eq!(kills, [seconds(61)]);
+    assert_eq!(closes, [since_spawn(60)]);
+    assert_eq!(kills, [since_spawn(61)]);
 
     assert_eq!(run.violations(), [(ViolationKind::InitTimeout, 1)]);
     let violation = run.outcome.violations.iter().next().unwrap();
@@ -77,7 +77,7 @@ fn rejected_init_ends_the_run_at_once() {
     });
 
     assert_eq!(run.violations(), [(ViolationKind::InitRejected, 0)]);
-    assert_eq!(run.outcome.milestones.end, seconds(0));
+    assert_eq!(run.outcome.milestones.end, since_spawn(0));
 }
 
 #[test]

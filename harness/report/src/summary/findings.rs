@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use swelkie_checkers::{Anomaly, AnomalyKind};
+use swelkie_checkers::{Anomaly, AnomalyKind, Validity};
 use swelkie_engine::{FaultRecord, ViolationKind};
 use swelkie_protocol::Time;
 use swelkie_protocol::text::{counted, grouped, list, printable};
@@ -228,20 +228,16 @@ fn write_item(out: &mut SummaryWriter, kind: &str, heading: Option<&str>, text: 
 
 /// Writes one example of each kind of protocol violation. Skips violations that are already
 /// reported as anomalies, as they are with `--strict`.
-pub(crate) fn write_violations(
-    out: &mut SummaryWriter,
-    violations: &[ViolationReport],
-    anomalies: &[Anomaly],
-    detail: Detail,
-) {
+pub(crate) fn write_violations(out: &mut SummaryWriter, report: &Report, detail: Detail) {
+    let violations = &report.violations;
     let (late, others): (Vec<_>, Vec<_>) = violations
         .iter()
-        .filter(|violation| !is_reported(violation, anomalies))
+        .filter(|violation| !is_reported(violation, &report.anomalies))
         .partition(|violation| violation.kind == ViolationKind::LateReply);
 
     write_violation_kinds(out, &others, detail);
     // A failed run has a warning about its late replies.
-    if detail != Detail::Brief && anomalies.is_empty() {
+    if detail != Detail::Brief && report.validity == Validity::Valid {
         write_late_replies(out, &late);
     }
     write_maelstrom_rejections(out, violations);

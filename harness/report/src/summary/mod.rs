@@ -77,7 +77,7 @@ fn render(mut out: SummaryWriter, report: &Report, detail: Detail) -> String {
         findings::write_further_anomalies(&mut out, report);
     }
     findings::write_last_logs(&mut out, report);
-    findings::write_violations(&mut out, &report.violations, &report.anomalies, detail);
+    findings::write_violations(&mut out, report, detail);
     findings::warnings(&mut out, &report.warnings);
     findings::warnings(&mut out, &report.run.render_errors);
 
