@@ -3,6 +3,8 @@
 //! A part writes its records directly, and requests everything else as an [`Effect`]. The engine
 //! applies the effects in order as soon as the part returns.
 
+use std::ops::RangeInclusive;
+
 use swelkie_network::{Endpoint, Role};
 use swelkie_protocol::{Body, Time};
 
@@ -149,7 +151,15 @@ impl Context {
         packet: &Packet,
     ) {
         self.undelivered
-            .record(now, reason, packet, &self.directory);
+            .record(now..=now, reason, packet, &self.directory);
+    }
+
+    /// Records that a message was held back for this `period`, because its recipient had not answered
+    /// `init`.
+    pub(crate) fn record_held(&mut self, period: RangeInclusive<Time>, packet: &Packet) {
+        let reason = UndeliveredReason::AwaitingInit;
+        self.undelivered
+            .record(period, reason, packet, &self.directory);
     }
 
     /// Returns `true` if `node` has sent a message to another node, or was sent one.

@@ -21,14 +21,15 @@ fn warning(reason: UndeliveredReason, messages: &UndeliveredMessages) -> Warning
     let UndeliveredMessages {
         src,
         dest,
-        time,
+        period,
         body,
         ..
     } = messages;
+    let (start, end) = (period.start(), period.end());
     let count = counted(messages.count, "message", "messages");
     let dropped = |cause: &str| {
         format!(
-            "Swelkie dropped {count} because {cause}. At {time}, {dest} did not get this from {src}"
+            "Swelkie dropped {count} because {cause}. At {end}, {dest} did not get this from {src}"
         )
     };
 
@@ -36,8 +37,8 @@ fn warning(reason: UndeliveredReason, messages: &UndeliveredMessages) -> Warning
         UndeliveredReason::AwaitingInit => (
             "awaiting-init",
             format!(
-                "Swelkie was still holding {count} when the run ended, because the recipient had \
-                 not answered init. {dest} did not get this from {src}"
+                "Swelkie held back {count} because the recipient had not answered init. From {start} \
+                 to {end}, {dest} did not get this from {src}"
             ),
         ),
         UndeliveredReason::NotRunning => ("not-running", dropped("the recipient was not running")),

@@ -45,6 +45,10 @@ fn nodes_can_talk_to_each_other_during_init() {
     for habit in ["greets-itself", "greets-leader", "awaits-leader"] {
         assert_verdict(&simulation("echo", habit), Validity::Valid);
     }
+
+    let restart = r#"fault = [{ kind = "restart", targets = ["n0"], at = "1s" }]"#;
+    let run = simulation("echo", "greets-leader").schedule(restart);
+    assert_verdict(&run, Validity::Valid);
 }
 
 #[test]
@@ -148,34 +152,38 @@ fn service_does_not_answer_a_reply() {
 
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
-fn failed_run_shows_a_message_that_was_never_delivered() {
-    let project = Project::new();
-    // n1 exits at once, while a message from n0 is waiting for it.
-    project.write_script(
-        "node",
-        r#"read -r init
-[ "$SWELKIE_NODE" = n1 ] && sleep 0.5 && exit 1
-echo '{"src":"n0","dest":"n1","body":{"type":"early"}}'
-sleep 60"#,
-    );
-    let run = project.run("test -w echo --bin ./node --node-count 2 --sim --seed 1");
-    let output = run.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(
-        output.contains("dropped 1 message because the recipient was not running"),
-        "{run}"
-    );
-    assert!(output.contains(r#"from n0: `{"type":"early"}`"#), "{run}");
+fn failed_run_shows_a_message_that_was_held_back_or_dropped() {
+    let held = "held back 1 message because the recipient had not answered init";
+    let dropped = "dropped 1 message because the recipient was not running";
 
-    // Now a third node exits, which ends the run while n1 is still starting.
-    project.write_script(
-        "node",
-        r#"read -r init
-[ "$SWELKIE_NODE" = n2 ] && sleep 0.5 && exit 1
-[ "$SWELKIE_NODE" = n0 ] && echo '{"src":"n0","dest":"n1","body":{"type":"early"}}'
-sleep 60"#,
-    );
-    let run = project.run("test -w echo --bin ./node --node-count 3 --sim --seed 1");
-    assert!(run.stdout.contains("was still holding 1 message"), "{run}");
+    // n0 sends a message to n1 after 0.2 s. Each row says what n1 and n2 do in the meantime.
+    for (others, expected) in [
+        ("n1) sleep 0.5; exit 1;;", held),
+        ("n1) sleep 0.5; init_ok;;", held),
+        ("n2) sleep 0.5; exit 1;;", held),
+        ("n1) init_ok; sleep 0.1; exit 1;; n2) init_ok;;", dropped),
+    ] {
+        let project = Project::new();
+        let script = format!(
+            r#"init_ok() {{ echo '{{"src":"'$SWELKIE_NODE'","dest":"c0","body":{{"type":"init_ok","in_reply_to":1}}}}'; }}
+            read -r init
+            if [ $SWELKIE_NODE = n0 ]; then
+                init_ok; sleep 0.2; echo '{{"src":"n0","dest":"n1","body":{{"type":"early"}}}}'
+            fi
+            case $SWELKIE_NODE in {others} esac
+            sleep 600"#
+        );
+        project.write_script("node", &script);
+
+        let run =
+            project.run("test -w echo --bin ./node --node-count 3 --time-limit 1 --sim --seed 1");
+        let output = run.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(output.contains(expected), "{others}: {run}");
+        assert!(
+            output.contains(r#"n1 did not get this from n0: `{"type":"early"}`"#),
+            "{run}"
+        );
+    }
 }
 
 #[test]

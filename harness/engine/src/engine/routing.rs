@@ -14,6 +14,8 @@
 //! The messages for a paused node wait in a queue. So do most messages for a node that has only just
 //! been sent `init`.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use swelkie_network::{Arrival, Endpoint, FaultId, Role, SendOutcome};
 use swelkie_protocol::text::{alternatives, excerpt};
@@ -31,6 +33,10 @@ use crate::services::Service;
 use crate::stage::EndReason;
 use crate::storm::{StormDetector, StormEvidence};
 use crate::violations::{MAX_QUOTED_FIELD, MAX_QUOTED_MESSAGE, ViolationKind};
+
+/// A failed run mentions a message that had to wait at least this long for its recipient's `init_ok`,
+/// even if it was then delivered. Such a delay can make a node's own timeout expire.
+const NOTABLE_HOLD: Duration = Duration::from_millis(100);
 
 /// The state that only routing needs.
 pub(super) struct Router {
@@ -159,8 +165,7 @@ impl Engine {
     fn route(&mut self, now: Time, node: usize, dest: &str, payload: Payload) {
         if let Some(dest) = self.cx.directory.find(dest) {
             if self.cx.directory.is_node(dest) {
-                self.cluster.fleet.on_message_to_node(node, &mut self.cx);
-                self.apply_effects(now);
+                self.cluster.fleet.on_message_to_node(now, node);
             }
             self.send(now, Endpoint(node as u32), dest, payload);
             return;
@@ -461,35 +466,51 @@ impl Engine {
     fn arrive_at_node(&mut self, now: Time, packet: Packet, due: Time) {
         match self.cluster.fleet.reception(&packet, &self.cx) {
             Reception::Deliver => self.deliver(now, packet, due),
-            Reception::Queue => self.cluster.fleet.queue_message(packet),
-            Reception::Drop => self.drop_at_node(now, &packet),
+            Reception::Queue => self.cluster.fleet.queue_message(now, packet),
+            Reception::Drop => self.drop_at_node(now, &packet, None),
         }
     }
 
     /// Delivers the queued messages that a node can now receive.
     pub(super) fn deliver_queued(&mut self, now: Time, node: usize) {
-        for packet in self.cluster.fleet.take_queued(node) {
-            if self.cluster.fleet.reception(&packet, &self.cx) == Reception::Deliver {
-                // Time spent in the queue does not count as harness lateness.
-                self.deliver(now, packet, now);
-            } else {
-                self.cluster.fleet.queue_message(packet);
+        let is_first_startup = self.cluster.fleet.is_first_startup();
+        for message in self.cluster.fleet.take_queued(node) {
+            if self.cluster.fleet.reception(&message.packet, &self.cx) != Reception::Deliver {
+                self.cluster.fleet.requeue(message);
+                continue;
             }
+
+            // After a restart, a delay is an expected part of the fault.
+            if let Some(since) = message.held_since
+                && is_first_startup
+                && now - since >= NOTABLE_HOLD
+            {
+                self.cx.record_held(since..=now, &message.packet);
+            }
+            // Time spent in the queue does not count as harness lateness.
+            self.deliver(now, message.packet, now);
         }
     }
 
     /// Drops the queued messages of a node that went down.
     pub(super) fn drop_queued(&mut self, now: Time, node: usize) {
-        for packet in self.cluster.fleet.take_queued(node) {
-            self.drop_at_node(now, &packet);
+        for message in self.cluster.fleet.take_queued(node) {
+            self.drop_at_node(now, &message.packet, message.held_since);
         }
     }
 
-    /// Drops a message for a node that cannot receive it.
-    fn drop_at_node(&mut self, now: Time, packet: &Packet) {
+    /// Drops a message for a node that cannot receive it. `held_since` is the time since which the
+    /// message has waited for the node's `init_ok`, if it has.
+    fn drop_at_node(&mut self, now: Time, packet: &Packet, held_since: Option<Time>) {
         self.cx.record_drop(now, packet.id, DropReason::NodeDown);
-        if let Some(reason) = self.cluster.fleet.reason_for_drop(packet.dest.index()) {
-            self.cx.record_undelivered(now, reason, packet);
+        match (
+            self.cluster.fleet.reason_for_drop(packet.dest.index()),
+            held_since,
+        ) {
+            (None, _) => {}
+            // The node may have failed for lack of this very message.
+            (Some(_), Some(since)) => self.cx.record_held(since..=now, packet),
+            (Some(reason), None) => self.cx.record_undelivered(now, reason, packet),
         }
     }
 

@@ -208,6 +208,7 @@ impl Fleet {
         state.waiting_since = now;
         let paused = state.paused_since;
         cx.output(Output::Resume { process });
+        self.renew_hold(now, process);
         self.extend_shutdown_period(now, node, paused);
         cx.emit(Effect::DeliverQueued { node });
     }

@@ -46,6 +46,7 @@ pub use exits::NodeExit;
 pub(crate) use faults::{Takedown, TakedownResult};
 pub use membership::{Membership, listed_actions};
 pub(crate) use startup::ControlReply;
+pub(crate) use state::QueuedMessage;
 
 /// What to do with a message that has arrived at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -248,7 +249,7 @@ impl Fleet {
         }
 
         state.status = status;
-        state.holds_peer_messages = false;
+        state.end_of_hold = None;
 
         // A server gives up its slot once it has been spawned, because it cannot become ready until
         // its adapter has been spawned too.
@@ -514,7 +515,7 @@ impl Fleet {
             Status::Initialized | Status::Topology | Status::Up => true,
             Status::Init => match cx.directory.role(packet.src) {
                 Role::Service => true,
-                Role::Node => !state.holds_peer_messages,
+                Role::Node => state.end_of_hold.is_none(),
                 Role::Client => packet.src == cx.control,
             },
             Status::Waiting | Status::Spawning => false,
@@ -539,28 +540,38 @@ impl Fleet {
         (speaker.has_failed() || !is_down_by_fault).then_some(UndeliveredReason::NotRunning)
     }
 
-    /// Records the messages that are still queued at the end of the run, except those that a `pause`
-    /// fault is holding back.
+    /// Records the messages that are still waiting for an `init_ok` at the end of the run.
     pub(crate) fn report_held_messages(&self, now: Time, cx: &mut Context) {
-        for (node, state) in self.nodes.iter().enumerate() {
-            if self.speaker(node).is_some_and(|speaker| !speaker.is_paused) {
-                for packet in &state.inbox {
-                    cx.record_undelivered(now, UndeliveredReason::AwaitingInit, packet);
-                }
+        for message in self.nodes.iter().flat_map(|state| &state.inbox) {
+            if let Some(since) = message.held_since {
+                cx.record_held(since..=now, &message.packet);
             }
         }
     }
 
-    /// Queues a message until its recipient has started or resumed.
-    pub(crate) fn queue_message(&mut self, packet: Packet) {
-        self.queued_bytes += u64::from(packet.size);
-        self.nodes[packet.dest.index()].inbox.push_back(packet);
+    /// Returns `true` until all processes have been up for the first time.
+    pub(crate) fn is_first_startup(&self) -> bool {
+        self.is_first_startup
+    }
+
+    /// Queues a message that has just arrived, until its recipient has started or resumed.
+    pub(crate) fn queue_message(&mut self, now: Time, packet: Packet) {
+        let held_since = (!self.is_paused(packet.dest.index())).then_some(now);
+        self.requeue(QueuedMessage { packet, held_since });
+    }
+
+    /// Puts a message back that was [taken](Fleet::take_queued), but cannot be delivered yet.
+    pub(crate) fn requeue(&mut self, message: QueuedMessage) {
+        self.queued_bytes += u64::from(message.packet.size);
+        self.nodes[message.packet.dest.index()]
+            .inbox
+            .push_back(message);
     }
 
     /// Takes the messages that are queued for a node, in arrival order.
-    pub(crate) fn take_queued(&mut self, node: usize) -> VecDeque<Packet> {
+    pub(crate) fn take_queued(&mut self, node: usize) -> VecDeque<QueuedMessage> {
         let inbox = std::mem::take(&mut self.nodes[node].inbox);
-        let size: u64 = inbox.iter().map(|packet| u64::from(packet.size)).sum();
+        let size: u64 = inbox.iter().map(|each| u64::from(each.packet.size)).sum();
         self.queued_bytes -= size;
         inbox
     }

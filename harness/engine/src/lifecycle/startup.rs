@@ -51,6 +51,10 @@ const PAUSE_AFTER_INIT: Duration = Duration::from_millis(10);
 /// more time for a slow program thereby also protects that program for longer.
 const HOLD_DIVISOR: u32 = 10;
 
+/// The remainder of that hold once a node has written to a node itself. It is long enough for an
+/// `init_ok` that follows at once, and shorter than the usual timeouts of requests and elections.
+const HOLD_AFTER_SENDING: Duration = Duration::from_millis(50);
+
 /// The classification of a message to the control client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ControlReply {
@@ -101,28 +105,32 @@ impl Fleet {
             self.send_request(now, process, init, cx);
 
             if kind.speaks_for().is_some() {
-                self.processes[process].holds_peer_messages = true;
-                self.set_deadline(process, now + self.init_timeout / HOLD_DIVISOR);
+                let end_of_hold = now + self.init_timeout / HOLD_DIVISOR;
+                self.processes[process].end_of_hold = Some(end_of_hold);
+                self.set_deadline(process, end_of_hold);
             }
         }
     }
 
     /// Records that `node` is sending a message to a node, which may be itself.
-    pub(crate) fn on_message_to_node(&mut self, node: usize, cx: &mut Context) {
-        // The sender is evidently handling `init`, and may wait only briefly for an answer. After a
-        // restart, keep holding its messages, so that it usually gets `topology` before any gossip.
-        if self.is_first_startup {
-            self.release_peer_messages(ProcessId::of_node(node), cx);
+    ///
+    /// If the sender has not answered `init`, it may be waiting for a response, so its messages are
+    /// held back only a little longer.
+    pub(crate) fn on_message_to_node(&mut self, now: Time, node: usize) {
+        let process = ProcessId::of_node(node);
+        if let Some(end_of_hold) = &mut self.processes[process].end_of_hold
+            && now + HOLD_AFTER_SENDING < *end_of_hold
+        {
+            *end_of_hold = now + HOLD_AFTER_SENDING;
+            self.set_deadline(process, now + HOLD_AFTER_SENDING);
         }
     }
 
-    /// Stops holding back the messages from nodes for a process that has not answered `init`.
-    fn release_peer_messages(&mut self, process: ProcessId, cx: &mut Context) {
-        let state = &mut self.processes[process];
-        if std::mem::take(&mut state.holds_peer_messages)
-            && let Some(node) = state.kind.speaks_for()
-        {
-            cx.emit(Effect::DeliverQueued { node });
+    /// Lets the hold on the messages for a process begin again, because a pause has kept the process
+    /// from reading `init`. Does nothing if the hold has ended.
+    pub(super) fn renew_hold(&mut self, now: Time, process: ProcessId) {
+        if let Some(end_of_hold) = &mut self.processes[process].end_of_hold {
+            *end_of_hold = now + self.init_timeout / HOLD_DIVISOR;
         }
     }
 
@@ -307,18 +315,17 @@ impl Fleet {
             return self.mark_up(now, process, cx);
         }
 
-        let state = &self.processes[process];
-        if state.holds_peer_messages {
-            let running_since = if state.is_paused {
-                now
-            } else {
-                state.waiting_since
-            };
-            let end_of_hold = running_since + self.init_timeout / HOLD_DIVISOR;
+        if self.processes[process].is_paused {
+            self.renew_hold(now, process);
+        }
+        if let Some(end_of_hold) = self.processes[process].end_of_hold
+            && let Some(node) = kind.speaks_for()
+        {
             if now < end_of_hold {
                 return self.set_deadline(process, end_of_hold);
             }
-            self.release_peer_messages(process, cx);
+            self.processes[process].end_of_hold = None;
+            cx.emit(Effect::DeliverQueued { node });
         }
 
         let deadline = self.timeout_start(now, process, last_fault, cx) + self.init_timeout;

@@ -82,6 +82,14 @@ pub(super) struct PartialLine {
     pub description: String,
 }
 
+/// A message that waits until its recipient has started or resumed.
+pub(crate) struct QueuedMessage {
+    pub packet: Packet,
+    /// The time since which the message has waited for its recipient to answer `init`, or `None` if
+    /// it was queued because the recipient was paused.
+    pub held_since: Option<Time>,
+}
+
 /// The engine's state for one process, of any kind.
 pub(super) struct ProcessState {
     pub kind: ProcessKind,
@@ -101,9 +109,9 @@ pub(super) struct ProcessState {
     pub owes_reply: bool,
     /// `true` if the process counts toward the spawn limit.
     pub holds_spawn_slot: bool,
-    /// `true` while messages from nodes are held back, because the process has only just been sent
-    /// `init`.
-    pub holds_peer_messages: bool,
+    /// The time until which messages from nodes are held back, unless the process answers `init`
+    /// first. `None` if they are not held back.
+    pub end_of_hold: Option<Time>,
 
     /// Number of active faults that keep the process down.
     pub kills: u32,
@@ -145,7 +153,7 @@ impl ProcessState {
             requests: 0,
             owes_reply: false,
             holds_spawn_slot: false,
-            holds_peer_messages: false,
+            end_of_hold: None,
             kills: 0,
             stays_down: false,
             is_stopping: false,
@@ -184,7 +192,7 @@ pub(super) struct NodeState {
     /// The actions that the latest `init_ok` listed.
     pub actions: Vec<Request>,
     /// The messages that wait until their reader has started or resumed.
-    pub inbox: VecDeque<Packet>,
+    pub inbox: VecDeque<QueuedMessage>,
 
     /// `true` if the node is held down until its membership is known.
     pub is_suspended: bool,

@@ -1,10 +1,11 @@
-//! Counts the messages that were not delivered, although no injected fault applied to them.
+//! Counts the messages that were dropped or held back, although no injected fault applied to them.
 //!
 //! A failed run lists these messages, because the user cannot tell from their own logs that a message
 //! never arrived. Messages that are dropped because of a mistake of their sender, such as an unknown
 //! `dest`, are [violations](crate::violations) instead.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use swelkie_protocol::text::excerpt;
 use swelkie_protocol::{NodeId, Time};
@@ -15,7 +16,8 @@ use crate::violations::MAX_QUOTED_MESSAGE;
 /// The reason why a message was not delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UndeliveredReason {
-    /// The run ended while the message was held for a node that had not answered `init`.
+    /// The message was held back, because its recipient had not answered `init`. It may have been
+    /// delivered later.
     AwaitingInit,
     /// The recipient had exited, had failed or had not been started.
     NotRunning,
@@ -34,8 +36,8 @@ pub struct UndeliveredMessages {
     pub src: NodeId,
     /// The recipient of the example.
     pub dest: NodeId,
-    /// The time at which the example was dropped, or at which the run ended.
-    pub time: Time,
+    /// The period for which the example was held back, or the instant at which it was dropped.
+    pub period: RangeInclusive<Time>,
     /// The start of the example's body, escaped for display.
     pub body: String,
 }
@@ -48,7 +50,7 @@ impl UndeliveredLog {
     /// Counts a message. The first message for each reason becomes the example.
     pub(crate) fn record(
         &mut self,
-        now: Time,
+        period: RangeInclusive<Time>,
         reason: UndeliveredReason,
         packet: &Packet,
         directory: &Directory,
@@ -57,7 +59,7 @@ impl UndeliveredLog {
             count: 0,
             src: directory.recorded_name(packet.src).clone(),
             dest: directory.recorded_name(packet.dest).clone(),
-            time: now,
+            period,
             body: excerpt(packet.payload.body.as_bytes(), MAX_QUOTED_MESSAGE),
         });
         messages.count += 1;
