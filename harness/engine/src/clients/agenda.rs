@@ -1,19 +1,15 @@
 //! Decides what a progress phase asks of which nodes.
 //!
-//! ```text
-//!   Survey ─► Progress ─► Coverage ─► Reply or Recheck, for each member ─► Service, for each member
-//!                │ fails
-//!                └► the phase is over
-//! ```
+//! Each step is a [`Trial`] with one [`Goal`]. A run skips the trials that it does not need.
 //!
-//! A run with faults continues with a `Survey` of each member. Last come the members that may have
-//! [stopped answering](super::answers) a kind of request, until one is found that has:
-//!
-//! ```text
-//!   Answer ─ ignored ─► Witness ─ succeeds ─► LastChance ─ ignored ─► the member is stuck
-//!                          │ fails
-//!                          └► no member serves that kind of request
-//! ```
+//! 1. `ReadStoredValues`, for each member that has joined.
+//! 2. `ClusterWorks`. If that fails, the phase is over.
+//! 3. `FirstSuccess`.
+//! 4. `MemberReplies` or `SilentMemberReplies`, for each member.
+//! 5. `MemberServes`, for each member.
+//! 6. `ReadStoredValues`, for each member, if the run had faults.
+//! 7. `MemberAnswers`, for each member that may have [stopped answering](super::answers) a kind of
+//!    request. If that fails, `OthersServe` and `MemberAnswersAfterOthers` confirm the suspicion.
 //!
 //! One serving node shows that the cluster works, but says nothing about the others. They are asked
 //! only afterwards, when a missing leader no longer explains their silence or their errors.
@@ -25,35 +21,13 @@ use swelkie_checkers::{CauseKind, Operation, Outcome, Phase, liveness};
 use swelkie_protocol::Time;
 use swelkie_workloads::progress::{self, Probe, ProbeKind, is_success};
 
+use super::goals::Goal;
 use super::operations::Operations;
 use crate::cluster::Cluster;
 use crate::lifecycle::Fleet;
 
 /// The number of keys that are read through each member at the end of a run.
 const SURVEYED_KEYS: usize = 8;
-
-/// What a [`Trial`] is meant to show.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Goal {
-    /// What a member has stored. The member may refuse.
-    Survey,
-    /// That each probe succeeds through some node.
-    Progress,
-    /// Whether an operation that has never worked does so through some node. It may fail.
-    Coverage,
-    /// That a member replies, if only with an error, and does not keep exiting over the requests.
-    Reply,
-    /// Whether a member that was silent throughout recovery replies now that the cluster works.
-    Recheck,
-    /// That a member serves the operations which all members served before the faults.
-    Service,
-    /// That a member answers a kind of request which all members have answered, if only with an error.
-    Answer,
-    /// That the request which a member has ignored succeeds through another member.
-    Witness,
-    /// Whether that member answers now. The whole cluster may have been out until the `Witness`.
-    LastChance,
-}
 
 /// Probes that are attempted through some nodes, one at a time. Neither list is empty.
 #[derive(Clone, Debug)]
@@ -71,34 +45,6 @@ impl Trial {
             nodes,
         })
     }
-
-    /// Returns `true` if the attempt with the index `op` is all that the trial asks of `probe`.
-    /// `first_attempt` is the index of the trial's first attempt.
-    pub(super) fn is_passed_by(
-        &self,
-        op: usize,
-        probe: &Probe,
-        first_attempt: usize,
-        operations: &Operations,
-        fleet: &Fleet,
-    ) -> bool {
-        let history = &operations.history().operations;
-        let attempt = &history[op];
-        match self.goal {
-            // An adapter replies even if the request has ended its server.
-            Goal::Reply | Goal::Recheck => {
-                has_reply(attempt, operations) && fleet.is_stable(attempt.node)
-            }
-            Goal::Answer | Goal::LastChance => {
-                let start = Time(history[first_attempt].invoked);
-                let answers = operations.answers();
-                answers.is_working(op, probe, start) || answers.cannot_be_sent(probe, first_attempt)
-            }
-            Goal::Survey | Goal::Progress | Goal::Coverage | Goal::Service | Goal::Witness => {
-                probe.is_served_by(attempt, operations.workload())
-            }
-        }
-    }
 }
 
 /// Returns the trials that precede `main`, the trial of the cluster's progress.
@@ -109,7 +55,7 @@ pub(super) fn before(main: &Trial, is_silent: &[bool], cluster: &Cluster) -> Vec
     main.nodes
         .iter()
         .filter(|&&node| !cluster.fleet.membership().is_founder(node) && !is_silent[node])
-        .filter_map(|&node| Trial::new(Goal::Survey, reads.clone(), vec![node]))
+        .filter_map(|&node| Trial::new(Goal::ReadStoredValues, reads.clone(), vec![node]))
         .collect()
 }
 
@@ -151,7 +97,7 @@ pub(super) fn last(main: &Trial, operations: &Operations, cluster: &Cluster) -> 
     main.nodes
         .iter()
         .filter(|&&node| !is_silent[node])
-        .filter_map(|&node| Trial::new(Goal::Survey, reads.clone(), vec![node]))
+        .filter_map(|&node| Trial::new(Goal::ReadStoredValues, reads.clone(), vec![node]))
         .collect()
 }
 
@@ -167,7 +113,7 @@ pub(super) fn after(
     let unproven = progress::unproven_probes(operations.workload(), operations.history());
     let members = roll_call(main, &unproven, first_operation, operations, &cluster.fleet);
 
-    let mut trials = Vec::from_iter(Trial::new(Goal::Coverage, unproven, main.nodes.clone()));
+    let mut trials = Vec::from_iter(Trial::new(Goal::FirstSuccess, unproven, main.nodes.clone()));
     trials.extend(members);
     trials.extend(service_trials(now, main, operations, cluster));
     trials
@@ -220,15 +166,18 @@ fn roll_call(
         let (goal, probes) = if is_silent[node] && was_read.contains(&node) {
             if has_final_state && !unresponsive.contains(&node) {
                 // The final reads were too few to tell whether the node has hung.
-                (Some(Goal::Reply), last)
+                (Some(Goal::MemberReplies), last)
             } else {
-                (deserves_recheck.then_some(Goal::Recheck), last)
+                (deserves_recheck.then_some(Goal::SilentMemberReplies), last)
             }
         } else if fleet.exits().iter().any(|exit| exit.node == node) {
             // A node that is restarted after its exits looks healthy while nobody asks it.
-            (Some(Goal::Reply), &each_kind[..])
+            (Some(Goal::MemberReplies), &each_kind[..])
         } else {
-            ((!has_replied.contains(&node)).then_some(Goal::Reply), last)
+            (
+                (!has_replied.contains(&node)).then_some(Goal::MemberReplies),
+                last,
+            )
         };
         trials.extend(goal.and_then(|goal| Trial::new(goal, probes.to_vec(), vec![node])));
     }
@@ -266,7 +215,7 @@ fn service_trials(
                 .iter()
                 .filter(|(_, serving)| !serving.contains(node))
                 .map(|&(probe, _)| probe);
-            Trial::new(Goal::Service, missing.collect(), vec![*node])
+            Trial::new(Goal::MemberServes, missing.collect(), vec![*node])
         })
         .collect()
 }
@@ -361,14 +310,14 @@ pub(super) fn answer_trials(
             // The final reads have sent all the follow-up requests that a member gives occasion for.
             let is_untested = standing.working_at < last_fault && probe.kind != ProbeKind::FollowUp;
             if is_untested || !standing.ignored.is_empty() {
-                trials.extend(Trial::new(Goal::Answer, vec![probe], vec![node]));
+                trials.extend(Trial::new(Goal::MemberAnswers, vec![probe], vec![node]));
             }
         }
     }
     trials
 }
 
-/// Returns the trials that follow once `node` has failed its [`Goal::Answer`] for `probe`.
+/// Returns the trials that follow once `node` has failed its [`Goal::MemberAnswers`] for `probe`.
 pub(super) fn confirmation(
     probe: Probe,
     node: usize,
@@ -380,7 +329,11 @@ pub(super) fn confirmation(
     // The members that ignore such requests too are tried last.
     others.sort_by_cached_key(|&other| operations.answers().standing(&probe, other).ignored.len());
 
-    [(Goal::Witness, others), (Goal::LastChance, vec![node])].map(|(goal, nodes)| Trial {
+    [
+        (Goal::OthersServe, others),
+        (Goal::MemberAnswersAfterOthers, vec![node]),
+    ]
+    .map(|(goal, nodes)| Trial {
         goal,
         probes: vec![probe],
         nodes,
@@ -388,7 +341,7 @@ pub(super) fn confirmation(
 }
 
 /// Returns `true` if the node of `operation` replied in time to its main request.
-fn has_reply(operation: &Operation, operations: &Operations) -> bool {
+pub(super) fn has_reply(operation: &Operation, operations: &Operations) -> bool {
     match operation.cause_kind() {
         _ if operation.outcome == Outcome::Ok => true,
         Some(CauseKind::NodeDown) => false,

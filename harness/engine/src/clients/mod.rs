@@ -8,7 +8,7 @@
 //! - [`recovery`] performs the final reads after the faults have ended.
 //! - [`convergence`] detects convergence that Maelstrom would not have waited for.
 //! - [`progress`] then requires the cluster to work again, retrying as [`prober`] decides.
-//! - [`agenda`] decides what that phase asks of each member.
+//! - [`agenda`] decides what that phase asks of each member, and [`goals`] has the rules for that.
 //! - [`answers`] finds the members that have stopped answering one kind of request.
 //! - [`load`] keeps a stalled cluster busy before the progress phase gives up.
 //! - [`responsiveness`] detects whether a node that ignores clients still responds to its peers.
@@ -16,6 +16,7 @@
 mod agenda;
 mod answers;
 mod convergence;
+mod goals;
 mod load;
 mod operations;
 mod pacer;

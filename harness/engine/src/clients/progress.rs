@@ -7,7 +7,8 @@
 //! that has [stopped answering](super::answers) one kind of request.
 //!
 //! The requests of this phase are called *probes*. The [`agenda`] groups them into [`Trial`]s, each
-//! of which has one goal. Within a trial, the [`Prober`] decides which probe to send, and when.
+//! of which follows the [`Rules`] of one [`Goal`]. Within a trial, the [`Prober`] decides which probe
+//! to send, and when.
 //!
 //! Some nodes make progress only while they are busy. If the probes keep failing, a simulation
 //! therefore applies a steady [`Load`] before it gives up. It skips that wait for a node that
@@ -29,11 +30,12 @@ use swelkie_protocol::text::counted;
 use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{self, Probe, ProbeKind};
 
-use super::agenda::{self, Goal, Trial};
+use super::agenda::{self, Trial};
 use super::answers::StuckMember;
+use super::goals::{Conditions, Demand, Goal, OnGiveUp, OnHang, OnSuccess, Rules, Timeout};
 use super::load::{Load, LoadConfig};
 use super::operations::{Operations, ProbedKey};
-use super::prober::{Persistence, Prober, Step};
+use super::prober::{Prober, Step};
 use crate::circumstances;
 use crate::cluster::Cluster;
 use crate::config::Config;
@@ -79,8 +81,7 @@ pub struct ProgressRecord {
 /// The settings of the progress phase.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProgressConfig {
-    is_simulated: bool,
-    has_lossy_network: bool,
+    conditions: Conditions,
     /// See [`ProgressRecord::base_timeout`].
     base_timeout: Duration,
     max_timeout: Duration,
@@ -93,8 +94,10 @@ pub(crate) struct ProgressConfig {
 impl ProgressConfig {
     pub(crate) fn new(config: &Config) -> ProgressConfig {
         ProgressConfig {
-            is_simulated: config.simulated,
-            has_lossy_network: circumstances::has_lossy_network(config),
+            conditions: Conditions {
+                is_simulated: config.simulated,
+                has_lossy_network: circumstances::has_lossy_network(config),
+            },
             base_timeout: config.progress_timeout(),
             max_timeout: config.options.max_progress_wait,
             recovery_timeout: config.recovery.timeout,
@@ -107,28 +110,21 @@ impl ProgressConfig {
         self.recovery_timeout
     }
 
-    /// Returns the prober of a trial that starts at `now`, and may take `timeout` if it must pass.
-    fn prober(&self, now: Time, trial: &Trial, timeout: Duration) -> Prober {
-        let enough_to_judge = Persistence::Sweeps(liveness::MIN_UNANSWERED as u32);
-        let (timeout, persistence) = match trial.goal {
-            Goal::Survey | Goal::Recheck => (Duration::ZERO, Persistence::UntilTimeout),
-            Goal::Coverage | Goal::LastChance => (Duration::ZERO, Persistence::Sweeps(1)),
-            Goal::Progress | Goal::Service | Goal::Answer | Goal::Witness if self.is_simulated => {
-                (timeout, Persistence::THOROUGH)
-            }
-            // Bad luck alone can lose the messages of a few attempts in a row.
-            Goal::Answer if self.has_lossy_network => (timeout, Persistence::THOROUGH),
-            Goal::Progress => (timeout, Persistence::UntilTimeout),
-            Goal::Witness => (timeout, Persistence::Sweeps(1)),
-            Goal::Reply | Goal::Service | Goal::Answer => (timeout, enough_to_judge),
+    /// Returns the prober of a trial that starts at `now`.
+    fn prober(&self, now: Time, trial: &Trial, shared_deadline: Time, cluster: &Cluster) -> Prober {
+        let patience = trial.goal.rules(self.conditions).patience;
+        let timeout = match patience.timeout {
+            Timeout::Zero => Duration::ZERO,
+            Timeout::Own => self.timeout(cluster),
+            Timeout::Shared => shared_deadline.since(now),
         };
         let Trial { probes, nodes, .. } = trial.clone();
-        Prober::new(now, probes, nodes, timeout, persistence)
+        Prober::new(now, probes, nodes, timeout, patience.persistence)
     }
 
     /// Returns the time without any success after which the phase fails.
     fn timeout(&self, cluster: &Cluster) -> Duration {
-        if !self.is_simulated {
+        if !self.conditions.is_simulated {
             return self.base_timeout;
         }
 
@@ -165,11 +161,10 @@ pub(crate) struct ProgressPhase {
     prober: Prober,
     /// The trials after the current one, as far as they are known.
     agenda: VecDeque<Trial>,
-    /// The time until which the members may fail once the cluster works. They share it, so that the
-    /// length of the phase does not grow with the number of members that are stuck.
-    member_deadline: Option<Time>,
+    /// The end of [`Timeout::Shared`]. It is set when the cluster works.
+    shared_deadline: Time,
     has_failed_member: bool,
-    /// `true` once the trials of [`Goal::Answer`] have been added to the agenda.
+    /// `true` once the trials of [`Goal::MemberAnswers`] have been added to the agenda.
     has_answer_trials: bool,
     /// The key of the latest attempt of the trial.
     last_key: ProbedKey,
@@ -190,6 +185,14 @@ enum Status {
     },
 }
 
+/// What follows once an attempt has been evaluated.
+enum Next {
+    /// The current trial goes on.
+    SameTrial,
+    NextTrial,
+    EndOfPhase,
+}
+
 impl ProgressPhase {
     /// Starts the progress phase, or returns `None` if it could not change the verdict.
     pub(crate) fn start(
@@ -204,7 +207,7 @@ impl ProgressPhase {
         // A node is silent if it left its last request unanswered. If that proves that all have
         // hung, more timeouts would only keep the user of a live run waiting.
         let is_silent = liveness::suspects(operations.history());
-        if !config.is_simulated
+        if !config.conditions.is_simulated
             && nodes.iter().all(|&node| is_silent[node])
             && !liveness::is_inconclusive(operations.history())
         {
@@ -215,7 +218,7 @@ impl ProgressPhase {
         nodes.sort_by_key(|&node| is_silent[node]);
 
         let main = Trial {
-            goal: Goal::Progress,
+            goal: Goal::ClusterWorks,
             probes: progress::required_probes(operations.workload(), operations.history()),
             nodes,
         };
@@ -256,7 +259,7 @@ impl ProgressPhase {
         }
 
         let main = Trial {
-            goal: Goal::Progress,
+            goal: Goal::ClusterWorks,
             probes,
             nodes: majority,
         };
@@ -302,11 +305,11 @@ impl ProgressPhase {
                 stuck_member: None,
                 revealed: Vec::new(),
             },
-            prober: config.prober(now, &trial, config.timeout(cluster)),
+            prober: config.prober(now, &trial, now, cluster),
             trial,
             first_attempt: first_operation,
             agenda,
-            member_deadline: None,
+            shared_deadline: now,
             has_failed_member: false,
             has_answer_trials: false,
             last_key: ProbedKey::Usual,
@@ -329,15 +332,30 @@ impl ProgressPhase {
 
     /// Describes what the phase is waiting for, if that can take long, such as `n1 to reply`.
     pub(crate) fn describe_wait(&self, directory: &Directory) -> Option<String> {
+        // The trials that cannot fail the run are brief.
+        let rules = self.rules();
+        if rules.on_give_up == OnGiveUp::Continue {
+            return None;
+        }
+
         let node = directory.node_name(self.prober.node());
         let operation = self.prober.probe().description;
-        match self.trial.goal {
-            Goal::Progress | Goal::Witness => Some(format!("{operation} to succeed")),
-            Goal::Answer | Goal::LastChance => Some(format!("{node} to answer {operation}")),
-            Goal::Reply => Some(format!("{node} to reply")),
-            Goal::Service => Some(format!("{node} to serve {operation}")),
-            Goal::Survey | Goal::Coverage | Goal::Recheck => None,
-        }
+        Some(match rules.demand {
+            Demand::Success => format!("{operation} to succeed"),
+            Demand::Service => format!("{node} to serve {operation}"),
+            Demand::Reply => format!("{node} to reply"),
+            Demand::Answer => format!("{node} to answer {operation}"),
+        })
+    }
+
+    /// Returns the rules of the current trial.
+    fn rules(&self) -> Rules {
+        self.trial.goal.rules(self.config.conditions)
+    }
+
+    /// Returns the node of a trial that is about one member.
+    fn member(&self) -> usize {
+        self.trial.nodes[0]
     }
 
     /// Returns the time of the next attempt, or [`Time::MAX`] while the phase waits for a reply.
@@ -366,8 +384,10 @@ impl ProgressPhase {
         let probe = self.prober.probe();
 
         // A member that ignores requests may be blocked on a single key, so every other attempt
-        // avoids the keys of the run.
-        let is_ignoring = self.trial.goal == Goal::Answer
+        // avoids the keys of the run. A trial without retries keeps to the usual key.
+        let rules = self.rules();
+        let is_ignoring = rules.demand == Demand::Answer
+            && rules.patience.timeout != Timeout::Zero
             && !operations
                 .answers()
                 .standing(&probe, node)
@@ -406,84 +426,98 @@ impl ProgressPhase {
         }
 
         let hung = self.hung_nodes(now, &step, operations, cluster, cx);
-        let can_try_load = self.config.is_simulated
-            && matches!(
-                self.trial.goal,
-                Goal::Progress | Goal::Service | Goal::Answer | Goal::Witness
-            )
-            && !matches!(self.status, Status::UnderLoad { .. });
-        match (step, self.trial.goal) {
-            // A hang is then like a crash.
-            (_, Goal::Progress) if !hung.is_empty() => {
-                for node in hung {
+        let next = match self.on_hang(&hung, operations) {
+            Some(next) => next,
+            None => match step {
+                Step::AttemptAt(time) => self.retry_at(time, cluster, cx),
+                Step::Done => self.on_success(now, operations, cluster),
+                Step::GiveUp(stalled) => self.on_give_up(now, stalled, operations, cluster, cx),
+            },
+        };
+        match next {
+            Next::SameTrial => false,
+            Next::NextTrial => self.start_next_trial(now, operations, cluster, cx),
+            Next::EndOfPhase => true,
+        }
+    }
+
+    /// Applies the trial's rule for the `hung` nodes. Returns `None` if they change nothing.
+    fn on_hang(&mut self, hung: &[usize], operations: &mut Operations) -> Option<Next> {
+        match self.rules().on_hang {
+            OnHang::EndPhase if !hung.is_empty() => {
+                for &node in hung {
                     operations.mark_absent(node);
                 }
-                return true;
+                Some(Next::EndOfPhase)
             }
-            (_, Goal::Reply | Goal::Service) if hung.contains(&self.trial.nodes[0]) => {
-                self.give_up_on_silent_member(operations);
+            OnHang::SkipMember if hung.contains(&self.member()) => {
+                self.skip_silent_member(operations);
+                Some(Next::NextTrial)
             }
-            (Step::AttemptAt(time), goal) => {
-                // The other goals have no timeout.
-                let must_pass = matches!(
-                    goal,
-                    Goal::Progress | Goal::Service | Goal::Reply | Goal::Answer | Goal::Witness
-                );
-                cx.was_shortened |= must_pass
-                    && time >= self.prober.deadline()
-                    && self.config.timeout(cluster) == self.config.max_timeout;
-                self.status = Status::Waiting(time);
-                return false;
-            }
-            (Step::GiveUp(stalled), _) if can_try_load => {
-                let load = Box::new(self.start_load(now, operations, cx));
-                self.status = Status::UnderLoad { load, stalled };
-                return false;
-            }
-            (Step::GiveUp(stalled), Goal::Progress | Goal::Witness) => {
-                self.give_up(now, stalled, operations.history());
-                circumstances::survey(now, operations.history(), &cluster.fleet, cx);
-                return true;
-            }
-            // The supervisor has a deadline, by which the member stays up or has crashed.
-            (Step::GiveUp(_), Goal::Reply) if !cluster.fleet.is_stable(self.trial.nodes[0]) => {
-                self.member_deadline = Some(now + EXTENSION);
-                self.agenda.push_front(self.trial.clone());
-            }
-            (Step::GiveUp(_), Goal::Reply | Goal::Service | Goal::Answer)
-                if cluster.fleet.is_damaged(self.trial.nodes[0]) =>
-            {
-                let node = self.trial.nodes[0];
-                // The other members may need this one in order to answer.
+            OnHang::KeepTrying | OnHang::EndPhase | OnHang::SkipMember => None,
+        }
+    }
+
+    /// Schedules the next attempt of the trial.
+    fn retry_at(&mut self, time: Time, cluster: &Cluster, cx: &mut Context) -> Next {
+        cx.was_shortened |= self.rules().patience.timeout != Timeout::Zero
+            && time >= self.prober.deadline()
+            && self.config.timeout(cluster) == self.config.max_timeout;
+        self.status = Status::Waiting(time);
+        Next::SameTrial
+    }
+
+    /// Applies the rule for a trial that has succeeded.
+    fn on_success(&mut self, now: Time, operations: &Operations, cluster: &Cluster) -> Next {
+        if self.rules().on_success == OnSuccess::AskMembers && self.occasion != Occasion::Round {
+            let first = self.record.first_operation;
+            self.agenda = agenda::after(now, &self.trial, first, operations, cluster).into();
+            if self.occasion == Occasion::End {
                 self.agenda
-                    .retain(|trial| trial.nodes != [node] && trial.goal != Goal::Answer);
-                self.has_answer_trials = true;
-                cx.emit(Effect::WriteOff { node });
+                    .extend(agenda::last(&self.trial, operations, cluster));
             }
-            (Step::GiveUp(stalled), Goal::Reply | Goal::Service) => {
-                self.give_up_on_member(now, stalled[0], operations, cx);
-            }
-            (Step::GiveUp(stalled), Goal::Answer) => {
-                self.confirm(stalled[0], cluster.nemesis.last_active(now), operations);
-            }
-            (Step::GiveUp(stalled), Goal::LastChance) => {
-                // Each further member would take as long, and change nothing about the verdict.
-                if self.blame_member(now, stalled[0], operations, cluster, cx) {
-                    return true;
-                }
-            }
-            (Step::Done, Goal::Progress) if self.occasion != Occasion::Round => {
-                let first = self.record.first_operation;
-                self.agenda = agenda::after(now, &self.trial, first, operations, cluster).into();
-                if self.occasion == Occasion::End {
-                    self.agenda
-                        .extend(agenda::last(&self.trial, operations, cluster));
-                }
-                self.member_deadline = Some(now + self.config.timeout(cluster));
-            }
-            (Step::Done, _) | (Step::GiveUp(_), Goal::Survey | Goal::Coverage | Goal::Recheck) => {}
+            self.shared_deadline = now + self.config.timeout(cluster);
+        }
+        Next::NextTrial
+    }
+
+    /// Applies the rule for a trial that has given up on the `stalled` probes, unless it has yet to
+    /// try them under load.
+    fn on_give_up(
+        &mut self,
+        now: Time,
+        stalled: Vec<Probe>,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Next {
+        let rules = self.rules();
+        if rules.patience.tries_load && !matches!(self.status, Status::UnderLoad { .. }) {
+            let load = Box::new(self.start_load(now, operations, cx));
+            self.status = Status::UnderLoad { load, stalled };
+            return Next::SameTrial;
         }
 
+        match rules.on_give_up {
+            OnGiveUp::Continue => Next::NextTrial,
+            OnGiveUp::ReportStall => self.report_stall(now, stalled, operations, cluster, cx),
+            OnGiveUp::ReportSilence => self.report_silence(now, operations, cluster, cx),
+            OnGiveUp::ReportNotServing => {
+                self.report_not_serving(now, stalled[0], operations, cluster, cx)
+            }
+            OnGiveUp::AskOthers => self.ask_others(now, stalled[0], operations, cluster, cx),
+            OnGiveUp::ReportStuck => self.report_stuck(now, stalled[0], operations, cluster, cx),
+        }
+    }
+
+    /// Starts the next trial of the agenda. Returns `true` if there is none, which ends the phase.
+    fn start_next_trial(
+        &mut self,
+        now: Time,
+        operations: &Operations,
+        cluster: &Cluster,
+        cx: &Context,
+    ) -> bool {
         // Every earlier trial can show that a member answers, so these are planned last.
         if self.agenda.is_empty() && self.occasion == Occasion::End && !self.has_answer_trials {
             self.has_answer_trials = true;
@@ -493,21 +527,13 @@ impl ProgressPhase {
             self.agenda =
                 agenda::answer_trials(now, members, &unresponsive, operations, cluster).into();
         }
-        self.start_next_trial(now, operations, cluster)
-    }
 
-    /// Starts the next trial of the agenda. Returns `true` if there is none, which ends the phase.
-    fn start_next_trial(&mut self, now: Time, operations: &Operations, cluster: &Cluster) -> bool {
         let Some(trial) = self.agenda.pop_front() else {
             return true;
         };
-        // Earlier trials may have used up the shared deadline, and these two can fail the run.
-        let has_own_timeout = matches!(trial.goal, Goal::Answer | Goal::Witness);
-        let timeout = match self.member_deadline {
-            Some(deadline) if !has_own_timeout => deadline.since(now),
-            _ => self.config.timeout(cluster),
-        };
-        self.prober = self.config.prober(now, &trial, timeout);
+        self.prober = self
+            .config
+            .prober(now, &trial, self.shared_deadline, cluster);
         self.trial = trial;
         self.last_key = ProbedKey::Usual;
         self.first_attempt = operations.history().operations.len();
@@ -542,10 +568,9 @@ impl ProgressPhase {
 
     /// Returns the next step once the current attempt or the load is over.
     fn next_step(&mut self, now: Time, operations: &Operations, cluster: &Cluster) -> Option<Step> {
-        let has_passed = |op, probe: &Probe| {
-            self.trial
-                .is_passed_by(op, probe, self.first_attempt, operations, &cluster.fleet)
-        };
+        let demand = self.rules().demand;
+        let has_passed =
+            |op, probe: &Probe| is_met(demand, op, probe, self.first_attempt, operations, cluster);
         match &mut self.status {
             Status::Waiting(_) => None,
             Status::Probing(op) => {
@@ -579,27 +604,57 @@ impl ProgressPhase {
         Load::start(now, self.config.load, pending, write, nodes, operations, cx)
     }
 
+    /// Records that the `stalled` probes have failed through every node of the trial.
+    fn report_stall(
+        &mut self,
+        now: Time,
+        stalled: Vec<Probe>,
+        operations: &Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Next {
+        let history = operations.history();
+        self.record.end = now;
+        self.record.stalled = stalled;
+        self.record.unfinished = self.prober.pending();
+        self.record.operations = history.operations[self.record.first_operation..].to_vec();
+        circumstances::survey(now, history, &cluster.fleet, cx);
+        Next::EndOfPhase
+    }
+
+    /// Records that the member of the current trial does not reply.
+    fn report_silence(
+        &mut self,
+        now: Time,
+        operations: &mut Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Next {
+        // Repeat the trial for a member that is still exiting and restarting. The supervisor has a
+        // deadline, by which the member stays up or has crashed.
+        if !cluster.fleet.is_stable(self.member()) {
+            self.shared_deadline = now + EXTENSION;
+            self.agenda.push_front(self.trial.clone());
+        } else if self.fail_member(cluster, cx) {
+            self.skip_silent_member(operations);
+        }
+        Next::NextTrial
+    }
+
     /// Records that the member of the current trial has failed every attempt at `probe`.
-    fn give_up_on_member(
+    fn report_not_serving(
         &mut self,
         now: Time,
         probe: Probe,
-        operations: &mut Operations,
+        operations: &Operations,
+        cluster: &Cluster,
         cx: &mut Context,
-    ) {
-        let node = self.trial.nodes[0];
-        self.has_failed_member = true;
-
-        // The progress phase will ask again, and report what it finds.
-        if self.occasion == Occasion::BetweenRounds {
-            self.agenda.clear();
-            return;
-        }
-        if self.trial.goal == Goal::Reply {
-            self.give_up_on_silent_member(operations);
-            return;
+    ) -> Next {
+        if !self.fail_member(cluster, cx) {
+            return Next::NextTrial;
         }
 
+        let node = self.member();
         let mut attempts = Vec::from_iter(&operations.history().operations[self.first_attempt..]);
         attempts.retain(|attempt| probe.is_like(attempt, operations.workload()));
         let start = Time(attempts[0].invoked);
@@ -615,44 +670,49 @@ impl ProgressPhase {
                     liveness::describe_error(attempts[attempts.len() - 1]),
                 )
             });
-    }
-
-    /// Records that the member of the current trial does not reply, and asks nothing more of it.
-    fn give_up_on_silent_member(&mut self, operations: &mut Operations) {
-        let node = self.trial.nodes[0];
-        self.agenda.retain(|trial| trial.nodes != [node]);
-        operations.mark_absent(node);
+        Next::NextTrial
     }
 
     /// Schedules the trials that confirm that the member of the current trial ignores `probe`.
-    fn confirm(&mut self, probe: Probe, last_fault: Time, operations: &Operations) {
-        // The attempts prove nothing if the network has lost them, or if the member was down.
-        let node = self.trial.nodes[0];
-        if !operations.answers().is_stuck(&probe, node, last_fault) {
-            return;
-        }
-
-        self.record.first_stalled = self.first_attempt;
-        let trials = agenda::confirmation(probe, node, &self.record.nodes, operations);
-        for trial in trials.into_iter().rev() {
-            self.agenda.push_front(trial);
-        }
-    }
-
-    /// Records that the member of the current trial has stopped answering `probe`. Returns `false`
-    /// if the evidence does not suffice.
-    fn blame_member(
+    fn ask_others(
         &mut self,
         now: Time,
         probe: Probe,
         operations: &Operations,
         cluster: &Cluster,
         cx: &mut Context,
-    ) -> bool {
-        let node = self.trial.nodes[0];
+    ) -> Next {
+        if self.write_off_if_damaged(cluster, cx) {
+            return Next::NextTrial;
+        }
+
+        // The attempts prove nothing if the network has lost them, or if the member was down.
+        let node = self.member();
+        let last_fault = cluster.nemesis.last_active(now);
+        if operations.answers().is_stuck(&probe, node, last_fault) {
+            self.record.first_stalled = self.first_attempt;
+            let trials = agenda::confirmation(probe, node, &self.record.nodes, operations);
+            for trial in trials.into_iter().rev() {
+                self.agenda.push_front(trial);
+            }
+        }
+        Next::NextTrial
+    }
+
+    /// Records that the member of the current trial has stopped answering `probe`, if the evidence
+    /// suffices.
+    fn report_stuck(
+        &mut self,
+        now: Time,
+        probe: Probe,
+        operations: &Operations,
+        cluster: &Cluster,
+        cx: &mut Context,
+    ) -> Next {
+        let node = self.member();
         let last_fault = cluster.nemesis.last_active(now);
         let Some(stuck) = operations.answers().evidence(probe, node, last_fault) else {
-            return false;
+            return Next::NextTrial;
         };
 
         if cluster.fleet.has_adapter(node) {
@@ -661,15 +721,48 @@ impl ProgressPhase {
             cx.violations.withdraw(ViolationKind::NotServing, node);
         }
         self.record.stuck_member = Some(stuck);
+
+        // End the phase, because each further member would take as long.
+        Next::EndOfPhase
+    }
+
+    /// Notes that the member of the current trial has failed it. Returns `true` if that is to be
+    /// reported.
+    fn fail_member(&mut self, cluster: &Cluster, cx: &mut Context) -> bool {
+        if self.write_off_if_damaged(cluster, cx) {
+            return false;
+        }
+        self.has_failed_member = true;
+
+        // The progress phase will ask again, and report what it finds.
+        if self.occasion == Occasion::BetweenRounds {
+            self.agenda.clear();
+            return false;
+        }
         true
     }
 
-    /// Records the failure of the phase.
-    fn give_up(&mut self, now: Time, stalled: Vec<Probe>, history: &History) {
-        self.record.end = now;
-        self.record.stalled = stalled;
-        self.record.unfinished = self.prober.pending();
-        self.record.operations = history.operations[self.record.first_operation..].to_vec();
+    /// Writes off the member of the current trial if a fault has damaged its files, which entitles it
+    /// to fail. Returns `true` if so.
+    fn write_off_if_damaged(&mut self, cluster: &Cluster, cx: &mut Context) -> bool {
+        let node = self.member();
+        if !cluster.fleet.is_damaged(node) {
+            return false;
+        }
+
+        // Ask no member for answers, because the others may need this one in order to answer.
+        self.agenda
+            .retain(|trial| trial.nodes != [node] && trial.goal != Goal::MemberAnswers);
+        self.has_answer_trials = true;
+        cx.emit(Effect::WriteOff { node });
+        true
+    }
+
+    /// Records that the member of the current trial does not reply, and asks nothing more of it.
+    fn skip_silent_member(&mut self, operations: &mut Operations) {
+        let node = self.member();
+        self.agenda.retain(|trial| trial.nodes != [node]);
+        operations.mark_absent(node);
     }
 
     /// Completes the record of the phase. Removes the phase's operations from `history` if the
@@ -689,5 +782,31 @@ impl ProgressPhase {
             record.revealed = progress::split_off_probes(workload, history);
         }
         record
+    }
+}
+
+/// Returns `true` if the attempt at `probe` with the index `op` meets `demand`. `first_attempt` is the
+/// index of the first attempt of its trial.
+fn is_met(
+    demand: Demand,
+    op: usize,
+    probe: &Probe,
+    first_attempt: usize,
+    operations: &Operations,
+    cluster: &Cluster,
+) -> bool {
+    let history = &operations.history().operations;
+    let attempt = &history[op];
+    match demand {
+        Demand::Success | Demand::Service => probe.is_served_by(attempt, operations.workload()),
+        // An adapter replies even if the request has ended its server.
+        Demand::Reply => {
+            agenda::has_reply(attempt, operations) && cluster.fleet.is_stable(attempt.node)
+        }
+        Demand::Answer => {
+            let start = Time(history[first_attempt].invoked);
+            let answers = operations.answers();
+            answers.is_working(op, probe, start) || answers.cannot_be_sent(probe, first_attempt)
+        }
     }
 }
