@@ -10,9 +10,12 @@
 //! - `fail.<cause>` and `info.<cause>`, such as `ops.read.fail.timeout`.
 //!
 //! `ops.rate` is the number of main-phase operations per second, from the first invocation to the
-//! last.
+//! last. `ops.follow-up.<cause>` counts the operations that are `ok` although their follow-up request
+//! failed, such as a poll whose commit timed out.
 
 use std::collections::BTreeMap;
+
+use swelkie_protocol::text::grouped;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Nanos, Operation, Outcome, Phase};
@@ -20,6 +23,9 @@ use crate::kinds::CauseKind;
 use crate::metrics::{Metric, Metrics};
 
 const COUNTS: [&str; 5] = ["count", "ok", "fail", "info", "pending"];
+
+/// The name of the metric for the `ok` operations whose follow-up request timed out.
+pub const FOLLOW_UP_TIMEOUTS: &str = "ops.follow-up.timeout";
 
 /// The causes of failures that are correct answers.
 const REJECTIONS: [CauseKind; 2] = [CauseKind::KeyDoesNotExist, CauseKind::PreconditionFailed];
@@ -85,10 +91,14 @@ impl<'a> OperationStats<'a> {
 pub fn metrics(history: &History) -> Metrics {
     let mut all = OperationStats::default();
     let mut by_function: BTreeMap<&str, OperationStats> = BTreeMap::new();
+    let mut follow_ups: BTreeMap<&CauseKind, usize> = BTreeMap::new();
     for operation in &history.operations {
         if matches!(operation.phase, Phase::Main | Phase::Final) {
             all.add(operation);
             by_function.entry(operation.f).or_default().add(operation);
+            if let (Outcome::Ok, Some(cause)) = (operation.outcome, operation.cause_kind()) {
+                *follow_ups.entry(cause).or_default() += 1;
+            }
         }
     }
 
@@ -97,10 +107,25 @@ pub fn metrics(history: &History) -> Metrics {
     for (f, stats) in by_function {
         stats.write_metrics(&format!("ops.{f}"), &mut metrics);
     }
+    for (cause, count) in follow_ups {
+        metrics.count(format!("ops.follow-up.{cause}"), count);
+    }
     if let Some(rate) = rate(history) {
         metrics.set("ops.rate", Metric::Number(rate));
     }
     metrics
+}
+
+/// Returns the clause that must follow a number of `ok` operations if `count` of them are
+/// [`FOLLOW_UP_TIMEOUTS`], such as `, but the commit timed out in 3 of them`. It is empty if `count`
+/// is 0.
+#[must_use]
+pub fn follow_up_caveat(count: u64) -> String {
+    if count == 0 {
+        return String::new();
+    }
+    // The only follow-up request of any workload is the commit after a poll.
+    format!(", but the commit timed out in {} of them", grouped(count))
 }
 
 /// Returns the invocations per second of the main phase, or `None` if they span no time.
@@ -167,6 +192,7 @@ pub fn register_metrics(catalog: &mut MetricCatalog, kinds: &[&str]) {
         catalog.add_all(MetricKind::Count, &name, &["fail.*", "info.*"]);
         catalog.add_quantiles(&format!("{name}.latency"));
     }
+    catalog.add(MetricKind::Count, "ops.follow-up.*");
     catalog.add(MetricKind::Number, "ops.rate");
 }
 

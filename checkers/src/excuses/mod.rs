@@ -158,6 +158,8 @@ pub enum CircumstanceKind {
     MessageLoss,
     /// The run is live, where a conclusive wait would take too long.
     Live,
+    /// The run is live, and the node stopped answering during a fault. It may be waiting to retry.
+    BackingOff,
     /// The adapters may be wrong, because a stalled operation has never worked.
     UnprovenAdapter,
     /// The cluster has recovered from a long outage before, and may just be out again.

@@ -1,10 +1,11 @@
 //! The table of excuses. Whatever it does not list is the fault of the nodes.
 
 use super::CircumstanceKind::{
-    self, AllAdaptersSilent, Corrupted, CorruptedPeer, CorruptedQuorum, DiskError, EarlierOutage,
-    EndedEarly, Joining, Leaving, LineDiscarded, Live, MessageLoss, NoPath, NoReconnect, NodeDown,
-    OnlyCopy, PeerDown, RespondsToPeers, SharedHost, SilentAdapter, StoresNothing, Supervised,
-    Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress, UnreachableState, Wiped,
+    self, AllAdaptersSilent, BackingOff, Corrupted, CorruptedPeer, CorruptedQuorum, DiskError,
+    EarlierOutage, EndedEarly, Joining, Leaving, LineDiscarded, Live, MessageLoss, NoPath,
+    NoReconnect, NodeDown, OnlyCopy, PeerDown, RespondsToPeers, SharedHost, SilentAdapter,
+    StoresNothing, Supervised, Throttled, UncertainMember, UnprovenAdapter, UnreachableAddress,
+    UnreachableState, Wiped,
 };
 use super::Class::{self, Convergence, Exit, Panic, Service, Shortfall, Silence, Stall, Timeout};
 use super::Effect::{self, Doubt, Expected, Premature};
@@ -100,6 +101,7 @@ pub(super) const TABLE: &[Row] = &[
     row(StoresNothing,      &[Stall],                           Any, AtEnd,  Doubt),
     row(MessageLoss,        &[Stall],                           Any, During, Doubt),
     row(Live,               &[Stall],                           Any, During, Doubt),
+    row(BackingOff,         &[Silence],                         Own, During, Doubt),
     row(UnprovenAdapter,    &[Stall],                           Any, AtEnd,  Doubt),
     row(EarlierOutage,      &[Stall],                           Any, AtEnd,  Doubt),
     row(Throttled,          LIVENESS,                           Any, During, Doubt),

@@ -108,7 +108,9 @@ pub mod storm;
 mod violations;
 
 pub use circulation::Circulation;
-pub use clients::{LastAnswer, LateConvergence, ProgressRecord, StuckMember};
+pub use clients::{
+    Hang, LastAnswer, LateConvergence, ProgressRecord, StuckMember, TimedOutRequest,
+};
 pub use config::{
     Config, EngineOptions, Interface, JournalConfig, NetworkConfig, NodeConfig, Rate, Recovery,
 };

@@ -1,5 +1,6 @@
 //! The result of a finished run, and progress snapshots of a running one.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use swelkie_checkers::History;
@@ -11,7 +12,7 @@ use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
 
 use crate::circulation::Circulation;
-use crate::clients::{LateConvergence, ProgressRecord, StuckMember};
+use crate::clients::{LateConvergence, ProgressRecord, StuckMember, TimedOutRequest};
 use crate::engine::MajorityRecord;
 use crate::lifecycle::{Membership, NodeExit, WriteOff};
 use crate::messaging::{Directory, Traffic, UndeliveredLog};
@@ -59,6 +60,8 @@ pub struct FinishedRun {
     pub client_programs: bool,
     /// The client operations that the workload checks.
     pub history: History,
+    /// The requests that timed out at their clients, by their index for [`History::operation`].
+    pub timed_out: BTreeMap<usize, TimedOutRequest>,
     /// The record of the majority phase, if the run had one.
     pub majority: Option<MajorityRecord>,
     /// The record of the progress phase, if the run had one.

@@ -13,6 +13,8 @@ use swelkie_workloads::Workload;
 pub const MESSAGES_PER_OPERATION: &str = "net.servers.msgs-per-op";
 /// The name of the metric for the bytes between nodes, per client operation.
 pub const BYTES_PER_OPERATION: &str = "net.servers.bytes-per-op";
+/// The name of the metric for the nodes that got several requests of one type, and answered none.
+pub const NEVER_ANSWERING: &str = "nodes.never-answering";
 
 /// A metric that reports name in words, and whose value they can explain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,6 +111,7 @@ fn add_run_metrics(catalog: &mut MetricCatalog) {
 
     catalog.add(MetricKind::Count, "recovery.rounds");
     catalog.add(MetricKind::Count, node_assertions::EVALUATED);
+    catalog.add(MetricKind::Count, NEVER_ANSWERING);
     catalog.add_all(
         MetricKind::Count,
         "nodes",

@@ -50,6 +50,8 @@ pub enum WarningKind {
     SlowRecovery,
     /// Some operations never completed.
     PendingOperations,
+    /// A node never answered some requests, although nothing could have lost them.
+    Unanswered,
     /// The nodes converged too late for Maelstrom's single final read.
     LateConvergence,
     /// No operation succeeded for a long time, although a majority was up and connected.
@@ -110,6 +112,7 @@ impl WarningKind {
     pub fn is_defect(self, subject: Option<&str>) -> bool {
         match self {
             WarningKind::Outage
+            | WarningKind::Unanswered
             | WarningKind::FailedJoin
             | WarningKind::FailedLeave
             | WarningKind::Circulation

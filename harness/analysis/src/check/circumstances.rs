@@ -8,7 +8,7 @@ use swelkie_engine::FinishedRun;
 use swelkie_protocol::Time;
 use swelkie_store::report::{Warning, WarningKind};
 
-use super::{Requirements, circulation, damage, exits, progress, sockets};
+use super::{Requirements, circulation, damage, exits, progress, sockets, stuck};
 
 /// Returns the circumstances that the engine has reported, and those that its records show.
 pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
@@ -43,6 +43,7 @@ pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circ
     circumstances.extend(damage::circumstance(run));
     circumstances.extend(sockets::circumstances(run, requirements));
     circumstances.extend(progress::circumstances(run));
+    circumstances.extend(stuck::circumstance(run));
     circumstances
 }
 

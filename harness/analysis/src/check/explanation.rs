@@ -130,6 +130,9 @@ fn describe(
             add_stall_evidence(run, journal, node, &mut anomaly);
         }
     }
+    if anomaly.kind == AnomalyKind::NoProgress && !anomaly.from_checker {
+        add_hang_evidence(run, journal, &mut anomaly);
+    }
     if anomaly.kind == AnomalyKind::Interrupted
         && !anomaly.from_checker
         && let Some(clause) = termination::describe_premature(&ruling.excused)
@@ -189,6 +192,25 @@ fn add_stall_evidence(
     if let Some(stacks) = journal.stacks.get(&node) {
         let heading = "\nIts stacks at the end of the run, innermost call first:";
         stderr::append(&mut anomaly.text, heading, stacks);
+    }
+}
+
+/// Adds the stacks of one node to the anomaly `no-progress`, if no attempt got a reply. All nodes run
+/// the same code, so they usually hang in the same place.
+fn add_hang_evidence(run: &FinishedRun, journal: &JournalAnalysis, anomaly: &mut Anomaly) {
+    let Some(hang) = run
+        .progress
+        .as_ref()
+        .and_then(|record| record.hang.as_ref())
+    else {
+        return;
+    };
+    let mut nodes = hang.nodes.iter();
+    if let Some((&node, stacks)) = nodes.find_map(|node| journal.stacks.get_key_value(node)) {
+        let name = &run.nodes[node];
+        let heading =
+            format!("\nThe stacks of {name} at the end of the run, innermost call first:");
+        stderr::append(&mut anomaly.text, &heading, stacks);
     }
 }
 

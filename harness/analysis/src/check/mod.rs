@@ -36,6 +36,7 @@ mod storm;
 mod stuck;
 mod takedowns;
 mod termination;
+mod unanswered;
 mod undelivered;
 mod unfired;
 mod violations;
@@ -175,6 +176,7 @@ pub fn check_run(
     let Explanation { verdict, causes } = explanation::explain(run, own_checks, &observed, &ruling);
 
     let mut warnings = warnings::of_run(run, requirements, &verdict);
+    warnings.extend(unanswered::warning(run, &observed.ignored, &verdict));
     warnings.extend(sockets::warnings(run, requirements, &verdict));
     warnings.extend(undelivered::warnings(run, verdict.validity));
     warnings.extend(membership::warnings(run));

@@ -13,6 +13,7 @@ use swelkie_checkers::{
 use swelkie_engine::{EndReason, FinishedRun};
 
 use super::ruling::Gaps;
+use super::unanswered::{self, Ignored};
 use super::{JournalAnalysis, OwnChecks, Requirements};
 use super::{circumstances, exits, external, limits, metrics, termination, unfired};
 use super::{violations, workload};
@@ -28,6 +29,8 @@ pub(super) struct Observations {
     pub missing: Vec<MissingValue>,
     /// The warnings of the checkers.
     pub warnings: Vec<Warning>,
+    /// The requests that never got a reply, although nothing could have lost them.
+    pub ignored: Vec<Ignored>,
     /// The protocol violations of which a failed assertion gives an example.
     pub quoted_violations: Vec<ViolationKind>,
     /// The remark of the workload's checker, for the headline.
@@ -64,6 +67,8 @@ impl Observations {
             found = found.merge(checked.verdict);
         }
         metrics::set(run, &mut found.metrics);
+        let ignored = unanswered::find(run);
+        unanswered::set_metric(run, &ignored, &mut found);
 
         let mut untested = Vec::from_iter(no_survivor(run));
         untested.extend(stopped_early(run));
@@ -120,6 +125,7 @@ impl Observations {
             metrics: found.metrics,
             missing: found.missing,
             warnings: found.warnings,
+            ignored,
             quoted_violations,
             remark: found.remark,
             model_remark,

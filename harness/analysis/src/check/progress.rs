@@ -4,6 +4,7 @@
 //! circumstances of a stall: one that has been out for long without a fault may just be out again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope};
@@ -22,6 +23,8 @@ use crate::faults::escape;
 
 /// The maximum number of faults, nodes or errors that the evidence lists.
 const MAX_LISTED: usize = 5;
+/// The shortest time that a request must have waited before a fault, to show that its node had hung.
+const MIN_HANG: Duration = Duration::from_millis(100);
 
 /// Returns the `no-progress` anomaly, if the progress phase of `run` failed.
 pub(super) fn check(run: &FinishedRun) -> Option<Anomaly> {
@@ -149,13 +152,18 @@ impl<'a> Stall<'a> {
         let mut lines = vec![format!(
             "{failure}, although {condition} from {since} to {end}"
         )];
-        lines.extend(self.describe_last_success());
-        lines.push(self.describe_errors());
+        lines.push(self.describe_last_success());
 
-        let wait = short_duration(end - since);
-        lines.push(format!(
-            "help: the run waited for {wait}; raise --recovery to wait longer"
-        ));
+        if let Some(onset) = self.describe_hang_without_fault() {
+            lines.push(onset);
+        } else {
+            lines.extend(self.describe_faults_since_success());
+            lines.push(self.describe_errors());
+            let wait = short_duration(end - since);
+            lines.push(format!(
+                "help: the run waited for {wait}; raise --recovery to wait longer"
+            ));
+        }
 
         let last_success = self.last_success().map(|(_, operation)| operation.invoked);
         let mut anomaly = Anomaly::new(kind, lines.join("\n")).with_class(Class::Stall);
@@ -264,21 +272,54 @@ impl<'a> Stall<'a> {
         list(&subjects, MAX_LISTED)
     }
 
-    /// Describes the last success and the faults since then.
-    fn describe_last_success(&self) -> Vec<String> {
+    fn describe_last_success(&self) -> String {
         let Some((index, operation)) = self.last_success() else {
-            return vec!["last success: none on these keys".to_owned()];
+            return "last success: none on these keys".to_owned();
         };
         let completed = operation.completed.unwrap_or(operation.invoked);
         let request = match self.stalled_probe(operation) {
             Some(probe) => probe.request(operation, &*self.run.workload),
             None => operation.f,
         };
-        let success = format!(
+        format!(
             "last success: {request} on {} at {} (operation {index})",
             self.run.nodes[operation.node],
             timestamp(completed),
+        )
+    }
+
+    /// Says when the first node hung, if no attempt got a reply and no fault had begun by then.
+    fn describe_hang_without_fault(&self) -> Option<String> {
+        let index = self.record.hang.as_ref()?.first_ignored?;
+        let request = self.run.timed_out.get(&index)?;
+        let onset = format!(
+            "no attempt got a reply, and {} has answered no such request since {}",
+            self.run.nodes[self.run.history.operation(index).node],
+            request.sent,
         );
+
+        let faults = self.run.faults.iter();
+        let Some(first_fault) = faults.filter_map(|fault| fault.start).min() else {
+            return Some(onset);
+        };
+
+        // A request that was sent just before the fault may have needed a message that the fault
+        // dropped. It must therefore have timed out, or have waited much longer than any reply took.
+        let slowest_reply = requests(self.run)
+            .filter(|(other, operation)| {
+                !self.run.timed_out.contains_key(other) && Time(operation.end_time()) < first_fault
+            })
+            .map(|(_, operation)| Time(operation.end_time()).since(Time(operation.invoked)))
+            .max();
+        let overdue = request.sent + (slowest_reply.unwrap_or_default() * 2).max(MIN_HANG);
+        (overdue.min(request.timed_out) < first_fault).then(|| {
+            format!("{onset}\nthat was before the first fault, which began at {first_fault}")
+        })
+    }
+
+    /// Lists the faults since the last success, if there was a success.
+    fn describe_faults_since_success(&self) -> Option<String> {
+        let (_, operation) = self.last_success()?;
 
         // The operation may have taken effect as early as its invocation, so a fault that ended
         // while it was pending may still have come after it.
@@ -294,7 +335,7 @@ impl<'a> Stall<'a> {
         } else {
             list(&faults, MAX_LISTED)
         };
-        vec![success, format!("faults since then: {faults}")]
+        Some(format!("faults since then: {faults}"))
     }
 
     /// Describes the last error of each node, grouping the nodes with the same error.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use swelkie_checkers::excuses::Scope;
+use swelkie_checkers::excuses::{Circumstance, CircumstanceKind, Scope, WHOLE_RUN};
 use swelkie_checkers::{Anomaly, AnomalyKind, MAX_EXAMPLES, Verdict};
 use swelkie_engine::{FinishedRun, StuckMember};
 use swelkie_protocol::units::timestamp;
@@ -29,6 +29,42 @@ pub(super) fn check(run: &FinishedRun, verdict: &Verdict) -> Option<Anomaly> {
     let period = stuck.last_answer.time.nanos()..=run.milestones.end.nanos();
     anomaly.scope = Scope::of_node(stuck.node, period);
     Some(anomaly)
+}
+
+/// Returns the circumstance that the stuck member of a live run may only be backing off, because a
+/// fault was active while its first unanswered request was waiting.
+pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
+    let stuck = run.stuck_member()?;
+    let mut circumstances = run.circumstances.iter();
+    let live = circumstances.find(|each| each.kind == CircumstanceKind::Live)?;
+
+    // A request of any kind counts, because its retries may hold a lock that the others need.
+    let mut unanswered = run.timed_out.values().filter(|request| {
+        request.late_reply.is_none() && run.history.operation(request.operation).node == stuck.node
+    });
+    let first = unanswered.clone().next();
+    // The very first may be unrelated, such as one that was dropped before the first election.
+    let first_since_answer =
+        unanswered.find(|request| request.operation > stuck.last_answer.operation);
+
+    let was_disturbed = first.into_iter().chain(first_since_answer).any(|request| {
+        run.faults.iter().any(|fault| {
+            fault.start.is_some_and(|start| start <= request.timed_out)
+                && fault.end.is_none_or(|end| request.sent <= end)
+        })
+    });
+    if !was_disturbed {
+        return None;
+    }
+
+    let text = format!(
+        "{} may still be waiting to retry after a fault, and {}",
+        run.nodes[stuck.node], live.text
+    );
+    Some(Circumstance {
+        help: live.help,
+        ..Circumstance::new(CircumstanceKind::BackingOff, WHOLE_RUN, text).with_node(stuck.node)
+    })
 }
 
 /// Describes the evidence, without a final period.

@@ -10,6 +10,7 @@ use swelkie::{Faults, Harness, Keep, RunSpec, UsageError};
 use swelkie_protocol::diagnostic::{Diagnostic, Source};
 use swelkie_protocol::text::{closest, excerpt, hint, list};
 use swelkie_spec::Key;
+use swelkie_store::NEVER_ANSWERING;
 
 use super::project;
 use crate::arguments::RunnerArguments;
@@ -233,6 +234,13 @@ impl LoadedSuite {
         test.stress = flags.stress.or(test.stress);
         test.spec
             .drop_unused(|key| self.file.defaults.is_set(key) && !flags.spec.is_set(key));
+
+        // The challenges ask every node to answer. The metric leaves out what a fault may have lost,
+        // so the limit suits every added test.
+        if self.is_builtin() && written.added.is_some() {
+            let assertions = test.spec.assert.get_or_insert_default();
+            assertions.push(format!("{NEVER_ANSWERING} == 0"));
+        }
 
         // Built-in suites ask for `explore`, which applies only to simulated programs.
         if self.is_builtin() && !test.spec.simulates_programs() {

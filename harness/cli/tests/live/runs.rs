@@ -1,6 +1,6 @@
 //! End-to-end runs of real processes, mostly node programs like those that users write.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use swelkie::{Concurrency, RunSpec, TopologyChoice};
 use swelkie_checkers::{Anomaly, Validity};
@@ -91,6 +91,31 @@ fn incarnations(run: &Run) -> Vec<serde_json::Value> {
         .lines()
         .filter_map(|line| serde_json::from_str(line).ok());
     records.collect()
+}
+
+#[test]
+fn short_run_takes_little_wall_time() {
+    // The final reads must agree for 2 s, and everything else should take a fraction of a second.
+    const LIMIT: Duration = Duration::from_secs(7);
+    // A busy machine can slow down any one run, but a needless wait slows down all of them.
+    const ATTEMPTS: usize = 5;
+
+    let mut durations = Vec::new();
+    for _ in 0..ATTEMPTS {
+        let run = Run::builtin("broadcast", "flood").nodes(2).with(|options| {
+            options.seed = Some(Seed(3));
+            options.time_limit = Some(Duration::from_millis(500));
+            options.rate = Some(Rate::PerSecond(40.0));
+        });
+        let start = Instant::now();
+        let report = run.report_unchecked();
+        let duration = start.elapsed();
+        if report.validity == Validity::Valid && duration < LIMIT {
+            return;
+        }
+        durations.push((report.validity, duration));
+    }
+    panic!("no run was valid within {LIMIT:?}: {durations:?}");
 }
 
 #[test]

@@ -163,6 +163,29 @@ fn failure_of_only_an_added_test_is_explained() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn missing_replies_fail_an_added_test_and_are_a_warning_in_the_original() {
+    let node = nodes_directory().join("forgetful_proxy.py");
+    let output = run_swelkie(&format!(
+        "suite|glomers/5b|--only|5b log on two nodes,5b consumers|--rate|20|--time-limit|8|--sim\
+         |--seed|1|--no-store|--bin|{}|--|commit_offsets",
+        node.display()
+    ));
+    let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
+
+    for expected in [
+        "passed 5b log on two nodes",
+        "but the commit timed out in",
+        "warning: 5b log on two nodes: n1 never answered",
+        "FAILED 5b consumers",
+        "it requires each node to reply",
+        "For example, n1 never answered",
+    ] {
+        assert!(output.contains(expected), "{expected}: {output}");
+    }
+}
+
+#[test]
 fn scorecard_of_one_passed_test_has_its_limits() {
     let line = "suite|glomers/3e more|--builtin|hub|--sim|--seed|1|--time-limit|2|--no-store";
     let output = run_swelkie(line);

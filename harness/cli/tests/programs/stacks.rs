@@ -118,6 +118,42 @@ fn node_that_ignores_one_kind_of_request_shows_the_lock() {
     );
 }
 
+/// Asserts that a cluster in which every node leaks its lock for adds shows that lock.
+fn assert_hung_cluster_shows_the_lock(clock: Clock, expected: Validity) {
+    let attempt = |timeout| {
+        let run = Run::script("g-set", "deadlock/all_nodes.py", &[]).nodes(2);
+        let run = run.operations(24).with(|options| {
+            options.sim = Some(matches!(clock, Clock::Virtual));
+            options.seed = Some(Seed(1));
+            options.rate = Some(Rate::PerSecond(100.0));
+            options.init_timeout = Some(PATIENCE);
+            options.rpc_timeout = Some(timeout);
+            options.recovery = Some(timeout);
+        });
+        run.report()
+    };
+    // A late reply is a violation.
+    let report = with_enough_time(TIMEOUT, attempt, |report| report.violations.is_empty());
+
+    assert_eq!(report.validity, expected, "{}", report_json(&report));
+    let anomaly = &report.anomalies[0];
+    assert_eq!(anomaly.kind, "no-progress", "{}", report_json(&report));
+    let lock = "handle at all_nodes.py:21: lock.acquire()";
+    assert!(anomaly.text.contains(lock), "{}", anomaly.text);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn simulated_cluster_that_hangs_shows_the_lock() {
+    assert_hung_cluster_shows_the_lock(Clock::Virtual, Validity::Invalid);
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs the Linux hardening")]
+fn cluster_that_hangs_shows_the_lock() {
+    assert_hung_cluster_shows_the_lock(Clock::Real, Validity::Unknown);
+}
+
 #[test]
 #[ignore = "needs Go"]
 fn go_shows_the_lock() {

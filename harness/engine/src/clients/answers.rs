@@ -16,7 +16,7 @@ use rustc_hash::FxHashMap;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{CauseKind, History, Nanos, Operation, Outcome, liveness};
 use swelkie_network::Endpoint;
-use swelkie_protocol::Time;
+use swelkie_protocol::{Body, ErrorCode, Time};
 use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{Probe, ProbeKind};
 
@@ -52,31 +52,76 @@ pub struct LastAnswer {
     pub time: Time,
 }
 
-/// The operations that have timed out at their clients, and the replies that arrived later.
+/// The evidence that no node replied to any attempt of a stalled progress phase.
+#[derive(Clone, Debug)]
+pub struct Hang {
+    /// The nodes that were asked. Those that used to serve such requests come first, in the order in
+    /// which they stopped answering.
+    pub nodes: Vec<usize>,
+    /// The index of the operation from which the first of `nodes` answered no such request, if that
+    /// node used to serve them.
+    pub first_ignored: Option<usize>,
+}
+
+/// A request for which a client has waited in vain.
 ///
-/// The history records neither those replies, nor whether a `timeout` was an error from the node.
+/// The history records neither late replies, nor whether a `timeout` was an error from the node.
+#[derive(Clone, Debug)]
+pub struct TimedOutRequest {
+    /// The index of the operation, of which this was the last request.
+    pub operation: usize,
+    /// The client that sent the request.
+    pub client: Endpoint,
+    /// The request as it was sent.
+    pub body: Body,
+    /// The time at which the request was sent.
+    pub sent: Time,
+    /// The time at which the client gave up.
+    pub timed_out: Time,
+    /// `true` if the request or its reply was lost, or was still in the network at the timeout.
+    pub is_undelivered: bool,
+    /// The time at which a reply arrived after all.
+    pub late_reply: Option<Time>,
+}
+
+/// The requests that have timed out at their clients.
 #[derive(Default)]
 pub(super) struct Timeouts {
-    /// The time of the late reply to each such operation, if there was one, by index in the history.
-    replies: BTreeMap<usize, Option<Time>>,
-    /// The operations without a reply, by the client and the `msg_id` of their last request.
-    unanswered: FxHashMap<(Endpoint, u64), usize>,
-    /// The time of the latest of `replies`.
+    /// The requests, by the index of their operation.
+    pub requests: BTreeMap<usize, TimedOutRequest>,
+    /// The operations without a reply, by client and `msg_id`. A client program may repeat an id.
+    unanswered: FxHashMap<(Endpoint, u64), Vec<usize>>,
+    /// The time of the latest late reply.
     last_reply: Option<Time>,
 }
 
 impl Timeouts {
-    pub(super) fn on_timeout(&mut self, op: usize, client: Endpoint, msg_id: u64) {
-        self.replies.insert(op, None);
-        self.unanswered.insert((client, msg_id), op);
+    pub(super) fn on_timeout(&mut self, request: TimedOutRequest, msg_id: u64) {
+        let operations = self.unanswered.entry((request.client, msg_id)).or_default();
+        operations.push(request.operation);
+        self.requests.insert(request.operation, request);
     }
 
-    /// Records a reply that `client` was not waiting for. It may also be a duplicate.
+    /// Records a reply to `client`, if it answers a request that has timed out.
     pub(super) fn on_late_reply(&mut self, now: Time, client: Endpoint, in_reply_to: u64) {
-        if let Some(op) = self.unanswered.remove(&(client, in_reply_to)) {
-            self.replies.insert(op, Some(now));
-            self.last_reply = Some(now);
+        let operations = self.unanswered.remove(&(client, in_reply_to));
+        for op in operations.unwrap_or_default() {
+            if let Some(request) = self.requests.get_mut(&op) {
+                request.late_reply = Some(now);
+                self.last_reply = Some(now);
+            }
         }
+    }
+
+    /// Returns the time of the late reply to the operation `op`, if there was one.
+    fn late_reply(&self, op: usize) -> Option<Time> {
+        self.requests.get(&op)?.late_reply
+    }
+
+    /// Returns `true` if the operation `op` has timed out, and has had no reply since.
+    fn is_ignored(&self, op: usize) -> bool {
+        let request = self.requests.get(&op);
+        request.is_some_and(|request| request.late_reply.is_none())
     }
 }
 
@@ -100,7 +145,7 @@ impl Answers<'_> {
     /// Returns `true` if the client has waited in vain for the last request of an operation, or
     /// could not send it.
     fn is_missed(&self, op: usize) -> bool {
-        self.timeouts.replies.contains_key(&op)
+        self.timeouts.requests.contains_key(&op)
             || self.history.operations[op].cause_kind() == Some(&CauseKind::NodeDown)
     }
 
@@ -112,6 +157,18 @@ impl Answers<'_> {
         probe.is_like(operation, self.workload)
             && operation.completed.is_some()
             && (has_result || !self.is_missed(op))
+    }
+
+    /// Like [`Answers::is_answered`], but leaves out the error `temporarily-unavailable`. A follower
+    /// may send that while it knows no leader, and otherwise ignore such requests.
+    fn is_handled(&self, op: usize, probe: &Probe) -> bool {
+        let operation = &self.history.operations[op];
+        let is_unavailable = operation
+            .cause_kind()
+            .is_some_and(|kind| *kind == CauseKind::from(ErrorCode::TemporarilyUnavailable.name()));
+        // The error may be the reply to a follow-up request that `probe` is not about.
+        self.is_answered(op, probe)
+            && (!is_unavailable || probe.is_served_by(operation, self.workload))
     }
 
     /// Returns `true` if the history shows a period in which all `members` were answering requests
@@ -150,10 +207,7 @@ impl Answers<'_> {
             let overlaps = |&(start, end): &(Time, Time)| {
                 Time(operation.invoked) <= end && start <= Time(operation.end_time())
             };
-            if self.timeouts.replies.get(&op) == Some(&None)
-                && !is_affected
-                && !outages.iter().any(overlaps)
-            {
+            if self.timeouts.is_ignored(op) && !is_affected && !outages.iter().any(overlaps) {
                 gave_up
                     .entry(operation.node)
                     .or_insert(operation.end_time());
@@ -181,7 +235,7 @@ impl Answers<'_> {
                 continue;
             }
             // Rounds must not overlap, or a new leader's backlog could fill several of them.
-            if operation.invoked < round_start || !self.is_answered(op, probe) {
+            if operation.invoked < round_start || !self.is_handled(op, probe) {
                 continue;
             }
 
@@ -219,7 +273,7 @@ impl Answers<'_> {
         let mut first_success = Nanos::MAX;
 
         for (op, operation) in self.requests_to(members) {
-            if !has_missed.contains(&operation.node) && self.is_answered(op, probe) {
+            if !has_missed.contains(&operation.node) && self.is_handled(op, probe) {
                 let time = operation.end_time();
                 let (first, last) = spans.entry(operation.node).or_insert((time, time));
                 *first = time.min(*first);
@@ -261,12 +315,10 @@ impl Answers<'_> {
                 working_at = working_at.max(Time(operation.invoked));
                 break;
             }
-            match self.timeouts.replies.get(&op) {
-                Some(&Some(time)) => {
-                    working_at = working_at.max(time);
-                }
-                Some(None) => ignored.push(op),
-                None => {}
+            if let Some(time) = self.timeouts.late_reply(op) {
+                working_at = working_at.max(time);
+            } else if self.timeouts.is_ignored(op) {
+                ignored.push(op);
             }
         }
         ignored.reverse();
@@ -275,8 +327,8 @@ impl Answers<'_> {
         // A node that is still answering older requests of any kind has a backlog, and may yet get
         // to the ignored ones.
         if let Some(&first) = ignored.first() {
-            for (&op, &reply) in self.timeouts.replies.range(..first) {
-                if let Some(time) = reply
+            for (&op, request) in self.timeouts.requests.range(..first) {
+                if let Some(time) = request.late_reply
                     && operations[op].node == node
                 {
                     working_at = working_at.max(time);
@@ -357,12 +409,51 @@ impl Answers<'_> {
             }
             if self.is_answered(op, probe) {
                 answers.push((Time(operation.end_time()), op));
-            } else if let Some(&Some(time)) = self.timeouts.replies.get(&op) {
+            } else if let Some(time) = self.timeouts.late_reply(op) {
                 answers.push((time, op));
             }
         }
         let (time, operation) = answers.into_iter().max()?;
         Some(LastAnswer { operation, time })
+    }
+
+    /// Returns the evidence that the cluster has hung, if no attempt at the `stalled` probes has had
+    /// any reply. `first_attempt` is the index from which operations count as attempts.
+    pub(super) fn hang(&self, stalled: &[Probe], first_attempt: usize) -> Option<Hang> {
+        let mut asked = BTreeSet::new();
+        for (op, operation) in self
+            .history
+            .operations
+            .iter()
+            .enumerate()
+            .skip(first_attempt)
+        {
+            let is_attempt = stalled.iter().any(|probe| {
+                let has_key = |key| self.workload.keys(operation).contains(&key);
+                probe.is_like(operation, self.workload) && probe.key().is_none_or(has_key)
+            });
+            if !is_attempt || operation.completed.is_none() {
+                continue;
+            }
+            if !self.timeouts.is_ignored(op) {
+                return None;
+            }
+            asked.insert(operation.node);
+        }
+
+        // A node that has never served such a request may be a follower, which ignores it on purpose.
+        let first_ignored = |node| {
+            let served = stalled.iter().filter(|probe| self.has_served(probe, node));
+            served
+                .filter_map(|probe| self.standing(probe, node).ignored.first().copied())
+                .min()
+        };
+        let mut nodes = Vec::from_iter(asked);
+        nodes.sort_by_cached_key(|&node| first_ignored(node).unwrap_or(usize::MAX));
+        Some(Hang {
+            first_ignored: first_ignored(*nodes.first()?),
+            nodes,
+        })
     }
 
     /// Returns the evidence that `node` has stopped answering requests like `probe`, or `None` if

@@ -28,7 +28,7 @@ mod responsiveness;
 mod script;
 mod slots;
 
-pub use answers::{LastAnswer, StuckMember};
+pub use answers::{Hang, LastAnswer, StuckMember, TimedOutRequest};
 pub use convergence::LateConvergence;
 pub(crate) use operations::{Operations, ReplyOutcome};
 pub(crate) use pacer::Pacer;

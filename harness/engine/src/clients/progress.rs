@@ -31,7 +31,7 @@ use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{self, Probe, ProbeKind};
 
 use super::agenda::{self, Trial};
-use super::answers::StuckMember;
+use super::answers::{Hang, StuckMember};
 use super::goals::{Conditions, Demand, Goal, OnGiveUp, OnHang, OnSuccess, Rules, Timeout};
 use super::load::{Load, LoadConfig};
 use super::operations::{Operations, ProbedKey};
@@ -71,6 +71,8 @@ pub struct ProgressRecord {
     pub stalled: Vec<Probe>,
     /// Like `stalled`, but with the probes that were not tried to the end.
     pub unfinished: Vec<Probe>,
+    /// The evidence of a hang, if no attempt at the `stalled` probes got any reply.
+    pub hang: Option<Hang>,
     /// The first member that was found to have stopped answering a kind of request.
     pub stuck_member: Option<StuckMember>,
     /// The violations that the operations revealed, if they are not part of the run's history. See
@@ -302,6 +304,7 @@ impl ProgressPhase {
                 operations: Vec::new(),
                 stalled: Vec::new(),
                 unfinished: Vec::new(),
+                hang: None,
                 stuck_member: None,
                 revealed: Vec::new(),
             },
@@ -325,9 +328,13 @@ impl ProgressPhase {
         self.has_failed_member || self.record.stalled.iter().any(has_worked)
     }
 
-    /// Returns the node that was found to have stopped answering a kind of request, if any.
-    pub(crate) fn stuck_node(&self) -> Option<usize> {
-        self.record.stuck_member.as_ref().map(|stuck| stuck.node)
+    /// Returns the nodes that were found to have stopped answering a kind of request.
+    pub(crate) fn stuck_nodes(&self) -> Vec<usize> {
+        match (&self.record.stuck_member, &self.record.hang) {
+            (Some(stuck), _) => vec![stuck.node],
+            (None, Some(hang)) => hang.nodes.clone(),
+            (None, None) => Vec::new(),
+        }
     }
 
     /// Describes what the phase is waiting for, if that can take long, such as `n1 to reply`.
@@ -615,6 +622,9 @@ impl ProgressPhase {
     ) -> Next {
         let history = operations.history();
         self.record.end = now;
+        self.record.hang = operations
+            .answers()
+            .hang(&stalled, self.record.first_stalled);
         self.record.stalled = stalled;
         self.record.unfinished = self.prober.pending();
         self.record.operations = history.operations[self.record.first_operation..].to_vec();

@@ -17,7 +17,7 @@ use std::collections::VecDeque;
 
 use swelkie_checkers::Value;
 use swelkie_network::Endpoint;
-use swelkie_protocol::Time;
+use swelkie_protocol::{Body, Time};
 use swelkie_workloads::Invocation;
 
 use crate::messaging::{Directory, Packet};
@@ -57,6 +57,8 @@ pub(crate) struct PendingOperation {
     pub op: usize,
     /// The function and its argument.
     pub invocation: Invocation,
+    /// The latest request, or `None` until one has been sent.
+    pub request: Option<Body>,
     /// `true` if the request or its reply was lost, or was still in the network at the timeout.
     pub is_undelivered: bool,
     /// The result of the main request, while a follow-up request is in flight.
@@ -70,6 +72,7 @@ impl PendingOperation {
         PendingOperation {
             op,
             invocation,
+            request: None,
             is_undelivered: false,
             result: None,
             reply: None,
@@ -82,6 +85,8 @@ pub(crate) struct HeldResult {
     pub value: Value,
     /// The result as JSON text, for the journal.
     pub json: String,
+    /// The time at which the result arrived, and the follow-up request was sent.
+    pub time: Time,
 }
 
 /// The deadline of an operation.

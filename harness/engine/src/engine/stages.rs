@@ -563,15 +563,12 @@ impl Engine {
         }
 
         // Drivers show the stacks of the first few nodes only.
-        let mut nodes = liveness::unresponsive_nodes(self.operations.history());
-        if let Some(stuck) = self
-            .stages
-            .progress
-            .as_ref()
-            .and_then(ProgressPhase::stuck_node)
-        {
-            nodes.retain(|&node| node != stuck);
-            nodes.insert(0, stuck);
+        let progress = self.stages.progress.as_ref();
+        let mut nodes = progress.map(ProgressPhase::stuck_nodes).unwrap_or_default();
+        for node in liveness::unresponsive_nodes(self.operations.history()) {
+            if !nodes.contains(&node) {
+                nodes.push(node);
+            }
         }
         nodes
     }
@@ -591,7 +588,7 @@ impl Engine {
             mut stages,
             ..
         } = self;
-        let (workload, mut history) = self.operations.into_parts();
+        let (workload, mut history, timed_out) = self.operations.into_parts();
 
         let recovery = stages.summarize_recovery(has_final_reads(&*workload));
         let majority = stages
@@ -621,6 +618,7 @@ impl Engine {
             topology: self.topology,
             client_programs: self.programs.is_some(),
             history,
+            timed_out,
             majority,
             progress,
             has_skipped_progress: stages.has_skipped_progress,

@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use std::mem;
 use std::time::Duration;
 
+use swelkie_checkers::stats;
 use swelkie_protocol::text::printable;
 use swelkie_protocol::units::short_duration;
 use swelkie_store::MESSAGES_PER_OPERATION;
@@ -189,8 +190,10 @@ fn row(case: &Case) -> String {
         format!("**{}** {}", case.verdict(), escape_inline(&headline))
     };
 
+    let timeouts = metric(case, stats::FOLLOW_UP_TIMEOUTS).unwrap_or_default();
+    let caveat = stats::follow_up_caveat(timeouts as u64);
     let operations = match (metric(case, "ops.ok"), metric(case, "ops.count")) {
-        (Some(ok), Some(count)) => format!("{ok:.0} of {count:.0} ok"),
+        (Some(ok), Some(count)) => format!("{ok:.0} of {count:.0} ok{caveat}"),
         _ => String::new(),
     };
     let is_lower_bound = case.report().is_some_and(|report| report.still_sending);

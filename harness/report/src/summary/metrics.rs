@@ -133,6 +133,9 @@ fn add_outcomes(facts: &mut Vec<Fact>, report: &Report) {
         if !errors.is_empty() {
             let _ = write!(part, " ({errors})");
         }
+        if outcome == "ok" {
+            part += &stats::follow_up_caveat(metrics.count_of(stats::FOLLOW_UP_TIMEOUTS));
+        }
         parts.push(part);
     }
     if parts.is_empty() {
@@ -251,7 +254,11 @@ fn add_assertions(facts: &mut Vec<Fact>, report: &Report) {
 
 /// Adds the error counts of failed and indeterminate operations.
 fn add_errors(facts: &mut Vec<Fact>, metrics: &Metrics) {
-    for (label, prefix) in [("errors", "ops.fail."), ("indeterminate", "ops.info.")] {
+    for (label, prefix) in [
+        ("errors", "ops.fail."),
+        ("indeterminate", "ops.info."),
+        ("failed commits", "ops.follow-up."),
+    ] {
         let errors = largest_first(metrics, prefix);
         if !errors.is_empty() {
             facts.push((label, errors));

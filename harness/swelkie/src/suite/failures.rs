@@ -5,6 +5,7 @@ use swelkie_checkers::{AnomalyKind, Validity};
 use swelkie_protocol::text::{counted, grouped};
 use swelkie_report::show::timeline;
 use swelkie_report::summary::{self, BAD, SummaryWriter, UNDECIDED, safe};
+use swelkie_store::NEVER_ANSWERING;
 
 use super::table::short_name;
 use super::{RunResult, RunStatus, TestResults, group_anomalies};
@@ -127,7 +128,18 @@ fn write_addition(out: &mut SummaryWriter, test: &TestResults) {
     let Some(description) = &test.test.added else {
         return;
     };
-    for (index, paragraph) in description.lines().enumerate() {
+    let mut paragraphs: Vec<&str> = description.lines().collect();
+
+    // The mistakes that the test lists have nothing to do with a missing reply.
+    if let Some(report) = test.first_failure().and_then(RunResult::report)
+        && let [anomaly] = &report.anomalies[..]
+        && anomaly.metric.as_deref() == Some(NEVER_ANSWERING)
+    {
+        paragraphs.truncate(1);
+        paragraphs.push("Like every added test, it requires each node to reply to its clients.");
+    }
+
+    for (index, paragraph) in paragraphs.into_iter().enumerate() {
         let label = if index == 0 { "added test" } else { "" };
         out.fact(label, &safe(paragraph));
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_analysis::warnings::Warnings;
+use swelkie_checkers::stats;
 use swelkie_checkers::{Metric, Validity};
 use swelkie_engine::{FaultNote, FaultRecord};
 use swelkie_store::ExitStatus;
@@ -76,6 +77,8 @@ impl RunStatus {
 pub struct OperationCounts {
     /// The operations that succeeded.
     pub ok: u64,
+    /// The operations among `ok` whose follow-up request timed out, such as the commit after a poll.
+    pub follow_up_timeouts: u64,
     /// All operations.
     pub total: u64,
 }
@@ -236,6 +239,7 @@ impl RunSummary {
             .collect();
         let operations = OperationCounts {
             ok: counter(&report, "ops.ok"),
+            follow_up_timeouts: counter(&report, stats::FOLLOW_UP_TIMEOUTS),
             total: counter(&report, "ops.count"),
         };
 

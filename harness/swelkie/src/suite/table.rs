@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use itertools::Itertools as _;
+use swelkie_checkers::stats;
 use swelkie_lab::interval::Confidence;
 use swelkie_protocol::text::{counted, excerpt, grouped};
 use swelkie_protocol::units::{percent, short_duration};
@@ -280,9 +281,10 @@ pub fn format_run_line(label: &str, test: &TestCase, run: &RunResult) -> String 
         Some(summary) if run.passed() && summary.exit_status == ExitStatus::Success => {
             let operations = summary.operations;
             format!(
-                "{} of {} operations ok",
+                "{} of {} operations ok{}",
                 grouped(operations.ok),
-                grouped(operations.total)
+                grouped(operations.total),
+                stats::follow_up_caveat(operations.follow_up_timeouts)
             )
         }
         Some(summary) if summary.is_vacuous => format!("vacuous ({})", summary.headline),

@@ -17,41 +17,44 @@ use crate::plan::Plan;
 use crate::{FaultKind, RunSpec, RunSpecBuilder};
 
 /// A request of a client.
-struct Request<'a> {
+pub(super) struct Request<'a> {
     /// The index of the node that has received it.
-    node: usize,
-    kind: &'a str,
-    body: &'a Value,
+    pub node: usize,
+    pub kind: &'a str,
+    pub body: &'a Value,
     /// The time since the node started, in seconds.
-    time: f64,
+    pub time: f64,
     /// The number of earlier requests of this kind to this node.
-    earlier: usize,
+    pub earlier: usize,
 }
 
 impl Request<'_> {
     /// Returns `true` for the requests of one `kind` that n1 receives after the first three.
-    fn is_fourth_or_later(&self, kind: &str) -> bool {
+    pub(super) fn is_fourth_or_later(&self, kind: &str) -> bool {
         self.node == 1 && self.kind == kind && self.earlier >= 3
     }
 
-    fn is_register_update(&self) -> bool {
+    pub(super) fn is_register_update(&self) -> bool {
         matches!(self.kind, "write" | "cas")
     }
 }
 
 /// What a node does with a request.
 #[derive(Clone, Copy)]
-enum Reaction {
+pub(super) enum Reaction {
     Serve,
     Ignore,
+    /// Replies with the error `temporarily-unavailable`.
     Refuse,
+    /// Replies with the error `abort`.
+    Abort,
     /// Serves the request, and sends the reply twice.
     ServeTwice,
     /// Serves the request after this many seconds.
     Delay(f64),
 }
 
-fn ignore_if(condition: bool) -> Reaction {
+pub(super) fn ignore_if(condition: bool) -> Reaction {
     if condition {
         Reaction::Ignore
     } else {
@@ -111,6 +114,7 @@ impl Node for Member {
             Reaction::Serve => cx.reply(message, &self.execute(message)),
             Reaction::Ignore => {}
             Reaction::Refuse => cx.reply(message, &error(11)),
+            Reaction::Abort => cx.reply(message, &error(14)),
             Reaction::ServeTwice => {
                 let reply = self.execute(message);
                 cx.reply(message, &reply);
@@ -137,16 +141,16 @@ impl Node for Member {
 
 /// How long the engine waits. The time is virtual either way.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Mode {
+pub(super) enum Mode {
     Simulated,
     Live,
 }
 
-const MODES: [Mode; 2] = [Mode::Simulated, Mode::Live];
+pub(super) const MODES: [Mode; 2] = [Mode::Simulated, Mode::Live];
 
-struct Checked {
-    run: FinishedRun,
-    result: CheckResult,
+pub(super) struct Checked {
+    pub run: FinishedRun,
+    pub result: CheckResult,
 }
 
 impl Checked {
@@ -165,17 +169,17 @@ impl Checked {
     }
 
     #[track_caller]
-    fn assert_finds(&self, validity: Validity, anomaly: &str) {
+    pub(super) fn assert_finds(&self, validity: Validity, anomaly: &str) {
         let expected = (validity, vec![anomaly.to_owned()]);
         assert_eq!(self.summary(), expected, "{}", self.text());
     }
 
     #[track_caller]
-    fn assert_valid(&self) {
+    pub(super) fn assert_valid(&self) {
         assert_eq!(self.summary(), (Validity::Valid, vec![]), "{}", self.text());
     }
 
-    fn text(&self) -> &str {
+    pub(super) fn text(&self) -> &str {
         let first = self.result.verdict.anomalies.first();
         first.map_or("", |anomaly| &anomaly.text)
     }
@@ -186,7 +190,7 @@ impl Checked {
 }
 
 /// Returns six seconds of a workload on three nodes.
-fn spec(workload: &str) -> RunSpecBuilder {
+pub(super) fn spec(workload: &str) -> RunSpecBuilder {
     RunSpec::builder(workload)
         .builtin("echo")
         .sim(true)
@@ -197,7 +201,7 @@ fn spec(workload: &str) -> RunSpecBuilder {
         .time_limit(Duration::from_secs(6))
 }
 
-fn with_fault(spec: RunSpecBuilder, fault: &str) -> RunSpecBuilder {
+pub(super) fn with_fault(spec: RunSpecBuilder, fault: &str) -> RunSpecBuilder {
     spec.faults(swelkie_faults::parse("faults", &format!("fault = [{{ {fault} }}]")).unwrap())
 }
 
@@ -218,7 +222,7 @@ fn run_nodes(spec: &RunSpec, mode: Mode, make_node: impl Fn() -> Box<dyn Node>) 
     Checked { run, result }
 }
 
-fn run(
+pub(super) fn run(
     spec: RunSpecBuilder,
     mode: Mode,
     behavior: impl FnMut(&Request) -> Reaction + Send + 'static,
@@ -226,7 +230,7 @@ fn run(
     run_members(&spec.build(), mode, behavior)
 }
 
-fn run_members(
+pub(super) fn run_members(
     spec: &RunSpec,
     mode: Mode,
     behavior: impl FnMut(&Request) -> Reaction + Send + 'static,
@@ -246,7 +250,7 @@ fn run_members(
 }
 
 /// Workloads, each with a kind of request that does not keep a node from its final reads.
-const REQUESTS: [(&str, &str); 9] = [
+pub(super) const REQUESTS: [(&str, &str); 9] = [
     ("broadcast", "broadcast"),
     ("g-counter", "add"),
     ("lin-kv", "write"),
@@ -259,7 +263,7 @@ const REQUESTS: [(&str, &str); 9] = [
 ];
 
 /// Like [`spec`], but with enough operations that every node gets several of each kind.
-fn busy_spec(workload: &str) -> RunSpecBuilder {
+pub(super) fn busy_spec(workload: &str) -> RunSpecBuilder {
     spec(workload).rate(if workload == "kafka" { 150.0 } else { 30.0 })
 }
 
@@ -400,13 +404,13 @@ fn period_need_not_be_at_the_start() {
 }
 
 #[test]
-fn member_that_has_only_refused_must_still_answer() {
+fn member_that_has_only_aborted_must_still_answer() {
     let checked = run(
         spec("g-counter"),
         Mode::Simulated,
         |request| match request.kind {
             "add" if request.node == 1 && request.time > 2.0 => Reaction::Ignore,
-            "add" if request.node == 1 => Reaction::Refuse,
+            "add" if request.node == 1 => Reaction::Abort,
             _ => Reaction::Serve,
         },
     );
@@ -655,6 +659,85 @@ fn followers_may_answer_only_while_there_is_no_leader() {
         }
     });
     checked.assert_valid();
+}
+
+#[test]
+fn followers_may_refuse_while_they_know_no_leader() {
+    // The leader works throughout, but the followers do not hear from it at first.
+    for (workload, kind) in REQUESTS {
+        let checked = run(busy_spec(workload), Mode::Simulated, move |request| {
+            if request.node == 0 || request.kind != kind {
+                Reaction::Serve
+            } else if request.time < 3.0 {
+                Reaction::Refuse
+            } else {
+                Reaction::Ignore
+            }
+        });
+        checked.assert_valid();
+    }
+}
+
+#[test]
+fn live_run_cannot_tell_a_hang_during_a_fault_from_a_backoff() {
+    let run_with_partition = |start: &str, mode, recovery_time: f64| {
+        let fault = format!("kind = 'partition', targets = 'n2', at = '{start}'");
+        let spec = with_fault(spec("lin-kv").time_limit(Duration::from_secs(20)), &fault);
+        run(spec, mode, move |request| {
+            let is_blocked = (4.0..recovery_time).contains(&request.time);
+            ignore_if(request.node == 1 && request.is_register_update() && is_blocked)
+        })
+    };
+
+    run_with_partition("3s", Mode::Simulated, 80.0).assert_valid();
+    let backing_off = run_with_partition("3s", Mode::Live, 80.0);
+    backing_off.assert_finds(Validity::Unknown, "stopped-answering n1");
+    assert!(
+        backing_off.text().contains("pass --sim"),
+        "{}",
+        backing_off.text()
+    );
+
+    for (start, mode) in [("3s", Mode::Simulated), ("12s", Mode::Live)] {
+        let stuck = run_with_partition(start, mode, f64::MAX);
+        stuck.assert_finds(Validity::Invalid, "stopped-answering n1");
+    }
+}
+
+#[test]
+fn faults_are_no_suspects_for_a_hang_that_began_before_them() {
+    // n1 hangs after a second, and the other nodes after four.
+    let text_with_partition = |start: &str, reaction| {
+        let fault = format!("kind = 'partition', targets = 'n2', at = '{start}', for = '2s'");
+        let spec = with_fault(spec("g-counter"), &fault);
+        let checked = run(spec, Mode::Simulated, move |request| {
+            let hang = if request.node == 1 { 1.0 } else { 4.0 };
+            if request.kind == "add" && request.time > hang {
+                reaction
+            } else {
+                Reaction::Serve
+            }
+        });
+        checked.assert_finds(Validity::Invalid, "no-progress");
+        checked.text().to_owned()
+    };
+
+    let before = text_with_partition("3s", Reaction::Ignore);
+    assert!(
+        before.contains("n1 has answered no such request since 1."),
+        "{before}"
+    );
+    assert!(before.contains("before the first fault"), "{before}");
+    assert!(
+        !before.contains("partition") && !before.contains("--recovery"),
+        "{before}"
+    );
+
+    for (start, reaction) in [("1s", Reaction::Ignore), ("3s", Reaction::Refuse)] {
+        let text = text_with_partition(start, reaction);
+        assert!(text.contains("faults since then"), "{text}");
+        assert!(!text.contains("before the first fault"), "{text}");
+    }
 }
 
 #[test]

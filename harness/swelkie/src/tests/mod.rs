@@ -15,3 +15,4 @@ mod recovery;
 mod requirements;
 mod storms;
 mod trials;
+mod unanswered;

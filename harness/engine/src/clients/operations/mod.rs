@@ -17,7 +17,7 @@
 mod replies;
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use swelkie_checkers::excuses::CircumstanceKind;
@@ -30,7 +30,7 @@ use swelkie_protocol::{Body, ErrorCode, Rng, Time};
 use swelkie_workloads::progress::{ProbeKind, is_success};
 use swelkie_workloads::{GeneratorContext, Invocation, Workload};
 
-use super::answers::{Answers, Timeouts};
+use super::answers::{Answers, TimedOutRequest, Timeouts};
 use super::programs::answer;
 use super::responsiveness::PeerMonitors;
 use super::slots::{PendingOperation, Slots};
@@ -143,8 +143,10 @@ impl Operations {
         self.completed
     }
 
-    pub(crate) fn into_parts(self) -> (Box<dyn Workload>, History) {
-        (self.workload, self.history)
+    pub(crate) fn into_parts(
+        self,
+    ) -> (Box<dyn Workload>, History, BTreeMap<usize, TimedOutRequest>) {
+        (self.workload, self.history, self.timeouts.requests)
     }
 
     /// Adds one client per node that the generator does not use. Returns their slots, by node.
@@ -275,8 +277,7 @@ impl Operations {
         self.begin(now, slot, invocation, phase, cluster, cx);
 
         if !self.fail_if_down(now, slot, cluster, cx) {
-            let state = self.slots.get(slot);
-            cx.send(state.client, state.node_endpoint(), request.body);
+            self.send(slot, request.body, cx);
         }
     }
 
@@ -346,6 +347,12 @@ impl Operations {
     fn send_request(&mut self, slot: usize, request: &Body, cx: &mut Context) {
         let msg_id = self.slots.next_msg_id(slot);
         let body = request.with_field("msg_id", itoa::Buffer::new().format(msg_id));
+        self.send(slot, body, cx);
+    }
+
+    /// Sends a request that has its `msg_id`, and keeps it in case it times out.
+    fn send(&mut self, slot: usize, body: Body, cx: &mut Context) {
+        self.slots.expect_pending(slot).request = Some(body.clone());
 
         let state = self.slots.get(slot);
         cx.send(state.client, state.node_endpoint(), body);
@@ -372,9 +379,23 @@ impl Operations {
         let node = state.node;
         let is_in_network = cluster.has_message_between([state.client, state.node_endpoint()]);
 
-        if let Some(pending) = &state.pending {
-            self.timeouts
-                .on_timeout(pending.op, state.client, state.last_msg_id);
+        if let Some(pending) = &state.pending
+            && let Some(body) = &pending.request
+        {
+            let invoked = Time(self.history.operations[pending.op].invoked);
+            let request = TimedOutRequest {
+                operation: pending.op,
+                client: state.client,
+                body: body.clone(),
+                sent: pending
+                    .result
+                    .as_ref()
+                    .map_or(invoked, |result| result.time),
+                timed_out: now,
+                is_undelivered: pending.is_undelivered || is_in_network,
+                late_reply: None,
+            };
+            self.timeouts.on_timeout(request, state.last_msg_id);
         }
 
         // A node that ignores its clients may still be responding to its peers.

@@ -57,6 +57,14 @@ impl Operations {
         cx: &mut Context,
     ) -> ReplyOutcome {
         let fields = ReplyFields::parse(&packet.payload.body);
+
+        // A client program chooses its own ids, so any reply may answer an earlier request too.
+        if self.has_programs
+            && let Some(in_reply_to) = fields.in_reply_to()
+        {
+            self.timeouts.on_late_reply(now, packet.dest, in_reply_to);
+        }
+
         let slot = self.slots.find(packet.dest, &cx.directory);
         let (Some(slot), Some(kind)) = (slot, fields.kind()) else {
             return self.ignore(now, packet, cx);
@@ -174,6 +182,7 @@ impl Operations {
             pending.result = Some(HeldResult {
                 value: output.value,
                 json: output.json.into_owned(),
+                time: now,
             });
             self.send_request(reply.slot, &request, cx);
             return Ok(());
