@@ -288,7 +288,7 @@ impl<'a> Stall<'a> {
         )
     }
 
-    /// Says when the first node hung, if no attempt got a reply and no fault had begun by then.
+    /// Says when the first node hung, if no attempt got a reply and no fault can have caused that.
     fn describe_hang_without_fault(&self) -> Option<String> {
         let index = self.record.hang.as_ref()?.first_ignored?;
         let request = self.run.timed_out.get(&index)?;
@@ -303,17 +303,33 @@ impl<'a> Stall<'a> {
             return Some(onset);
         };
 
+        // A fault is no suspect if it was over before that request, and before the last success.
+        let last_success = self
+            .last_success()
+            .map(|(_, operation)| Time(operation.invoked));
+        let worked_until = request.sent.min(last_success.unwrap_or(Time::ZERO));
+        let faults = self.run.faults.iter();
+        let next_fault = faults
+            .filter(|fault| fault.end.is_none_or(|end| end >= worked_until))
+            .filter_map(|fault| fault.start)
+            .min()?;
+
         // A request that was sent just before the fault may have needed a message that the fault
         // dropped. It must therefore have timed out, or have waited much longer than any reply took.
         let slowest_reply = requests(self.run)
             .filter(|(other, operation)| {
-                !self.run.timed_out.contains_key(other) && Time(operation.end_time()) < first_fault
+                !self.run.timed_out.contains_key(other) && Time(operation.end_time()) < next_fault
             })
             .map(|(_, operation)| Time(operation.end_time()).since(Time(operation.invoked)))
             .max();
         let overdue = request.sent + (slowest_reply.unwrap_or_default() * 2).max(MIN_HANG);
-        (overdue.min(request.timed_out) < first_fault).then(|| {
-            format!("{onset}\nthat was before the first fault, which began at {first_fault}")
+        let which = if next_fault == first_fault {
+            "first"
+        } else {
+            "next"
+        };
+        (overdue.min(request.timed_out) < next_fault).then(|| {
+            format!("{onset}\nthat was before the {which} fault, which began at {next_fault}")
         })
     }
 

@@ -210,7 +210,8 @@ fn requests_by_node(run: &FinishedRun) -> Vec<Vec<Request<'_>>> {
 
     let operations = run.history.operations.iter().chain(&run.history.probes);
     for (index, operation) in operations.enumerate() {
-        if workload.role(operation) == Role::Local {
+        // The workload does not know the operations of client programs, which all send a request.
+        if !run.client_programs && workload.role(operation) == Role::Local {
             continue;
         }
         let kinds = workload.requests(operation);

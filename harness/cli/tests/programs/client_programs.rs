@@ -10,7 +10,7 @@ use swelkie_checkers::Validity;
 use swelkie_engine::Rate;
 use swelkie_store::report::Report;
 
-use crate::common::{Run, nodes_directory, report_json, swelkie, text};
+use crate::common::{Run, nodes_directory, report_json, swelkie, text, warning_text};
 
 /// Creates a simulation in which one client runs the Python statements in `script` against a node
 /// that replies as each request tells it to. The checker accepts every history.
@@ -293,4 +293,20 @@ fn usage_errors() {
         crate::common::redact(&text(&output.stderr))
     });
     insta::assert_snapshot!(errors.concat());
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn request_of_a_client_program_that_is_never_answered_gets_a_warning() {
+    // The node ignores the types of request that it does not know.
+    let run = Run::script("none", "maelstrom_habits.py", &["none"])
+        .nodes(1)
+        .with(|options| {
+            options.sim = Some(true);
+            options.rpc_timeout = Some(Duration::from_millis(200));
+            options.client = Some(nodes_directory().join("register_client.py"));
+            options.checker = Some("true".into());
+        });
+    let warnings = warning_text(&run.report_unchecked());
+    assert!(warnings.contains("n0 never answered"), "{warnings}");
 }

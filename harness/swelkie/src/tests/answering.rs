@@ -707,8 +707,8 @@ fn live_run_cannot_tell_a_hang_during_a_fault_from_a_backoff() {
 #[test]
 fn faults_are_no_suspects_for_a_hang_that_began_before_them() {
     // n1 hangs after a second, and the other nodes after four.
-    let text_with_partition = |start: &str, reaction| {
-        let fault = format!("kind = 'partition', targets = 'n2', at = '{start}', for = '2s'");
+    let text_with_partition = |timing: &str, reaction| {
+        let fault = format!("kind = 'partition', targets = 'n2', {timing}");
         let spec = with_fault(spec("g-counter"), &fault);
         let checked = run(spec, Mode::Simulated, move |request| {
             let hang = if request.node == 1 { 1.0 } else { 4.0 };
@@ -722,7 +722,7 @@ fn faults_are_no_suspects_for_a_hang_that_began_before_them() {
         checked.text().to_owned()
     };
 
-    let before = text_with_partition("3s", Reaction::Ignore);
+    let before = text_with_partition("at = '3s', for = '2s'", Reaction::Ignore);
     assert!(
         before.contains("n1 has answered no such request since 1."),
         "{before}"
@@ -733,8 +733,11 @@ fn faults_are_no_suspects_for_a_hang_that_began_before_them() {
         "{before}"
     );
 
+    let between = text_with_partition("for = '100ms', every = '3s'", Reaction::Ignore);
+    assert!(between.contains("before the next fault"), "{between}");
+
     for (start, reaction) in [("1s", Reaction::Ignore), ("3s", Reaction::Refuse)] {
-        let text = text_with_partition(start, reaction);
+        let text = text_with_partition(&format!("at = '{start}', for = '2s'"), reaction);
         assert!(text.contains("faults since then"), "{text}");
         assert!(!text.contains("before the first fault"), "{text}");
     }

@@ -195,9 +195,9 @@ fn cause(kind: &AnomalyKind, nodes: &[BlockedNode]) -> Cause {
 fn describe(nodes: &[BlockedNode], example: &BlockedNode) -> String {
     let names: Vec<&str> = nodes.iter().map(|blocked| blocked.node).collect();
     let predicate = if names.len() == 1 {
-        "sent a request that got no reply, and has not replied to a client since"
+        "sent a request that got no reply, and then stopped replying to clients"
     } else {
-        "sent requests that got no reply, and have not replied to a client since"
+        "sent requests that got no reply, and then stopped replying to clients"
     };
 
     let request = example.request;
