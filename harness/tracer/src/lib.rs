@@ -24,8 +24,8 @@
 //!   predecessor.
 //! - Computation takes no virtual time. Reading the clock, writing output and changing the data
 //!   directory take a small amount.
-//! - Timeouts end 50 µs late, as on Linux. A series of sleeps of under 100 µs each may take up to 22 ms
-//!   longer still.
+//! - Timeouts end 50 µs late, as on Linux. In a long-lived thread that never reads or writes, a series
+//!   of sleeps of under 100 µs each may take up to 22 ms longer still.
 //! - [`Tracer::nondeterminism`] lists the events that may make the run irreproducible.
 //!
 //! # Ticks

@@ -181,7 +181,7 @@ fn timers_behave_as_on_linux() {
 }
 
 #[test]
-fn only_a_series_of_short_sleeps_ends_late() {
+fn only_the_short_sleeps_of_an_old_polling_thread_end_late() {
     let directory = tempfile::tempdir().unwrap();
     let (chunks, _) = trace(&compile("sleeps.c", directory.path()), 0);
     let output: Vec<u8> = chunks.into_iter().flat_map(|(_, chunk)| chunk).collect();
@@ -196,6 +196,10 @@ one millisecond: 1000 1000 1000 1000 1000 1000 1000 1000 1000 1000
 absolute clock_nanosleep: 21 21 21 21 21 21 21 21 21 21
 with other calls: 21 21 21 21 21 21 21 21 21 21
 remaining after a signal: 0
+young thread: 20 20 20 20 20 20 20 20 20 20
+after a read: 20 20 20 20 20 20 20 20 20 20
+after a write: 20 20 20 20 20 20 20 20 20 20
+created after output: 20 20 20 20 20 20 20 20 20 20
 ";
     assert_eq!(String::from_utf8_lossy(&output), expected);
 }

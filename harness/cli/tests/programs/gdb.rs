@@ -437,6 +437,20 @@ fn debugs_cpp() {
 
 #[test]
 #[ignore = "needs gdb"]
+fn stepping_over_a_sync_point_does_not_disturb_the_explorer() {
+    let project = Project::build("rustc --edition 2024 -g -o node $NODES/ticking/node.rs");
+    project.test("--bin ./node --explore", 0);
+
+    // The timer prints the result of `tick`, which is one of the program's two sync points.
+    let mut commands = vec!["break node::tick"];
+    commands.extend(["continue", "finish", "next"].repeat(5));
+    commands.extend(["ignore 1 1000", "continue"]);
+    let session = project.debug(&[], &commands);
+    assert_in_order(&session, &["Breakpoint 1, node::tick", "exited normally"]);
+}
+
+#[test]
+#[ignore = "needs gdb"]
 fn debugs_rust() {
     let project = Project::build("rustc --edition 2024 -g -o node $NODES/ticking/node.rs");
     project.test("--bin ./node", 0);

@@ -31,6 +31,7 @@ use crate::{
     OrderedDiskCall, OutputChunk, Refusals, Tracee, UnmodeledStorage,
 };
 use arch::cpu::Faulting;
+use calls::Poller;
 use calls::call::ThreadId;
 use debugger::Debugger;
 use disk::Disk;
@@ -43,6 +44,7 @@ use kernel::{fence, proc};
 use machine::limits::Limits;
 use node::VirtualHost;
 use program::space::SignalAction;
+use program::sync_points::Executables;
 use scheduler::futexes::Futexes;
 use scheduler::thread::{Resume, Thread, ThreadState, Threads, Wait};
 use scheduler::watchdog::Stagnation;
@@ -102,6 +104,7 @@ pub struct Tracer {
     disks: FxHashMap<PathBuf, Disk>,
     inodes: Inodes,
     host_files: HostFiles,
+    executables: Executables,
     /// New threads whose first stop was reported before their parent's `clone` event.
     early_children: FxHashSet<Tid>,
     next_id: u64,
@@ -139,6 +142,7 @@ impl Tracer {
             disks: FxHashMap::default(),
             inodes: Inodes::new(),
             host_files: HostFiles::default(),
+            executables: Executables::default(),
             early_children: FxHashSet::default(),
             next_id: 0,
             nondeterminism: BTreeMap::new(),
@@ -595,8 +599,9 @@ impl Tracer {
     fn add_thread(&mut self, tid: Tid, process: Tid, node: usize, space: u64) -> ThreadId {
         let id = self.new_id();
         let pidfd = Rc::clone(&self.processes[&process].pidfd);
-        self.threads
-            .insert(id, Thread::new(tid, process, pidfd, node, space));
+        let mut thread = Thread::new(tid, process, pidfd, node, space);
+        thread.poller = Poller::new(&self.nodes[node].clock);
+        self.threads.insert(id, thread);
         id
     }
 }

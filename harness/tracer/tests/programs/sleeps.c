@@ -1,6 +1,10 @@
 // Prints how many microseconds each sleep of a series lasts. The output is exact only in virtual time.
 #include "check.h"
 
+// A thread that printed its results would no longer count as one that only polls.
+static char results[4096];
+#define RECORD(...) sprintf(results + strlen(results), __VA_ARGS__)
+
 static int64_t nanos(void) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
@@ -30,14 +34,14 @@ static void measure(const char *name, void (*sleep)(long), long micros) {
     // Start a new series, and leave the program no reason to yield in the middle of it.
     sleep_ms(10);
 
-    printf("%s:", name);
+    RECORD("%s:", name);
     for (int i = 0; i < 10; i++) {
         int64_t start = nanos();
         sleep(micros * 1000);
         // Leave out the timer slack of 50 µs, and the 1.1 µs that reading the clock takes.
-        printf(" %ld", (nanos() - start - 51100) / 1000);
+        RECORD(" %ld", (nanos() - start - 51100) / 1000);
     }
-    printf("\n");
+    RECORD("\n");
 }
 
 static void ignore(int signal) {}
@@ -45,15 +49,18 @@ static void ignore(int signal) {}
 // Interrupts a short sleep after the time that it asked for, but before it would have ended.
 static void interrupt_late_sleep(void) {
     signal(SIGALRM, ignore);
+    sigset_t alarm = set_of(SIGALRM);
+    pthread_sigmask(SIG_UNBLOCK, &alarm, NULL);
     ualarm(3000, 0);
 
     struct timespec remaining = {1};
     while (nanosleep(&(struct timespec){0, 20000}, &remaining) == 0) {
     }
-    printf("remaining after a signal: %ld\n", remaining.tv_sec * 1000000000 + remaining.tv_nsec);
+    RECORD("remaining after a signal: %ld\n", remaining.tv_sec * 1000000000 + remaining.tv_nsec);
 }
 
-int main(void) {
+static void poller(void) {
+    sleep_ms(200);
     measure("nanosleep", plain, 20);
     measure("relative clock_nanosleep", relative, 20);
     measure("longest short sleep", plain, 99);
@@ -62,4 +69,53 @@ int main(void) {
     measure("absolute clock_nanosleep", absolute, 20);
     measure("with other calls", then_poll, 20);
     interrupt_late_sleep();
+}
+
+static void young(void) {
+    measure("young thread", plain, 20);
+}
+
+static void reader(void) {
+    read(open("/dev/null", O_RDONLY), &(char){0}, 1);
+    sleep_ms(200);
+    measure("after a read", plain, 20);
+}
+
+static void writer(void) {
+    write(open("/dev/null", O_WRONLY), "x", 1);
+    sleep_ms(200);
+    measure("after a write", plain, 20);
+}
+
+static void handler(void) {
+    sleep_ms(200);
+    measure("created after output", plain, 20);
+}
+
+static void *call(void *function) {
+    ((void (*)(void))function)();
+    return NULL;
+}
+
+static void run_in_thread(void (*function)(void)) {
+    pthread_t thread;
+    pthread_create(&thread, NULL, call, function);
+    pthread_join(thread, NULL);
+}
+
+static void print_results(void) {
+    dprintf(STDOUT_FILENO, "%s", results);
+    results[0] = 0;
+}
+
+int main(void) {
+    block(SIGALRM);
+    run_in_thread(poller);
+    run_in_thread(young);
+    run_in_thread(reader);
+    run_in_thread(writer);
+    print_results();
+
+    run_in_thread(handler);
+    print_results();
 }

@@ -82,6 +82,22 @@ impl Call {
         matches!(self.number(), libc::SYS_write | libc::SYS_writev)
     }
 
+    /// Returns `true` if the call is a variant of `read`, `write`, `recv` or `send`.
+    pub(crate) fn is_transfer(&self) -> bool {
+        use Syscall as S;
+
+        self.identify().is_some_and(|call| {
+            matches!(
+                call,
+                S::read | S::readv | S::pread64 | S::preadv | S::preadv2
+            ) || matches!(
+                call,
+                S::write | S::writev | S::pwrite64 | S::pwritev | S::pwritev2
+            ) || matches!(call, S::recvfrom | S::recvmsg | S::recvmmsg)
+                || matches!(call, S::sendto | S::sendmsg | S::sendmmsg)
+        })
+    }
+
     /// Returns `true` if the call can fill a pipe without being a variant of `write`.
     pub(crate) fn is_splice(&self) -> bool {
         matches!(

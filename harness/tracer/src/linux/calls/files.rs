@@ -142,6 +142,13 @@ fn write_output(tracer: &mut Tracer, call: &Call, stream: Stream, buffers: &Buff
     }
     node.charge_output(stream, bytes, newlines);
     node.pipes.prepare_for_write(stream, bytes);
+    if stream == Stream::Stdout
+        && newlines > 0
+        && let Some(explorer) = &mut node.explorer
+        && explorer.observe_line(node.clock.now())
+    {
+        tracer.end_stalls(call.node);
+    }
     CallAction::Native
 }
 

@@ -39,7 +39,7 @@ use row::Support;
 pub(crate) use files::write_file_system_usage;
 pub(crate) use process::{CloneArguments, deny_unmapped_id, finish_wait, write_hostname};
 pub(crate) use signals::temporary_mask;
-pub(crate) use sleep::{reports_remaining_time, write_remaining_time};
+pub(crate) use sleep::{Poller, reports_remaining_time, write_remaining_time};
 pub(crate) use sockets::{AbstractNames, EncodedNames, OpenSocket};
 pub(crate) use timer::register_timer;
 

@@ -7,7 +7,7 @@ use crate::system::Tracer;
 use crate::system::calls::call::{Call, TimeFormat};
 use crate::system::kernel::proc;
 use crate::system::scheduler::thread::{CallAction, Wait};
-use crate::system::time::clock::{ClockKind, MICROSECOND, MILLISECOND};
+use crate::system::time::clock::{Clock, ClockKind, MICROSECOND, MILLISECOND};
 
 /// A relative sleep is *short* if it asks for less than this many nanoseconds. Linux cannot time
 /// such a sleep accurately, because its default timer slack alone is 50 µs.
@@ -61,30 +61,62 @@ pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {
         return CallAction::Wait(Wait::Time, deadline);
     }
 
-    let duration = stretch(sleep.time, tracer.threads[call.thread].short_sleeps);
+    let duration = match &tracer.threads[call.thread].poller {
+        Some(poller) => poller.stretch(sleep.time, clock.now()),
+        None => sleep.time,
+    };
     let extension = duration - sleep.time;
     CallAction::Wait(Wait::ShortSleep { extension }, clock.after(duration))
 }
 
-/// Returns how many nanoseconds a short sleep lasts, if it asks for `requested` nanoseconds and
-/// directly follows `earlier` short sleeps of the same thread.
+/// A thread that was created while its node was starting, and has never read or written anything.
 ///
-/// A thread that takes many short sleeps and makes no other call is usually polling memory, as the
-/// monitor threads of some language runtimes do after every message. Each sleep costs a ptrace stop,
-/// and such threads can cause most stops of a run. Linux allows a sleep to end late, so the sleeps
-/// of a series grow, and the thread needs fewer of them to pass the same time.
-///
-/// Only the first few sleeps grow, because a program may also count its sleeps to measure time. This
-/// adds less than 22 ms to a series of any length.
-fn stretch(requested: u64, earlier: u32) -> u64 {
-    const GROWTH: u64 = 4;
-    const MAX_DURATION: u64 = 4 * MILLISECOND;
-    const GROWING_SLEEPS: u32 = 8;
+/// If such a thread takes many short sleeps, it is usually polling memory, as the monitor threads of
+/// some language runtimes do after every message. Each sleep costs a ptrace stop, and these threads
+/// can cause most stops of a run. Linux allows a sleep to end late, so the sleeps of a series grow,
+/// and the thread needs fewer of them to pass the same time.
+pub(crate) struct Poller {
+    /// The node time at which the thread was created.
+    created_at: u64,
+    /// The number of short sleeps since the thread's last other intercepted call.
+    short_sleeps: u32,
+}
 
-    if earlier < GROWING_SLEEPS {
-        (requested * GROWTH.pow(earlier)).min(MAX_DURATION)
-    } else {
-        requested
+impl Poller {
+    /// Returns the state of a new thread of the node with this `clock`, or `None` if the thread may
+    /// have been created for a request.
+    pub(crate) fn new(clock: &Clock) -> Option<Poller> {
+        (!clock.has_started()).then(|| Poller {
+            created_at: clock.now(),
+            short_sleeps: 0,
+        })
+    }
+
+    /// Records what the handler of one of the thread's calls has decided.
+    pub(crate) fn observe(&mut self, action: &CallAction) {
+        self.short_sleeps = match action {
+            CallAction::Wait(Wait::ShortSleep { .. }, _) => self.short_sleeps.saturating_add(1),
+            _ => 0,
+        };
+    }
+
+    /// Returns how many nanoseconds a short sleep lasts, if it asks for `requested` nanoseconds at the
+    /// node time `now`.
+    ///
+    /// Only the first few sleeps of a series grow, because a program may also count its sleeps to
+    /// measure time. This adds less than 22 ms to a series of any length.
+    fn stretch(&self, requested: u64, now: u64) -> u64 {
+        const GROWTH: u64 = 4;
+        const MAX_DURATION: u64 = 4 * MILLISECOND;
+        const GROWING_SLEEPS: u32 = 8;
+        /// A younger thread may be handling the node's first request.
+        const MIN_AGE: u64 = 100 * MILLISECOND;
+
+        if now >= self.created_at + MIN_AGE && self.short_sleeps < GROWING_SLEEPS {
+            (requested * GROWTH.pow(self.short_sleeps)).min(MAX_DURATION)
+        } else {
+            requested
+        }
     }
 }
 

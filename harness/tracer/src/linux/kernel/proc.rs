@@ -114,6 +114,16 @@ pub(crate) fn auxiliary_vector(tid: Tid) -> Vec<u8> {
     fs::read(format!("/proc/{tid}/auxv")).unwrap_or_default()
 }
 
+/// Returns the value of an `AT_*` key in the auxiliary vector.
+pub(crate) fn auxiliary_value(tid: Tid, key: u64) -> Option<u64> {
+    let auxv = auxiliary_vector(tid);
+    let (entries, _) = auxv.as_chunks::<16>();
+    let entry = entries
+        .iter()
+        .find(|entry| entry.starts_with(&key.to_le_bytes()))?;
+    entry.last_chunk().copied().map(u64::from_le_bytes)
+}
+
 /// Returns the CPU time of a thread in nanoseconds.
 pub(crate) fn cpu_time(tid: Tid) -> u64 {
     // Only a kernel with `CONFIG_SCHED_INFO` has the precise value.

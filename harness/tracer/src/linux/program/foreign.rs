@@ -105,12 +105,8 @@ fn is_interpreter(tid: Tid) -> bool {
 
 /// Returns the path that a thread has passed to `execve`.
 fn executed_path(tid: Tid) -> Option<PathBuf> {
-    let auxv = proc::auxiliary_vector(tid);
-    let (entries, _) = auxv.as_chunks::<16>();
-    let entry = entries
-        .iter()
-        .find(|entry| entry.starts_with(&libc::AT_EXECFN.to_le_bytes()))?;
-    Some(sys::read_path(tid, u64::from_le_bytes(field(entry, 8))))
+    let address = proc::auxiliary_value(tid, libc::AT_EXECFN)?;
+    Some(sys::read_path(tid, address))
 }
 
 fn foreign_program(tid: Tid, path: &Path) -> Option<ForeignProgram> {

@@ -5,3 +5,4 @@ pub(crate) mod foreign;
 pub(crate) mod python;
 pub(crate) mod space;
 pub(crate) mod spawn;
+pub(crate) mod sync_points;

@@ -10,12 +10,13 @@ use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, ERESTARTSYS, StopReason, Tid, Until};
 use crate::system::program::{foreign, space};
 use crate::system::scheduler::futexes::{FutexKey, MATCH_ANY};
+use crate::system::scheduler::sync_stalls::Site;
 use crate::system::scheduler::thread::{
     CallAction, Continuation, Flow, RETRY_INTERVAL, Resume, Thread, ThreadState, Wait,
 };
 use crate::system::time::clock::{Deadline, NEVER};
 use crate::system::{Tracer, arch};
-use crate::{Exit, Halt, Nondeterminism};
+use crate::{Exit, Halt, Nondeterminism, Stream};
 
 /// The number of intercepted system calls after which a thread yields to other ready threads.
 const SYSCALLS_PER_SLICE: u32 = 400;
@@ -74,13 +75,19 @@ impl Tracer {
             return Flow::Descheduled;
         }
 
+        let stream = self.output_stream(&call);
+        if stream == Some(Stream::Stdout)
+            && let Some(delay) = self.delay_before_output(&call)
+        {
+            return self.suspend_stalled(id, Resume::Event(StopReason::SyscallEntry), delay);
+        }
+
         self.call_count += 1;
         self.throttle_if_cyclic(&call);
 
         // Output is charged by the line.
-        let is_output = self.output_stream(&call).is_some();
         let node = &mut self.nodes[call.node];
-        if !is_output {
+        if stream.is_none() {
             node.clock.charge_work(1);
         }
         if let Some(log) = &mut node.syscall_log {
@@ -92,12 +99,26 @@ impl Tracer {
 
         let action = self.run_handler(handler, &call);
         let thread = &mut self.threads[id];
-        thread.short_sleeps = match action {
-            CallAction::Wait(Wait::ShortSleep { .. }, _) => thread.short_sleeps.saturating_add(1),
-            _ => 0,
-        };
+        thread.poller.take_if(|_| call.is_transfer());
+        if let Some(poller) = &mut thread.poller {
+            poller.observe(&action);
+        }
         thread.enter_call(call);
         self.perform(id, action)
+    }
+
+    /// Returns the delay in nanoseconds if the explorer stalls a thread before a write to stdout. That
+    /// is the only sync point of a program whose others are unknown.
+    fn delay_before_output(&mut self, call: &Call) -> Option<u64> {
+        let thread = &self.threads[call.thread];
+        if thread.sync_points.is_some() || !self.has_concurrency(call.node) {
+            return None;
+        }
+        let node = &mut self.nodes[call.node];
+        let site = Site::of(thread, &call.registers);
+        node.explorer
+            .as_mut()?
+            .handle_output(node.clock.now(), site)
     }
 
     fn run_handler(&mut self, handler: calls::Handler, call: &Call) -> CallAction {
@@ -319,6 +340,7 @@ impl Tracer {
         self.threads[id].clear_child_tid = arguments.clear_child_tid();
         self.threads[id].nice = nice;
         self.threads[id].affinity = affinity;
+        self.threads[id].sync_points = self.threads[parent].sync_points.clone();
         self.make_ready(id, Resume::Run);
         Some(child)
     }
@@ -396,6 +418,7 @@ impl Tracer {
         };
         if let Some(explorer) = &mut host.explorer {
             explorer.reset();
+            self.threads[id].sync_points = self.executables.sync_points(tid);
         }
 
         let space = self.new_id();
@@ -475,13 +498,14 @@ impl Tracer {
 
     /// Handles a SIGTRAP in a node that has an explorer.
     fn handle_explorer_trap(&mut self, id: ThreadId) -> Flow {
-        let Thread { tid, node, .. } = self.threads[id];
-        let address = sys::registers(tid).instruction_pointer();
-        let explorer = self.nodes[node].explorer.as_mut();
-        if let Some(delay) = explorer.and_then(|explorer| explorer.handle_breakpoint(address)) {
-            self.threads[id].is_stalled = true;
-            self.suspend(id, Resume::Run, delay);
-            return Flow::Descheduled;
+        let thread = &self.threads[id];
+        let registers = sys::registers(thread.tid);
+        let address = registers.instruction_pointer();
+        let node = &mut self.nodes[thread.node];
+        if let Some(explorer) = &mut node.explorer
+            && let Some(delay) = explorer.handle_trap(node.clock.now(), thread, &registers)
+        {
+            return self.suspend_stalled(id, Resume::Run, delay);
         }
 
         // The hit is one to skip, or the trap has another cause, such as a pending single step.

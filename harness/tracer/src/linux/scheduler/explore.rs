@@ -1,8 +1,12 @@
-//! Preempts threads at random instructions in order to find races.
+//! Preempts threads in order to find races.
 //!
-//! Normally, one thread runs at a time and is only descheduled when it blocks, so unsynchronized
-//! accesses rarely interleave. The explorer stalls a thread at an arbitrary instruction, while
-//! other threads and the network continue. It works in two phases:
+//! Normally, one thread runs at a time and is only descheduled when it blocks, so threads rarely
+//! interleave. The explorer stalls a thread for a while, as Linux may do at any instruction. The other
+//! threads and the network continue meanwhile.
+//!
+//! If the [sync points](crate::system::program::sync_points) of a program are known, its threads stall
+//! there, as [`SyncStalls`] decides. The threads of any other program stall before they write to
+//! stdout, and at addresses that the explorer learns:
 //!
 //! ```text
 //!   learn   single-step a thread after a system call, and record the instruction addresses
@@ -10,20 +14,22 @@
 //! ```
 //!
 //! Single-stepping is slow and breakpoints are free, so each node learns for only a few thousand
-//! steps.
-//!
-//! The explorer therefore misses races in code that runs long after a system call. A Go node, for
-//! example, decodes its request first. In one that wrote a map without a mutex, 8,000 or 40,000 steps
-//! never reached the write. 200,000 steps exposed the race with four of five seeds, but would add
-//! seconds to every run for each node. Go's race detector exposes that race sooner.
+//! steps. This method therefore misses code that runs long after a system call, such as a handler
+//! whose request is decoded first.
 
 use std::collections::BTreeSet;
 
+use swelkie_protocol::Seed;
+
 use crate::RandomSource;
+use crate::system::arch::Registers;
+use crate::system::scheduler::sync_stalls::{Site, SyncStalls};
+use crate::system::scheduler::thread::Thread;
 use crate::system::time::clock::Clock;
 
 pub(crate) struct Explorer {
     random: RandomSource,
+    sync_stalls: SyncStalls,
     /// The node time after which the next stall occurs.
     next_stall: u64,
     /// The number of resumptions that precede the stall, once its time has come.
@@ -60,9 +66,12 @@ impl Explorer {
     /// The maximum duration of a stall, in nanoseconds.
     pub(super) const MAX_DELAY: u64 = 30_000_000;
 
-    pub(crate) fn new(random: RandomSource) -> Explorer {
+    pub(crate) fn new(mut random: RandomSource) -> Explorer {
+        let mut seed = [0; 8];
+        random(&mut seed);
         let mut explorer = Explorer {
             random,
+            sync_stalls: SyncStalls::new(Seed(u64::from_le_bytes(seed)).rng()),
             next_stall: Clock::START,
             resumptions_left: 0,
             addresses: BTreeSet::new(),
@@ -88,7 +97,11 @@ impl Explorer {
     ///
     /// Single steps are slow. Once their budget is spent, a breakpoint at one of the addresses that
     /// they reached takes the place of the stall.
-    pub(crate) fn poll_stall(&mut self, now: u64) -> Option<Stall> {
+    pub(crate) fn poll_stall(&mut self, now: u64, thread: &Thread) -> Option<Stall> {
+        if let Some(points) = &thread.sync_points {
+            self.sync_stalls.poll(now, points);
+            return None;
+        }
         if now < self.next_stall {
             return None;
         }
@@ -131,15 +144,39 @@ impl Explorer {
         self.addresses.insert(address);
     }
 
-    /// Returns the address of the current breakpoint.
-    pub(crate) fn breakpoint(&self) -> Option<u64> {
-        Some(self.breakpoint.as_ref()?.address)
+    /// Returns the address of the breakpoint that `thread` should have.
+    pub(crate) fn breakpoint(&self, thread: &Thread) -> Option<u64> {
+        match &thread.sync_points {
+            Some(points) => self.sync_stalls.breakpoint(points),
+            None => Some(self.breakpoint.as_ref()?.address),
+        }
     }
 
-    /// Handles a SIGTRAP at `address`. Returns the delay in nanoseconds if the thread should stall.
-    pub(crate) fn handle_breakpoint(&mut self, address: u64) -> Option<u64> {
+    /// Handles a write to stdout. Returns the delay in nanoseconds if the thread should stall first.
+    pub(crate) fn handle_output(&mut self, now: u64, site: Site) -> Option<u64> {
+        self.sync_stalls.choose_delay(now, site)
+    }
+
+    /// Records a line on stdout. Returns `true` if the node's stalled threads should continue.
+    pub(crate) fn observe_line(&mut self, now: u64) -> bool {
+        self.sync_stalls.observe_line(now)
+    }
+
+    /// Handles a SIGTRAP of `thread`. Returns the delay in nanoseconds if the thread should stall.
+    pub(crate) fn handle_trap(
+        &mut self,
+        now: u64,
+        thread: &Thread,
+        registers: &Registers,
+    ) -> Option<u64> {
+        if thread.sync_points.is_some() {
+            return self
+                .sync_stalls
+                .handle_trap(now, Site::of(thread, registers));
+        }
+
         let breakpoint = self.breakpoint.as_mut()?;
-        if breakpoint.address != address {
+        if breakpoint.address != registers.instruction_pointer() {
             return None;
         }
         if breakpoint.skips > 0 {
@@ -152,10 +189,11 @@ impl Explorer {
     /// Requests no further stalls.
     pub(super) fn stop(&mut self) {
         self.next_stall = u64::MAX;
+        self.sync_stalls.stop();
         self.breakpoint = None;
     }
 
-    /// Discards all addresses after an `execve`.
+    /// Discards the recorded addresses after an `execve`.
     pub(crate) fn reset(&mut self) {
         self.addresses.clear();
         self.breakpoint = None;

@@ -11,6 +11,7 @@ pub(crate) mod explore;
 pub(crate) mod futexes;
 mod job_control;
 pub(crate) mod spin_loop;
+pub(crate) mod sync_stalls;
 pub(crate) mod thread;
 pub(crate) mod throttling;
 pub(crate) mod wakeups;
@@ -24,7 +25,7 @@ use swelkie_protocol::Time;
 use crate::system::calls::call::{Call, ThreadId};
 use crate::system::kernel::fence;
 use crate::system::kernel::sys::{self, StopReason, Tid, Until, WaitStatus};
-use crate::system::scheduler::explore::{Explorer, Stall};
+use crate::system::scheduler::explore::Stall;
 use crate::system::scheduler::spin_loop::SpinLoop;
 use crate::system::scheduler::thread::{Flow, Resume, Thread, ThreadState, Wait};
 use crate::system::scheduler::watchdog::{Decision, Observation};
@@ -375,8 +376,11 @@ impl Tracer {
         })
     }
 
-    /// Keeps the metadata of files virtual at the entry of a call that has no handler.
+    /// Records the effects of a call that has no handler, such as those on the metadata of files.
     fn observe_ignored(&mut self, call: &Call) {
+        let thread = &mut self.threads[call.thread];
+        thread.poller.take_if(|_| call.is_transfer());
+
         if call.row().is_query() {
             self.execute_query(call);
         } else {
@@ -493,7 +497,7 @@ impl Tracer {
         let node = &mut self.nodes[thread.node];
         if let Some(explorer) = &mut node.explorer
             && matches!(thread.state, ThreadState::Running)
-            && let Some(stall) = explorer.poll_stall(node.clock.now())
+            && let Some(stall) = explorer.poll_stall(node.clock.now(), thread)
         {
             return self.stall(id, stall);
         }
@@ -524,7 +528,7 @@ impl Tracer {
     fn update_breakpoint(&mut self, id: ThreadId) {
         let thread = &mut self.threads[id];
         let explorer = self.nodes[thread.node].explorer.as_ref();
-        let breakpoint = explorer.and_then(Explorer::breakpoint);
+        let breakpoint = explorer.and_then(|explorer| explorer.breakpoint(thread));
         if thread.breakpoint != breakpoint {
             thread.breakpoint = breakpoint;
             arch::set_breakpoint(thread.tid, breakpoint);
@@ -549,8 +553,13 @@ impl Tracer {
             // The tracer must know that before another thread runs.
             Some(event) => return self.handle_stop(id, event),
         };
+        self.suspend_stalled(id, resume, stall.delay)
+    }
+
+    /// Suspends a thread for `delay` nanoseconds on behalf of the explorer.
+    fn suspend_stalled(&mut self, id: ThreadId, resume: Resume, delay: u64) -> Flow {
         self.threads[id].is_stalled = true;
-        self.suspend(id, resume, stall.delay);
+        self.suspend(id, resume, delay);
         Flow::Descheduled
     }
 

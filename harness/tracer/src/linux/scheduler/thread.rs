@@ -20,7 +20,7 @@ use rustix::event::PollFlags;
 use crate::system::arch::{self, Registers};
 use crate::system::calls::call::{Call, ThreadId};
 use crate::system::calls::locks::LockWait;
-use crate::system::calls::{EncodedNames, OpenSocket};
+use crate::system::calls::{EncodedNames, OpenSocket, Poller};
 use crate::system::disk::{DelayedCall, Handling};
 use crate::system::kernel::duplicate::Duplicate;
 use crate::system::kernel::sys::{self, StopReason, Tid};
@@ -47,6 +47,9 @@ pub(crate) struct Thread {
     pub(crate) clear_child_tid: Option<NonZeroU64>,
     /// The address of the [explorer](crate::system::scheduler::explore)'s breakpoint in this thread.
     pub(crate) breakpoint: Option<u64>,
+    /// The [sync points](crate::system::program::sync_points) of the thread's program, if the node has
+    /// an explorer and they are known.
+    pub(crate) sync_points: Option<Rc<[u64]>>,
     /// The nice value that the program sees.
     pub(crate) nice: i32,
     /// The CPU affinity mask that the program sees.
@@ -62,8 +65,8 @@ pub(crate) struct Thread {
     pub(crate) lock_wait: Option<LockWait>,
     /// The number of system calls in the current time slice.
     pub(crate) slice_syscalls: u32,
-    /// The number of [short sleeps](Wait::ShortSleep) since the thread's last other intercepted call.
-    pub(crate) short_sleeps: u32,
+    /// `None` if the thread may be handling requests, so that its sleeps must end on time.
+    pub(crate) poller: Option<Poller>,
 
     /// The number of consecutive preemptions without any other ptrace stop.
     pub(crate) preemptions: u32,
@@ -94,6 +97,7 @@ impl Thread {
             state: ThreadState::Running,
             clear_child_tid: None,
             breakpoint: None,
+            sync_points: None,
             nice: 0,
             affinity: ALL_CPUS,
             call: None,
@@ -101,7 +105,7 @@ impl Thread {
             transfer: None,
             lock_wait: None,
             slice_syscalls: 0,
-            short_sleeps: 0,
+            poller: None,
             preemptions: 0,
             cpu_time_at_preemption: 0,
             cpu_time: 0,

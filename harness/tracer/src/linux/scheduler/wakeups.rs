@@ -32,6 +32,19 @@ impl Tracer {
         self.expire_timers(node);
     }
 
+    /// Wakes the threads of a node that the explorer has stalled.
+    pub(crate) fn end_stalls(&mut self, node: usize) {
+        let stalled: Vec<ThreadId> = self
+            .threads
+            .blocked(node)
+            .filter(|blocked| blocked.thread.is_stalled)
+            .map(|blocked| blocked.id)
+            .collect();
+        for id in stalled {
+            self.time_out(id);
+        }
+    }
+
     /// Wakes a thread whose deadline has been reached.
     fn time_out(&mut self, id: ThreadId) {
         /// The kernel's default timer slack in nanoseconds, by which native timeouts are late.
