@@ -117,20 +117,26 @@ fn tests_that_challenges_share_run_once() {
         names.map(|(name, _)| name.to_owned()).collect()
     };
     assert_eq!(
-        names("3", "flood")[6..],
+        names("3", "flood")[8..],
         [
             "3d efficient",
             "3d+3e long partition",
+            "3d+3e contention",
             "3d+3e burst",
             "3e more efficient"
         ]
     );
     assert_eq!(
         names("3e", "flood"),
-        ["3e more efficient", "3e long partition", "3e burst"]
+        [
+            "3e more efficient",
+            "3e long partition",
+            "3e contention",
+            "3e burst"
+        ]
     );
     assert_eq!(
-        names("5", "kafka")[3..],
+        names("5", "kafka")[4..],
         [
             "5b+5c log on two nodes",
             "5b+5c consumers",

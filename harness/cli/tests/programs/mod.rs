@@ -34,6 +34,7 @@ mod simulator_limits;
 mod sockets;
 mod stacks;
 mod storms;
+mod thread_races;
 mod timeline;
 mod transactions;
 mod unmodeled;

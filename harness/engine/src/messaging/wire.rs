@@ -224,7 +224,7 @@ fn escape_control_characters(line: &[u8]) -> Option<String> {
 fn describe_several_objects(snippet: &str) -> String {
     format!(
         "wrote several JSON values on one line: `{snippet}`; expected {EXPECTED}; print a newline \
-         after each message"
+         after each message, and if several threads print, hold one lock for both"
     )
 }
 
