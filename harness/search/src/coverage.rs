@@ -1,4 +1,5 @@
-//! The statistics of a hunt, which say how much the absence of findings means.
+//! Statistics on what a hunt has tested. They tell the user how far to trust a hunt that found
+//! nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,9 +19,11 @@ use super::profile::Profile;
 pub struct Coverage {
     /// The number of completed runs.
     pub runs: u64,
-    /// The number of completed runs that tried a fault, or that were undecided before they could.
+    /// The number of completed runs that tried to inject a fault. An undecided run counts even if
+    /// it ended before its faults started.
     pub runs_with_faults: u64,
-    /// The number of runs with a single kill or partition that were planned, but not completed.
+    /// The number of planned runs with only one kind of fault, such as kills, that were not
+    /// completed.
     pub missing_single_runs: u64,
     /// The runs that were neither valid nor invalid.
     pub undecided: Undecided,
@@ -73,7 +76,8 @@ impl KindCoverage {
     pub(super) fn require(&mut self, kinds: &[FaultKind], profile: &Profile) {
         self.named.extend(kinds);
 
-        // No run of such nodes is drawn with an operator, so none can give the reason.
+        // If the nodes list no actions, the hunt never draws an `operator` fault. No run can then
+        // report why that kind went untested, so record the reason here.
         if profile.actions.is_empty() {
             let reason = "the nodes list no `actions` in `init_ok`".to_owned();
             self.reasons.entry(FaultKind::Operator).or_insert(reason);
@@ -83,7 +87,8 @@ impl KindCoverage {
     fn record(&mut self, report: &Report) {
         for fault in &report.faults {
             let kind = fault.scope.action;
-            // The run's own `--nemesis` has the kinds that the hunt has drawn.
+            // A random fault whose kind is not in the run's `--nemesis` (which the hunt has drawn)
+            // comes from the user's `[random]` table, so the user has named its kind.
             if fault.origin == Origin::Random && !report.spec.nemesis().contains(&kind) {
                 self.named.insert(kind);
             }
@@ -114,14 +119,16 @@ pub struct Undecided {
     pub runs_with_faults: u64,
     /// The headline of the first such run.
     pub first_headline: Option<String>,
-    /// The first line of the description of its main cause, which may have unescaped text from nodes.
+    /// The first line of the description of that run's main cause. It may contain unescaped text
+    /// from nodes.
     pub first_reason: Option<String>,
 }
 
 impl Coverage {
     /// Returns `true` if too few runs had a verdict for the absence of findings to mean much.
     ///
-    /// At least half of the runs with faults need one or, if there are none, half of all runs.
+    /// That is the case if more than half of the runs with faults are undecided. If no run had
+    /// faults, all runs are considered instead.
     #[must_use]
     pub fn is_mostly_undecided(&self) -> bool {
         if self.runs_with_faults > 0 {
@@ -187,7 +194,8 @@ impl Coverage {
         }
     }
 
-    /// Counts the only run as decided or undecided, and as having faults or not.
+    /// Counts one run as decided or undecided, and as having faults or not. `self` must not contain
+    /// any other run yet.
     fn record_verdict(&mut self, report: &Report) {
         self.runs += 1;
 

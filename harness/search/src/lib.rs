@@ -1,7 +1,9 @@
 //! Searches for failures, and minimizes them. The public API is `swelkie::search`.
 //!
-//! A [`Hunt`] profiles a node, runs it under many configurations that are drawn from seeds, groups
-//! the failures by cause, and shrinks one run for each. [`shrink()`] minimizes one stored run.
+//! A [`Hunt`] first measures how the nodes behave, which gives their *profile*. It then runs them
+//! under many configurations, each of which is *drawn* (chosen at random) from a seed. Finally, it
+//! groups the failures by cause, and shrinks one run for each cause. [`shrink()`] minimizes one
+//! stored run.
 //!
 //! Both only edit a [`RunSpec`](swelkie_spec::RunSpec), and read reports and stored files. A
 //! [`Runner`] executes their runs, so this crate knows neither drivers nor nodes.

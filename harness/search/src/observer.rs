@@ -31,11 +31,12 @@ impl Observer for () {}
 pub enum Event<'a> {
     /// The node is being profiled. This is repeated at least every 100 ms.
     Profiling {
-        /// The real time that profiling waits for live nodes to recover, if it does.
+        /// The longest wall time for which profiling will wait for live nodes to recover, or `None`
+        /// if there is no such wait.
         recovery_wait: Option<Duration>,
     },
-    /// A hunt without a budget expects to need more than the usual time for its
-    /// [runs](super::DEFAULT_RUNS). This is reported once.
+    /// A hunt without a budget expects to take longer than usual to complete its [default number of
+    /// runs](super::DEFAULT_RUNS). This is reported once.
     Prolonged {
         /// The expected length of the search.
         estimate: Duration,
@@ -53,7 +54,7 @@ pub enum Event<'a> {
         cause: &'a str,
         /// The time since the first run started.
         after: Duration,
-        /// The directory in which the run is already stored, unless that has failed.
+        /// The directory in which the failing run has been stored, or `None` if it was not stored.
         directory: Option<&'a Path>,
     },
     /// A hunt is about to shrink the first run of a cause.

@@ -12,7 +12,8 @@ use swelkie_store::{RunError, Watcher};
 
 /// Plans, executes and stores the runs of a search. It is called from several threads.
 pub trait Runner: Sync {
-    /// Validates `spec`. Returns it with the options that its node implies, and its faults.
+    /// Validates `spec`. Returns `spec` completed with the options that its node implies, and the
+    /// resolved faults of the run.
     ///
     /// # Errors
     /// Returns an error if `spec` is invalid.
@@ -29,8 +30,9 @@ pub trait Runner: Sync {
         watcher: &mut dyn Watcher,
     ) -> Result<Report, RunError>;
 
-    /// Stores a run of `spec` without executing it, and returns its report. `trial` is the report
-    /// of the same run in another store, which has [left its files](Rules::leaves_evidence) there.
+    /// Stores a run of `spec` without executing it again, and returns its report. The run must
+    /// already have been executed in another store, and have [left its
+    /// files](Rules::leaves_evidence) there. `trial` is the report of that execution.
     ///
     /// # Errors
     /// Returns an error if `spec` is invalid or a file cannot be written.
@@ -62,15 +64,17 @@ pub trait Runner: Sync {
     fn suite_command(&self, file: &Path) -> String;
 }
 
-/// The ways in which a trial differs from the run that its specification describes.
+/// The ways in which a trial (a run that a search executes) differs from an ordinary run of the
+/// same specification.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Rules {
     /// The lowest strictness with which the run is judged.
     pub strictness: Strictness,
     /// See [`swelkie_engine::EngineOptions::max_events`].
     pub max_events: Option<u64>,
-    /// `true` to wait only briefly for progress and for lost writes in a simulation, which would spend
-    /// most of its time on proving that they never come. The report says if that has had an effect.
+    /// `true` to wait only briefly for a simulated cluster to make progress or to recover lost
+    /// writes. A failing run would otherwise spend most of its time in those waits. The report says
+    /// whether a wait was actually shortened.
     pub is_shortened: bool,
     /// See [`swelkie_engine::EngineOptions::ends_at_violation`].
     pub ends_at_violation: bool,

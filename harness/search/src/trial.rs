@@ -1,4 +1,5 @@
-//! Trials, the runs of a search that are not stored, and the resources for them.
+//! Executes trials, and defines the time and the parallelism that a search may use for them. A
+//! *trial* is a run that a search executes in a temporary store, instead of the user's.
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,23 +19,25 @@ const LIVE_RUNS_PER_CORE: usize = 3;
 /// The number of runs that a search makes by default, even if they take longer than its usual time.
 pub const DEFAULT_RUNS: u64 = 50;
 
-/// The time by which a search may exceed its budget, to complete a run without which its work would
-/// be lost.
+/// The time by which a search may exceed its budget to complete an essential run, such as the run
+/// that confirms its result.
 pub(super) const GRACE: Duration = Duration::from_secs(1);
 
 /// The time and the parallelism of a search.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SearchOptions {
     /// The wall-time limit. With `None`, a hunt searches for a minute (five if it is live) or for
-    /// 50 runs, whichever takes longer, but for at most ten minutes. Shrinking goes on
-    /// for up to five minutes, unless it makes no progress for as long as a hunt would search.
+    /// 50 runs, whichever takes longer, but for at most ten minutes. Shrinking then takes up to
+    /// five minutes, but gives up earlier if it makes no progress for as long as a hunt would
+    /// search.
     pub budget: Option<Duration>,
     /// The number of parallel runs. `None` means one per core, or three per core if they are live.
     pub jobs: Option<usize>,
 }
 
 impl SearchOptions {
-    /// Returns the user's budget, or else the time that a search of cheap runs takes.
+    /// Returns the user's budget, or else the default length of a search: one minute for
+    /// simulations, and five for live runs.
     pub(super) fn nominal_budget(&self, spec: &RunSpec) -> Duration {
         let minutes = if spec.sim() { 1 } else { 5 };
         self.budget.unwrap_or(Duration::from_secs(60 * minutes))
@@ -59,7 +62,8 @@ impl SearchOptions {
     }
 }
 
-/// The range of the wall time of a search. Within it, the search lasts for [`DEFAULT_RUNS`] runs.
+/// The bounds on the wall time of a search. After `min`, the search ends as soon as it has made
+/// [`DEFAULT_RUNS`] runs. At `max`, it ends in any case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Limit {
     pub min: Duration,
@@ -74,13 +78,13 @@ impl Limit {
         }
     }
 
-    /// Returns `true` if a search must end once it has made that many `runs` in that `time`.
+    /// Returns `true` if a search that has taken `time` and completed `runs` runs must end.
     pub(super) fn is_reached(self, time: Duration, runs: u64) -> bool {
         time >= self.max || (time >= self.min && runs >= DEFAULT_RUNS)
     }
 
-    /// Predicts the length of a search that makes that many `runs` in that `time`, and at most
-    /// `max_runs` in all.
+    /// Predicts the total length of a search that has completed `runs` runs in `time` so far, and
+    /// that will make at most `max_runs` runs.
     pub(super) fn estimate(self, time: Duration, runs: u64, max_runs: Option<u64>) -> Duration {
         let time_of = |count: u64| {
             let seconds = time.as_secs_f64() * count as f64 / runs.max(1) as f64;
@@ -91,7 +95,8 @@ impl Limit {
     }
 }
 
-/// An invalid trial with its files. Dropping it deletes them.
+/// A trial whose verdict was invalid, together with its files. Dropping this value deletes the
+/// files.
 #[derive(Debug)]
 pub(super) struct Evidence {
     pub spec: RunSpec,
@@ -125,7 +130,8 @@ pub(super) fn run_trial(
     run_unimpeded(&trial, rules, runner, watcher)
 }
 
-/// Like [`run_trial`], but also returns the files of a run that is invalid, unless it was shortened.
+/// Like [`run_trial`], but also returns the files of the run if its verdict is invalid and none of
+/// its waits was shortened.
 pub(super) fn run_for_evidence(
     spec: RunSpec,
     rules: Rules,
@@ -165,8 +171,8 @@ fn in_temporary_store(spec: &RunSpec, runner: &dyn Runner) -> io::Result<(RunSpe
 
 /// Executes a run, and returns an error if one of its files could not be written.
 ///
-/// A single run only warns about that. But a full disk truncates the records and can crash the
-/// nodes, so a search must draw no conclusion from the run.
+/// An ordinary test only warns about such a file. A search treats it as an error, because a full
+/// disk truncates the records and can crash the nodes, so the verdict cannot be trusted.
 pub(super) fn run_unimpeded(
     spec: &RunSpec,
     rules: Rules,
@@ -202,7 +208,8 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Rounds a positive number to two significant digits, so that it prints without noise.
 pub(super) fn two_digits(number: f64) -> f64 {
-    // Scaling by a power of ten would not always give the double that is nearest to the decimal.
+    // Round by formatting and parsing. Scaling by a power of ten would not always give the `f64`
+    // that is nearest to the decimal number.
     format!("{number:.1e}").parse().expect("a number")
 }
 

@@ -11,26 +11,29 @@ use swelkie_store::report::Report;
 use crate::profile::Cost;
 use crate::trial::{GRACE, Limit};
 
-// The range of the limit on the events of one run of programs, with a budget of up to a minute.
+// Bounds for the limit on the events of one run that simulates programs. They apply to a budget of
+// up to a minute, and grow with a larger budget.
 const MIN_EVENTS: f64 = 100_000.0;
 const MAX_EVENTS: f64 = 600_000.0;
-/// That limit for nodes in this process, whose events are much cheaper.
+/// The limit on the events of one run, per minute of budget, for nodes that run inside this
+/// process. Their events are much cheaper than those of programs.
 const IN_PROCESS_EVENTS: f64 = 12_000_000.0;
 /// The factor by which a run may have more events than its profile predicts.
 const TOLERANCE: f64 = 5.0;
 const EVENTS_PER_OPERATION: f64 = 100.0;
 /// The number of recovery times that it takes to show that a cluster makes no progress.
 const RECOVERIES_PER_STALL: f64 = 12.0;
-/// The factor by which any run may have more events than the run without faults.
+/// The limit on the events of a run is at least this multiple of the events of the fault-free run.
 const BASELINES_PER_RUN: u64 = 10;
 
-// The range of the factor by which a failure to converge gets more time to recover.
+// A run that did not converge is repeated with a longer recovery time. These are the bounds for the
+// factor by which that time grows.
 const MIN_RECOVERY_FACTOR: u64 = 3;
 const MAX_RECOVERY_FACTOR: u64 = 10;
 /// The factor by which the limit on events grows for the run that confirms a failure.
 pub(super) const CONFIRMATION_GROWTH: u64 = MIN_RECOVERY_FACTOR + 1;
 
-/// The divisor of a hunt's events that gives the share of its confirmations.
+/// Confirmations may use about `1 / CONFIRMATION_DIVISOR` of all the events of a hunt.
 const CONFIRMATION_DIVISOR: u64 = 3;
 
 /// The longest time for profiling, and for a search, unless the user has set a budget.
@@ -40,7 +43,8 @@ pub(super) const MAX_SEARCH_TIME: Duration = Duration::from_secs(600);
 pub(super) fn event_limit(run: &RunSpec, cost: Cost, requested: Duration) -> Option<u64> {
     let minutes = (requested.as_secs_f64() / 60.0).max(1.0);
     let limit = if run.simulates_programs() {
-        // The lower bound grows slowly, so that a storm takes a smaller share of a larger budget.
+        // The lower bound grows more slowly than the budget, so that a storm of messages wastes a
+        // smaller share of a larger budget.
         (TOLERANCE * predicted_events(run, cost))
             .clamp(MIN_EVENTS * minutes.sqrt(), MAX_EVENTS * minutes) as u64
     } else {
@@ -79,17 +83,19 @@ pub(super) fn is_storm(report: &Report, cost: Cost) -> bool {
     events.exceeded_limit.is_some() && events.total as f64 > TOLERANCE * usual
 }
 
-/// Returns the recovery time that confirms a failure to converge. An expensive run gets less.
+/// Returns the longer recovery time with which to repeat a run that `failed` to converge. The more
+/// events the run had, the less its recovery time grows.
 pub(super) fn long_recovery(failed: &Report, event_limit: u64) -> Duration {
     let affordable = event_limit / failed.run.events.total.max(1);
     let factor = affordable.clamp(MIN_RECOVERY_FACTOR, MAX_RECOVERY_FACTOR);
     failed.spec.recovery().timeout.saturating_mul(factor as u32)
 }
 
-/// Returns the number of events that confirmations may have used in a hunt that has had
-/// `total_events` in runs like this `run`.
+/// Returns the number of events that a hunt may spend on confirming failures, when its runs have
+/// had `total_events` so far. `run` is any of those runs, and tells whether programs are simulated.
 pub(super) fn confirmation_allowance(run: &RunSpec, total_events: u64) -> u64 {
-    // A share of the first few runs is so small that chance alone would exceed it.
+    // Add a constant, because early in a hunt the share is so small that confirmations would exceed
+    // it by chance.
     let slack = if run.simulates_programs() {
         MIN_EVENTS
     } else {
@@ -102,15 +108,17 @@ pub(super) fn confirmation_allowance(run: &RunSpec, total_events: u64) -> u64 {
 #[derive(Clone, Copy)]
 pub(super) struct SearchBudget {
     pub limit: Limit,
-    /// The time that profiling has left of the user's budget, which shrinking must share. Without a
-    /// budget, shrinking has its own time.
+    /// The part of the user's budget that remains after profiling. The search shares it with
+    /// shrinking. `None` if the user has set no budget, in which case shrinking has a separate
+    /// limit.
     pub available: Option<Duration>,
     /// The number of runs after which the seeds are exhausted.
     pub max_runs: Option<u64>,
 }
 
 impl SearchBudget {
-    /// Returns the limit of the search, once it has found a failure if `needs_shrinking` is set.
+    /// Returns the time limit of the search. With `needs_shrinking`, a third of the user's budget
+    /// is set aside for shrinking.
     pub(super) fn search_limit(self, needs_shrinking: bool) -> Limit {
         let Some(mut time) = self.available else {
             return self.limit;

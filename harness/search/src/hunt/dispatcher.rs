@@ -5,10 +5,10 @@
 //!   queue ─► pending runs ─┴──────────────◄───────────────┴─► tally, in start order
 //! ```
 //!
-//! Earlier runs decide whether a run is omitted, and whether its failure is confirmed. Both
-//! decisions are final only when the run is the oldest pending one, so they are those that a single
-//! job would make. Further jobs only work ahead, and their results are discarded if they turn out
-//! not to be needed.
+//! The results of earlier runs decide whether a run is omitted, and whether its failure needs a
+//! confirmation. Both decisions become final only when the run is the oldest pending one, so they
+//! come out the same as with a single job. Additional jobs only work ahead, and their results are
+//! discarded if they turn out not to be needed.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -65,7 +65,7 @@ struct PendingRun {
 }
 
 impl PendingRun {
-    /// Returns the job that starts the run, or else confirms its first trial.
+    /// Returns the next job for this run: its first trial or, once that is done, its confirmation.
     fn next_job<'a>(&mut self, observer: &'a dyn Observer) -> Job<'a> {
         let (keep_alive, canceled) = mpsc::channel();
         self.keep_alive = Some(keep_alive);
@@ -197,14 +197,15 @@ impl<'a> Dispatcher<'a> {
             }
         });
 
-        // Any remaining runs were waiting for confirmations that will not start now.
+        // Tally the remaining runs, which were waiting for confirmations that will now never start.
         self.tally_oldest(on_run);
         self.tally
     }
 
-    /// Enters the phase that the time and the results call for, and cancels the jobs that it ends.
+    /// Advances the phase according to the elapsed time and the results so far, and cancels the
+    /// jobs that may not continue in that phase.
     fn update_phase(&mut self) {
-        // Pending runs count, because the oldest one may take long.
+        // Consider pending runs too, because a slow run can keep all later ones out of the tally.
         let has_finding = !self.tally.groups.is_empty();
         let has_failure = has_finding || self.pending.iter().any(PendingRun::has_failed);
         let runs = self.finished_runs();
@@ -247,8 +248,8 @@ impl<'a> Dispatcher<'a> {
         }
 
         for (position, run) in self.pending.iter_mut().enumerate() {
-            // A new failure waits until its run is the oldest. Otherwise, all jobs would soon be
-            // confirming the same stall.
+            // Confirm a new kind of failure only once its run is the oldest. Otherwise, all jobs
+            // would soon be confirming the same stall.
             if let Some(first) = &run.first
                 && !run.is_confirming
                 && (position == 0 || self.tally.has_attempted(first))
@@ -264,7 +265,7 @@ impl<'a> Dispatcher<'a> {
         while self.phase == Phase::Searching {
             let (id, draw) = self.queue.pop(self.start.elapsed())?;
             if self.is_omitted(id, &draw) {
-                // All further seeds may be omitted, until the time is up.
+                // Check the time here too, because this loop could go on omitting seeds forever.
                 self.update_phase();
                 continue;
             }
@@ -284,14 +285,15 @@ impl<'a> Dispatcher<'a> {
         None
     }
 
-    /// Returns `true` if a run is not needed after those in the tally. Omitting runs, instead of
-    /// changing their faults, keeps the meaning of a seed independent of other runs.
+    /// Returns `true` if the runs in the tally have made this run unnecessary. Such a run is
+    /// omitted, and not given other faults, so that a seed always stands for the same run.
     fn is_omitted(&self, id: RunId, draw: &Draw) -> bool {
         let swarm = self.worker.swarm;
         let has_finding = !self.tally.groups.is_empty();
         match self.hunt.stages[id.stage] {
             _ if self.hunt.fail_fast && has_finding => true,
-            // A profiling run is repeated only if it has failed, and the first run has not shown why.
+            // Repeat a profiling run only if it failed, and the fault-free run has not already
+            // produced a finding.
             Stage::Profiling => swarm.profile.failed_run.is_none() || has_finding,
             Stage::Blackout if !swarm.needs_blackout() => true,
             // The faults that the user asked for are never avoided.
@@ -354,7 +356,8 @@ impl<'a> Dispatcher<'a> {
     /// Tells the observer about the tally, and about its groups beyond the first `known_count`.
     fn report_progress(&mut self, known_count: usize) {
         for group in &self.tally.groups[known_count..] {
-            // The run is stored first, so that not even SIGKILL loses what the user has been told.
+            // Store the run before announcing it, so that the announced files exist even if this
+            // process is killed right afterward.
             let stored = group.store(self.worker.runner).unwrap_or_else(|error| {
                 self.tally.error.get_or_insert(error);
                 None
@@ -372,7 +375,8 @@ impl<'a> Dispatcher<'a> {
             findings: self.tally.groups.len(),
         });
 
-        // The first few runs say little about the others.
+        // Announce a longer search only after half of the usual time, because an estimate from the
+        // first few runs is unreliable.
         let limit = self.budget.limit;
         let elapsed = self.start.elapsed();
         let estimate = limit.estimate(elapsed, self.finished_runs(), self.budget.max_runs);

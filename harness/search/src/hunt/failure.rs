@@ -1,9 +1,9 @@
 //! Decides which causes of failure a hunt reports, and which of them are the same bug.
 //!
 //! A bug that shows in every run must not hide a rare one. Each safety violation is therefore
-//! reported whatever else went wrong in its run. It is merged only with another description of the
-//! same anomaly, or with a failure of the same runs, and the finding then still names it. Lost data
-//! is merged only with other lost data.
+//! reported, whatever else went wrong in its run. A violation is merged with another failure only
+//! if both describe the same anomaly or occur in the same runs, and the merged finding still names
+//! both. Lost data is merged only with other lost data.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub(super) enum Severity {
     Unavailability,
 }
 
-/// A group of anomalies among which the kind rarely tells two bugs apart.
+/// A set of kinds of anomaly that one bug tends to cause interchangeably.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Family {
@@ -71,9 +71,10 @@ pub(super) struct Failure {
 impl Failure {
     /// Returns the failures of a run, without those that may follow from a worse one.
     ///
-    /// A violation of safety hides divergence, for whose end the hunt does not wait, but no lost
-    /// data. Of the failures of unavailability, one is returned if nothing worse has happened. A
-    /// partial failure may be harmless, so it hides nothing.
+    /// A violation of safety hides a failure to converge, because the hunt does not wait for such a
+    /// run to recover. It never hides lost data. At most one failure of unavailability is returned,
+    /// and only if nothing worse has happened. A partial failure, such as a dead thread, may be
+    /// harmless, so it hides nothing.
     pub(super) fn reportable(report: &Report) -> Vec<Failure> {
         let (outages, mut failures): (Vec<_>, Vec<_>) = Failure::all(report)
             .partition(|failure| failure.is_unavailability() && !failure.is_partial());
@@ -86,7 +87,8 @@ impl Failure {
         failures
     }
 
-    /// Removes and returns those `failures` of a run that are to be expected after a crash in it.
+    /// If a process crashed in the run, removes and returns those of its `failures` that the crash
+    /// would explain.
     pub(super) fn split_off_consequences(failures: &mut Vec<Failure>) -> Vec<Failure> {
         if !failures.iter().any(Failure::is_process_crash) {
             return Vec::new();
@@ -95,7 +97,8 @@ impl Failure {
         consequences.collect()
     }
 
-    /// Returns `true` for a violation of safety. The user's checker may also reject a final state.
+    /// Returns `true` for a violation of safety. A failure that the user's checker reported does
+    /// not count, because that checker may only have rejected a final state.
     pub(super) fn is_proved_unsafe(&self) -> bool {
         self.severity() == Severity::Safety && !self.from_checker
     }
@@ -107,7 +110,8 @@ impl Failure {
 
     /// Returns the specification of a single run that shows the failure, given that of its `trial`.
     pub(super) fn reproducing(&self, trial: &RunSpec) -> RunSpec {
-        // The search finds partial failures without `--strict`, but a single run does not.
+        // A hunt reports partial failures by default, but a single run needs `--strict` to fail on
+        // them.
         let mut spec = trial.clone();
         if self.is_partial() {
             spec.strict = Some(true);
@@ -123,8 +127,8 @@ impl Failure {
         !self.from_checker && self.family == Family::Kind(kind.into())
     }
 
-    /// Returns `true` if a process or one of its threads has died. A data race counts too, because it
-    /// has a location, and need not be the reason for the other failures of its run.
+    /// Returns `true` if a process or one of its threads has died. A data race counts too: like a
+    /// crash, it has a location in the code, and may be unrelated to the other failures of its run.
     pub(super) fn is_crash(&self) -> bool {
         self.is_process_crash()
             || (self.crash.is_some() && !self.class.is_liveness())
@@ -150,7 +154,8 @@ impl Failure {
             )
     }
 
-    /// Returns `true` if `other` may stand for this failure, provided that they share their runs.
+    /// Returns `true` if this failure may be listed as a symptom of `other`. The caller must also
+    /// check that they occur in the same runs.
     pub(super) fn can_be_filed_under(&self, other: &Failure) -> bool {
         let loses_reason =
             self.reason.is_some() && self.reason != other.reason && !other.is_reported_by_node();
@@ -210,7 +215,7 @@ impl Failure {
     }
 
     pub(super) fn severity(&self) -> Severity {
-        // A segfault has the class `Safety`, because nothing excuses it.
+        // Check for crashes first. A segfault has the class `Safety`, because nothing excuses it.
         if self.is_crash() || matches!(self.class, Class::Exit | Class::Panic) {
             Severity::Crash
         } else if self.class == Class::Convergence {
@@ -222,8 +227,9 @@ impl Failure {
         }
     }
 
-    /// Orders the failures of unavailability. One that names a node says more than a stall of the
-    /// cluster, which says more than a low number of successes.
+    /// Ranks a failure of unavailability by how little it tells the user. A failure that names a
+    /// node is the most specific, followed by a stall of the cluster, and then by a low number of
+    /// successes.
     fn vagueness(&self) -> u8 {
         match self.class {
             Class::Timeout | Class::Silence => 0,
@@ -244,7 +250,8 @@ impl Failure {
     /// Returns the optional fault that the search avoids once it has seen this failure.
     pub(super) fn avoided_fault(&self) -> Option<OptionalFault> {
         match self.optional_fault? {
-            // Many nodes wait forever for a lost reply. That must not hide what late replies do.
+            // Keep injecting faults on services. Many nodes hang when a reply is lost, and avoiding
+            // these faults would hide the worse bugs that late replies cause.
             OptionalFault::ServiceFault if self.is_unavailability() => None,
             optional_fault => Some(optional_fault),
         }
@@ -252,7 +259,8 @@ impl Failure {
 
     /// Returns `true` if both failures may describe the same anomaly.
     fn resembles(&self, other: &Failure) -> bool {
-        // One exception can end the process in one run, and only a thread in another.
+        // Compare crashes instead of keys, because the same exception can end the whole process in
+        // one run, and only a thread in another.
         if self.crash.is_some() && other.crash.is_some() {
             return self.crash == other.crash;
         }
@@ -279,7 +287,8 @@ impl Failure {
         match report.exit_status {
             ExitStatus::Success => true,
             ExitStatus::Inconclusive => {
-                // These failures need no client, so their minimized runs may have no operations.
+                // Crashes and failed assertions need no client, so a minimized run may have no
+                // operations. Such a run is undecided even if nothing goes wrong.
                 self.is_reported_by_node() && kinds.all(AnomalyKind::is_unexercised)
             }
             _ => false,
@@ -292,12 +301,13 @@ impl Failure {
             return false;
         }
         match self.optional_fault {
-            // A node that restarts empty can show any anomaly, and all have this one cause.
-            // Crashes at different places in its code are still told apart.
+            // A node that restarts without its state can show any anomaly, so different anomalies
+            // count as one finding. Crashes at different places in its code are still told apart.
             Some(OptionalFault::DisklessCrash) => {
                 self.is_unavailability() == other.is_unavailability() && self.crash == other.crash
             }
-            // A node that waits for a lost reply can show any violation of liveness.
+            // A node that waits for a lost reply can show any violation of liveness, so all of
+            // those count as one finding.
             Some(OptionalFault::ServiceFault) if self.is_unavailability() => {
                 other.is_unavailability()
             }
@@ -307,9 +317,10 @@ impl Failure {
         }
     }
 
-    /// Returns `true` if the optional fault was probably a coincidence, provided that the failure also
-    /// occurs without it. Removing link faults changes the course of a run, which can hide any rare
-    /// failure.
+    /// Returns `true` if the failure's optional fault is a link fault, which may have been blamed
+    /// by chance. Removing link faults changes the course of a run, and that alone can make a rare
+    /// failure disappear. If the failure also occurs in a run without the fault, the blame was
+    /// probably wrong.
     pub(super) fn may_blame_fault_by_chance(&self) -> bool {
         matches!(
             self.optional_fault,
@@ -317,7 +328,8 @@ impl Failure {
         )
     }
 
-    /// Returns `true` if this failure is probably the bug that `other` describes at least as well.
+    /// Returns `true` if this failure and `other` are probably the same bug, and `other` describes
+    /// it at least as well.
     pub(super) fn is_symptom_of(&self, other: &Failure) -> bool {
         if self.is_graver_than(other) {
             return false;
@@ -347,7 +359,8 @@ pub(crate) fn waits_out_recovery(report: &Report, key: &str) -> bool {
         .any(|failure| failure.key == key && (failure.may_be_late || failure.is_loss))
 }
 
-/// Returns `true` if a run has a failure of its own that a longer recovery might resolve.
+/// Returns `true` if a run has a failure that a longer recovery might resolve, and that is not a
+/// consequence of a crash.
 pub(super) fn may_recover_later(report: &Report) -> bool {
     let mut failures = Failure::reportable(report);
     Failure::split_off_consequences(&mut failures);
@@ -361,20 +374,23 @@ fn anomalies_of<'a>(cause: &'a Cause, report: &'a Report) -> impl Iterator<Item 
         .filter_map(|&index| report.anomalies.get(index))
 }
 
-/// Returns the class of a cause. It is one of liveness only if all of its anomalies are.
+/// Returns the class of a cause. That is a liveness class only if all anomalies of the cause have
+/// liveness classes.
 fn class_of(cause: &Cause, report: &Report) -> Class {
     anomalies_of(cause, report)
         .filter(|anomaly| !anomaly.inconclusive)
         .map(|anomaly| anomaly.class)
         .min_by_key(|&class| (class.is_liveness(), class != Class::Convergence))
-        // A cause without listed anomalies explains missing values beyond the first few.
+        // A report lists only the first few missing values as anomalies. A cause without listed
+        // anomalies explains some of the others.
         .unwrap_or(Class::Convergence)
 }
 
 /// Returns `true` if all anomalies of `cause` may concern only the state at the end of the run.
 fn may_be_late(cause: &Cause, report: &Report) -> bool {
     anomalies_of(cause, report).all(|anomaly| {
-        // Only a fixed recovery waits on behalf of the user's checker.
+        // More recovery time helps with the user's checker only if that time is fixed. Otherwise,
+        // the run does not wait for the state that the checker wants.
         if anomaly.from_checker {
             return report.spec.recovery().fixed;
         }
@@ -399,13 +415,15 @@ impl Family {
             return Family::Kind(kind.unwrap_or_else(|| cause.key.as_str().into()));
         };
         match anomaly.counterexample.as_deref() {
-            // Unlike a cycle, a loss cannot be a stale read.
+            // Keep lost data apart from the other transactional anomalies. A cycle may be only a
+            // stale read, but a loss cannot be.
             Some(Counterexample::Transactions(_)) if anomaly.kind.is_loss() => {
                 Family::Kind(AnomalyKind::LostAppend)
             }
             Some(Counterexample::Transactions(_)) => Family::Transactions,
             Some(Counterexample::Register(_)) => Family::Linearizability,
-            // An add that is applied twice shows in the early reads and in the final ones.
+            // Treat impossible reads and a wrong final sum as one family, because an add that is
+            // applied twice causes both.
             None if anomaly.kind == AnomalyKind::ImpossibleRead => {
                 Family::Kind(AnomalyKind::WrongSum)
             }

@@ -61,8 +61,8 @@ pub struct Finding {
     /// The keys of related causes, which are similar or occurred in the same runs, each with a stored
     /// run that shows it. If the minimized run is not confirmed, its own cause is listed too.
     pub symptoms: BTreeMap<String, PathBuf>,
-    /// How often the run failed again. `None` for a simulation that repeats itself, or if the
-    /// repetitions were canceled.
+    /// How often the minimized run failed when it was repeated. `None` for a deterministic
+    /// simulation, or if the repetitions were canceled.
     #[doc(hidden)]
     pub reproduction: Option<Reproduction>,
 }
@@ -169,7 +169,8 @@ impl Investigator<'_> {
         });
 
         let rules = Rules {
-            // A run that failed before the search cut it short might never end.
+            // If the failing run hit the limit on events, apply the same limit to its repetitions,
+            // which might otherwise never end.
             max_events: shrunk.minimized.report.run.events.exceeded_limit,
             ends_at_violation: group.failure.is_proved_unsafe(),
             ..Rules::default()
@@ -181,7 +182,8 @@ impl Investigator<'_> {
                 None
             });
 
-        // The note is worth less than shrinking the next group.
+        // Spend little time on the test for reordering. It only adds a note to the finding, and
+        // shrinking the next group matters more.
         let time = remaining().min(limit.min / 4);
         let needs_reordering = self
             .needs_reordering(&group.failure, &shrunk, rules, time)
@@ -221,7 +223,7 @@ impl Investigator<'_> {
         let mut symptoms: Vec<&FailureGroup> = group.symptoms.iter().collect();
         symptoms.retain(|symptom| symptom.failure.key != group.failure.key);
 
-        // Only a confirmed run can stand for others.
+        // The minimized run serves as the example of a symptom only if it is confirmed.
         let minimized = shrunk.minimized.evidence.as_deref();
         let confirmed = minimized.filter(|_| shrunk.is_confirmed);
         if confirmed.is_none() {
@@ -236,7 +238,7 @@ impl Investigator<'_> {
             }
         }
 
-        // The minimized run comes last, because other commands select the latest run.
+        // Store the minimized run last, because other commands select the latest run by default.
         let report = match minimized {
             Some(evidence) => {
                 let spec = group.failure.reproducing(&evidence.spec);
@@ -258,7 +260,8 @@ impl Investigator<'_> {
         Ok((report, directories.collect()))
     }
 
-    /// Returns the report of the last failing trial, of which only the regression test remains.
+    /// Returns the report of the minimized run when its files are not stored. The reproduce command
+    /// in the report executes the regression test.
     fn unstored_report(&self, shrunk: &Shrunk) -> Report {
         let mut report = shrunk.minimized.report.clone();
         report.run.command = self.runner.suite_command(&shrunk.regression_test);
@@ -330,8 +333,8 @@ impl Investigator<'_> {
         group.keys().all(|key| named.contains(key))
     }
 
-    /// Counts how many repetitions of a minimized run fail, unless it is certain to repeat itself.
-    /// Those of a simulation must fit into this `time`.
+    /// Repeats a minimized run, and counts how often it fails. Returns `None` for a deterministic
+    /// simulation, or if the repetitions are cut short. `time` limits only simulated repetitions.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     fn repeat(
         &self,

@@ -60,8 +60,8 @@ impl Occurrence {
     }
 }
 
-/// Adds the `failures` of a run to the groups. A crashed node takes its values with it, so their loss
-/// is a symptom of the crash.
+/// Adds the `failures` of a run to the groups. If a node crashed, the values that went missing with
+/// it are recorded as a symptom of the crash.
 pub(super) fn record(
     groups: &mut Vec<FailureGroup>,
     mut failures: Vec<Failure>,
@@ -74,7 +74,8 @@ pub(super) fn record(
         .collect();
 
     for mut failure in failures {
-        // A coincidence must not make the rest of the search avoid the optional fault.
+        // If an earlier run had this failure without an optional fault, do not blame the fault. The
+        // rest of the search would otherwise avoid that fault for no reason.
         let is_known_without_it = groups.iter().any(|group| {
             group.first_run < run
                 && group.failure.key == failure.key
@@ -102,12 +103,14 @@ fn add(groups: &mut Vec<FailureGroup>, mut new: FailureGroup) {
         return;
     };
 
-    // A run that was postponed can have an earlier id.
+    // Keep the run with the lowest id as the group's first run. A postponed run arrives late, but
+    // can have a lower id.
     if new.first_run < known.first_run {
         std::mem::swap(known, &mut new);
     }
 
-    // A symptom keeps the files of its run, so a mere repetition is only counted.
+    // Keep the new group as a symptom only if it has a new cause, because a symptom holds on to the
+    // files of its run. A mere repetition is only counted.
     if new.keys().any(|key| !known.keys().contains(key)) {
         known.absorb(new);
     } else {
@@ -174,7 +177,8 @@ pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
 
 /// Returns `true` if `group` occurs in the runs of `head`, and can be filed under it.
 fn accompanies(group: &impl Group, head: &impl Group) -> bool {
-    // A failure that needs no fault is in every run, so sharing its runs means nothing.
+    // Do not merge a failure of the fault-free run with one that first occurred under faults. The
+    // former is in every run, so the two would share runs even if they are unrelated.
     let is_coincidence = head.first_run().is_fault_free() != group.first_run().is_fault_free();
     if is_coincidence || !group.failure().can_be_filed_under(head.failure()) {
         return false;
@@ -182,7 +186,8 @@ fn accompanies(group: &impl Group, head: &impl Group) -> bool {
 
     let shared = group.runs().intersection(head.runs()).count();
     if head.failure().is_reported_by_node() {
-        // One run without the crash or the assertion shows that the anomaly has another cause.
+        // A crash or a failed assertion must be in every run of the group. One run without it shows
+        // that the anomaly has another cause.
         shared == group.runs().len()
     } else {
         2 * shared > group.runs().len()

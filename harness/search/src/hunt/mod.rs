@@ -52,7 +52,7 @@ pub use optional_fault::OptionalFault;
 /// The seed of the runs that profile the node. It is fixed, so that all hunts agree on the profile.
 const PROFILE_SEED: u64 = 0;
 
-/// The number of runs below which the absence of findings means too little.
+/// The minimum number of runs that a hunt must complete before it may pass.
 const MIN_RUNS: u64 = 10;
 
 /// The seeds of each stage of a hunt. Stages are identified by their index in [`Hunt::stages`].
@@ -63,7 +63,7 @@ pub trait Seeds {
     /// Returns the number of seeds of a stage, or `None` if only time limits them.
     fn count(&self, stage: usize) -> Option<u64>;
 
-    /// Returns the user's limit on the time in which the runs of an open-ended stage start.
+    /// Returns the user's time limit, after which no further run of an open-ended stage starts.
     fn duration(&self) -> Option<Duration>;
 }
 
@@ -90,9 +90,10 @@ pub struct Hunt {
 impl Hunt {
     /// Validates a hunt.
     ///
-    /// The options that `spec` sets apply to every run, and [others](super::DRAWN_OPTIONS) are
-    /// drawn. Its seed is the first seed, and `nemesis` limits the kinds of fault. Runs are
-    /// simulated unless `sim` is `Some(false)`. With `fail_fast`, the first failure ends the search.
+    /// The options that `spec` sets apply to every run. Any of the [drawn
+    /// options](super::DRAWN_OPTIONS) that it leaves unset are chosen for each run. The seed of
+    /// `spec` is the first seed, and `nemesis` limits the kinds of fault. Runs are simulated unless
+    /// `sim` is `Some(false)`. With `fail_fast`, the first failure ends the search.
     ///
     /// # Errors
     /// Returns an error if the first run cannot be planned, or if `no_store` or `keep` is set.
@@ -107,7 +108,8 @@ impl Hunt {
         }
         let mut spec = spec.clone();
         spec.sim.get_or_insert(true);
-        // A stale read must not stop the load, and thereby hide a later loss.
+        // Keep the clients going after a violation. If a stale read stopped them, the run could not
+        // show that data is lost later.
         spec.run_to_end = Some(true);
 
         // The node is not profiled yet, so only the fault-free run can be drawn.
@@ -119,7 +121,8 @@ impl Hunt {
         let first_run = validate_first_run(swarm, runner)?;
         let stages = swarm.stages();
 
-        // The swarm must also know if it is the user's schedule that orders the links.
+        // The user's schedule can order the links, as `--fifo` does. Copy that setting into the
+        // options, from which the runs are drawn.
         let (_, faults) = runner.plan(&first_run)?;
         spec.fifo = faults.plan.network.fifo.filter(|&is_fifo| is_fifo);
 
@@ -133,7 +136,8 @@ impl Hunt {
         })
     }
 
-    /// Leaves out the generator's rows with these `names`, to measure what they are worth.
+    /// Disables the patterns and backgrounds (see `swarm::table`) with these `names`, so that a
+    /// benchmark can measure how much they help to find bugs.
     pub fn disable_patterns(&mut self, names: &[String]) {
         self.disabled_patterns = names.to_vec();
     }
@@ -157,7 +161,8 @@ impl Hunt {
     ///
     /// # Errors
     /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
-    /// Any other error is part of the outcome, and ends the search or the shrinking that it hits.
+    /// Any other error is recorded in the outcome, and ends only the search or the shrinking during
+    /// which it occurs.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub fn run(
         &self,
@@ -248,7 +253,8 @@ impl Hunt {
     fn budget(&self, start: Instant) -> Option<Budget> {
         let mut total = self.options.budget?;
         if !self.spec.sim() {
-            // Profiling can take longer than the whole budget, which would leave nothing to search.
+            // Do not count the profiling of live nodes against the budget. It can take longer than
+            // the whole budget, which would leave no time for the search.
             total = total.saturating_add(start.elapsed());
         }
         Some(Budget { start, total })
@@ -256,8 +262,8 @@ impl Hunt {
 
     /// Profiles the node in a hunt that began at `start`. Returns `None` if that takes too long.
     ///
-    /// A partial profile is of no use, because the meaning of a seed would depend on the speed of the
-    /// machine.
+    /// A partial profile is discarded. Runs are drawn from the profile, so the run that a seed
+    /// stands for would otherwise depend on the speed of the machine.
     fn profile(
         &self,
         start: Instant,
@@ -281,7 +287,7 @@ impl Hunt {
         let mut is_expired = false;
         let mut watcher = StopWatcher(|| {
             observer.on_event(Event::Profiling { recovery_wait });
-            // Live runs end by their own time limits.
+            // Only simulations are interrupted. Live runs end by their own time limits.
             is_expired = spec.sim() && start.elapsed() >= limit;
             observer.stop().or(is_expired.then_some(libc::SIGTERM))
         });
@@ -289,7 +295,8 @@ impl Hunt {
         Ok((!is_expired).then_some(profile))
     }
 
-    /// Returns the number of runs that any node gets, if the user has limited the seeds.
+    /// Returns the number of runs that the user has asked for, or `None` if only time limits them.
+    /// The stages that run only for some nodes are not counted.
     fn requested_runs(&self, seeds: &dyn Seeds) -> Option<u64> {
         self.stages
             .iter()
@@ -306,7 +313,8 @@ impl Hunt {
             .sum()
     }
 
-    /// Returns `true` if the search found nothing, but ran out of time before that meant much.
+    /// Returns `true` if the search found nothing, but ran out of time before it had made enough
+    /// runs to pass.
     fn has_too_few_runs(&self, swarm: Swarm, seeds: &dyn Seeds, tally: &Tally) -> bool {
         let coverage = &tally.coverage;
         let requested = self.requested_runs(seeds);
@@ -327,7 +335,8 @@ impl Hunt {
 
 /// Returns `true` if a search that can inject faults has made enough runs to pass.
 fn is_enough(coverage: &Coverage) -> bool {
-    // No number of other runs makes up for never having crashed or partitioned the nodes.
+    // Every run with a single kind of fault must have completed. The other runs are random, and may
+    // never have crashed or partitioned the nodes.
     coverage.runs >= MIN_RUNS && coverage.runs_with_faults > 0 && coverage.missing_single_runs == 0
 }
 
@@ -351,9 +360,11 @@ fn validate_first_run(swarm: Swarm, runner: &dyn Runner) -> Result<RunSpec, Usag
     Ok(fault_free)
 }
 
-/// Investigates the groups of failures, worst first, and adds the findings to `outcome`. Each may use
-/// all of the time that remains, because one minimized run helps more than several large ones. It is
-/// given up if shrinking makes no progress for the `patience`.
+/// Investigates the groups of failures, worst first, and adds the findings to `outcome`.
+///
+/// Each group may use all of the remaining time, because one minimized run helps the user more than
+/// several large ones. A group is given up once shrinking has made no progress for the time
+/// `patience`.
 fn investigate_all(
     investigator: &Investigator,
     budget: Budget,
@@ -390,11 +401,12 @@ impl Budget {
     }
 }
 
-/// The results of a hunt, apart from those of single runs.
+/// The results of a hunt as a whole. The reports of individual runs are not included.
 #[derive(Clone, Debug, Default)]
 pub struct HuntOutcome {
-    /// The causes of failure: lost data, violations of safety, wrong final states, crashes, and then
-    /// other failures of liveness. Those that only show that a node stores nothing come last.
+    /// The causes of failure, in this order: lost data, violations of safety, wrong final states,
+    /// crashes, and other failures of liveness. Findings that only show that a node loses its state
+    /// in a crash, because it stores nothing, come last.
     pub findings: Vec<Finding>,
     /// The keys of the other causes that a run showed, but that the hunt had no time to confirm, each
     /// with the command that repeats that run.
@@ -430,7 +442,8 @@ impl From<&RunError> for HuntError {
 }
 
 impl HuntOutcome {
-    /// Records `error` unless there was an earlier one, from which it probably follows.
+    /// Records `error`, unless an error is already recorded. A later error is probably a
+    /// consequence of the first.
     fn record_error(&mut self, error: &RunError) {
         self.error.get_or_insert_with(|| error.into());
     }

@@ -6,7 +6,7 @@ use swelkie_spec::RunSpec;
 
 use crate::swarm::Draw;
 
-/// A fault that a node may not be designed to tolerate.
+/// An optional fault is one that a correct node need not be designed to tolerate.
 ///
 /// After a finding that needs such a fault, the hunt usually
 /// [avoids](super::Finding::avoided_fault) that fault.
@@ -25,7 +25,7 @@ impl OptionalFault {
     /// Returns `true` if `fault` is such a fault for the nodes of `spec` and `cluster`.
     pub(crate) fn includes(self, fault: &Fault, spec: &RunSpec, cluster: &Participants) -> bool {
         match self {
-            // Frontends lose nothing in a crash if there are other nodes to hold the data.
+            // Crashes of frontends alone do not count if there are other nodes that hold the data.
             OptionalFault::DisklessCrash => {
                 let is_frontend = |&node: &usize| spec.is_frontend(cluster.nodes[node].as_str());
                 let has_backends = spec.frontends().len() < cluster.nodes.len();

@@ -39,7 +39,8 @@ impl OrderExperiment<'_> {
         let setup = &self.failing.setup;
         let plan = &setup.faults.plan;
 
-        // A live run may pass by chance, and `--fifo` would also remove any duplicates.
+        // Skip the experiment for a live run, which may pass by chance, and for a run with
+        // duplicates, which `--fifo` would remove as well.
         let is_comparable =
             setup.spec.sim() && plan.network.fifo != Some(true) && !plan.has_duplication();
         let seed = setup.spec.seed();
@@ -50,8 +51,9 @@ impl OrderExperiment<'_> {
             return Ok(false);
         }
 
-        // Shrinking prefers a delay of a single message, which the next message overtakes. The
-        // minimized run can therefore need reordering although the bug does not.
+        // Check the original run too. Shrinking prefers to delay a single message, which the next
+        // message then overtakes. The minimized run can therefore need reordering although the bug
+        // does not.
         Ok(!self.original_fails_in_order()?)
     }
 
@@ -73,7 +75,8 @@ impl OrderExperiment<'_> {
             tried.push(seed);
             failures += usize::from(self.failure.occurs_in(&report));
 
-            // Repeating only the seeds that failed would favor `--fifo`.
+            // Repeat all tried seeds with ordered links, and not only those that failed. Ordered
+            // links would otherwise get fewer chances to fail.
             if failures == CONFIRMATIONS {
                 for seed in tried {
                     if !self.passes_in_order(seed)? {
@@ -94,7 +97,8 @@ impl OrderExperiment<'_> {
         Ok(report.is_some_and(|report| self.failure.is_ruled_out_by(&report)))
     }
 
-    /// Returns the report of a repetition, or `None` if it was interrupted or is invalid.
+    /// Returns the report of a repetition, or `None` if it was interrupted or its options are
+    /// invalid.
     fn run(&mut self, setup: &Setup, seed: Seed) -> Result<Option<Report>, RunError> {
         let spec = RunSpec {
             seed: Some(seed),

@@ -7,7 +7,7 @@ use super::Seeds;
 use super::groups::RunId;
 use crate::swarm::{Draw, Stage, Swarm};
 
-/// The divisor of the search's time that gives the time for which crashes are postponed.
+/// Runs with crashes are postponed for the first `1 / CRASH_FREE_DIVISOR` of the search's time.
 const CRASH_FREE_DIVISOR: u32 = 3;
 /// The largest number of postponed runs. Without a limit, looking for a seed without crashes might
 /// never end.
@@ -15,8 +15,9 @@ const MAX_POSTPONED: usize = 100_000;
 
 /// The runs that have not started yet, by stage and then by seed.
 ///
-/// A node that stores nothing is expected to lose data in a crash, and each such failure costs a
-/// control run. Its other bugs matter more, so its runs with crashes are postponed.
+/// If the nodes store nothing, runs with crashes are postponed. Such nodes are expected to lose
+/// data in a crash, and each of those failures costs an extra run to show that the crash is to
+/// blame. Their other bugs matter more.
 pub(super) struct RunQueue<'a> {
     swarm: Swarm<'a>,
     stages: &'a [Stage],

@@ -1,4 +1,4 @@
-//! Settles what a drawn run means for a hunt.
+//! Decides the outcome of one run of a hunt, and repeats the run with other options if necessary.
 //!
 //! The hunt has guessed the run's length, recovery time and latency, and must not blame the nodes for
 //! a bad guess. It therefore repeats some runs with other values. It never changes a verdict: the
@@ -23,17 +23,18 @@ use crate::swarm::Swarm;
 enum Rerun {
     /// The nodes have not converged, but may only be late.
     LongerRecovery(Duration),
-    /// The faults have left too little time for some kind of operation to succeed. They end at the
-    /// same times in a longer run.
+    /// The faults have left too little time for some kind of operation to succeed. In a longer run,
+    /// the faults still end at the same times, which leaves more time after them.
     LongerRun(Duration),
-    /// The run is undecided, and the nodes may be unable to work at the drawn latency. They have
-    /// worked at this one.
+    /// The run is undecided, and the nodes may be unable to work at the drawn latency. The rerun
+    /// has the latency at which they worked during profiling.
     LowerLatency(Duration),
-    /// A storm has cut the run short. Messages that cause each other make fewer rounds on a slower
-    /// network.
+    /// A storm of messages has cut the run short. On a slower network, messages that trigger each
+    /// other complete fewer rounds in the same time.
     HigherLatency(Duration),
-    /// A storm has cut short a run without clients, after it had `waited` for long. A cluster that
-    /// has not converged may cause a growing storm, so that no long run of it ends.
+    /// A storm of messages has cut short a run without clients, after the run had `waited` a long
+    /// time for recovery. A cluster that does not converge may send ever more messages, so that
+    /// only a run with a short recovery can reach a verdict.
     ShorterRecovery {
         recovery: Duration,
         waited: Duration,
@@ -51,7 +52,8 @@ pub(super) fn settle(
     max_events: Option<u64>,
     mut execute: impl FnMut(RunSpec, Option<u64>) -> Result<Report, RunError>,
 ) -> Result<(Report, Vec<Failure>), RunError> {
-    // A shortened trial proves nothing. A failure gets more events, because it is waited out once.
+    // A shortened trial proves nothing, so repeat it with the full waits. If it failed, allow more
+    // events, because the rerun will probably have to sit through those waits.
     let has_failed = report.exit_status == ExitStatus::Failure;
     if report.run.was_shortened && (has_failed || !is_cut_short(&report)) {
         let factor = if has_failed { CONFIRMATION_GROWTH } else { 1 };
@@ -62,7 +64,8 @@ pub(super) fn settle(
     let mut reruns = Vec::new();
     let mut first_storm = None;
 
-    // A live run would not repeat itself.
+    // Only simulations have `max_events`. Live runs get no reruns, because they would not repeat
+    // themselves.
     while let Some(max_events) = max_events
         && let Some(rerun) = next_rerun(swarm, &report, max_events, &reruns)
     {
@@ -103,7 +106,8 @@ pub(super) fn settle(
         return Ok((report, failures));
     }
 
-    // That a slower network has no storm does not make the drawn run pass.
+    // If the drawn run ended in a storm, report that run, even if the rerun on a slower network
+    // passed.
     let mut report = first_storm.unwrap_or(report);
     if let Some(limit) = report.run.events.exceeded_limit {
         warn_of_event_limit(&mut report, limit, swarm.profile.cost);

@@ -1,4 +1,5 @@
-//! The results of a search so far, and what they mean for its later runs.
+//! Accumulates the results of a hunt's runs, and decides from them which later runs and
+//! confirmations are worthwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -34,7 +35,8 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    /// Returns `true` if a failure so far says to avoid an optional fault that `draw` has.
+    /// Returns `true` if `draw` has an optional fault that the search avoids because of an earlier
+    /// failure.
     pub(super) fn avoids(&self, draw: &Draw) -> bool {
         let groups = self.groups.iter();
         let mut avoided = groups.filter_map(|group| group.failure.avoided_fault());
@@ -43,9 +45,11 @@ impl Tally {
 
     /// Returns `true` if the `first` trial of a run is worth a confirmation.
     ///
-    /// A failure that an earlier run has confirmed needs none. The others get one while the allowance
-    /// lasts, which it always does for the first. Stalls are frequent and expensive, and must not
-    /// starve a loss of data, so the first failure of any other cause gets one too.
+    /// A failure that an earlier run has confirmed is not confirmed again. Other failures are
+    /// confirmed as long as the hunt's allowance of events for confirmations lasts, which is always
+    /// enough for the first one. Stalls are frequent and expensive, and could use up the allowance
+    /// before a loss of data is seen. Any cause other than a stall therefore gets its first
+    /// confirmation regardless of the allowance.
     pub(super) fn should_confirm(&self, first: &JudgedRun, draw: &Draw) -> bool {
         let is_affordable =
             self.confirmation_events <= confirmation_allowance(&draw.spec, self.events);
@@ -106,7 +110,8 @@ impl Tally {
             }
         }
 
-        // Without its control run, a repetition of a known failure could look like a new one.
+        // If the control run was canceled, record the failures only as unconfirmed. They may be
+        // known failures that need an optional fault, and would wrongly appear as new findings.
         if run.lacks_control && !self.groups.is_empty() {
             let spec = as_judged(draw.spec.clone(), &run.report);
             for failure in &run.failures {

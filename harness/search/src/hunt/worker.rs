@@ -36,7 +36,8 @@ pub(super) struct JudgedRun {
     pub unconfirmed: BTreeMap<String, RunSpec>,
     /// `true` if the run has had only its first trial, and can be [confirmed](Worker::confirm).
     pub needs_confirmation: bool,
-    /// `true` if a control run was canceled, so that a failure may need an optional fault.
+    /// `true` if a [control run](Worker::run_controls) was canceled, so it is unknown whether the
+    /// failures need an optional fault.
     pub lacks_control: bool,
     /// The trials that have failed, in order.
     pub evidence: Vec<Arc<Evidence>>,
@@ -49,7 +50,7 @@ pub(super) struct JudgedRun {
 pub(super) struct Worker<'a> {
     pub swarm: Swarm<'a>,
     pub runner: &'a dyn Runner,
-    /// The nominal length of the search, with which the limit on the events of a run grows.
+    /// The nominal length of the search. A longer search allows more events in each run.
     pub search_time: Duration,
 }
 
@@ -71,7 +72,8 @@ impl Worker<'_> {
             ExitStatus::Failure => {
                 run.needs_confirmation = report.run.was_shortened || may_recover_later(report);
             }
-            // The full wait may turn this into a failure, and costs as much as a confirmation.
+            // With the full waits, this undecided run may turn out to fail. Repeating it costs as
+            // much as confirming a failure, so it is treated as a confirmation.
             ExitStatus::Inconclusive if report.run.was_shortened && !is_cut_short(report) => {
                 let kinds = report.anomalies.iter().map(|each| each.kind.to_string());
                 run.unconfirmed
@@ -134,7 +136,8 @@ impl Worker<'_> {
             run.evidence.extend(evidence);
             run.events += report.run.events.total;
 
-            // A trial that was cut short refutes nothing.
+            // A trial that was cut short cannot refute a failure, so keep the earlier unconfirmed
+            // failures unless this trial shows its own.
             was_cut_short = is_cut_short(&report);
             let shown = shown_failures(&spec, &report);
             if !shown.is_empty() || !was_cut_short {
@@ -158,6 +161,7 @@ impl Worker<'_> {
     }
 
     /// Repeats a failing `run` without each optional fault, and marks the failures that disappear.
+    /// These repetitions are called *control runs*.
     ///
     /// A failure is attributed to the first fault without which it disappears, even if by chance.
     fn run_controls(
@@ -212,8 +216,8 @@ impl Worker<'_> {
         Ok(())
     }
 
-    /// Removes the warnings about faults that the hunt has drawn, which the user cannot change. The
-    /// coverage shows their effect.
+    /// Removes the warnings about faults that the hunt has drawn, because the user cannot change
+    /// those faults. The hunt's coverage reports whether they had an effect.
     fn filter_warnings(self, report: &mut Report) {
         let given = self.swarm.given;
         report.warnings.retain(|warning| match warning.kind {
@@ -221,7 +225,8 @@ impl Worker<'_> {
             WarningKind::IneffectiveFaults
             | WarningKind::UnstartedFaults
             | WarningKind::UntestedRecovery => given.faults.is_some(),
-            // Other runs have the fault, unless it is an action that the nodes do not list.
+            // A fault that this run lacks occurs in other runs of the hunt. Keep the warning only
+            // if the user set spares, but the nodes list no action to add one.
             WarningKind::MissingFault => {
                 let mut actions = self.swarm.profile.actions.iter();
                 given.spares.is_some() && actions.all(|each| each.change() != Some(Change::Add))
@@ -235,8 +240,8 @@ impl Worker<'_> {
     }
 }
 
-/// Returns the rules of a trial that waits for as long as its specification says, unless it has
-/// violated safety.
+/// Returns the rules for a trial whose waits are not shortened. The trial still ends early if it
+/// violates safety.
 fn rules(max_events: Option<u64>) -> Rules {
     Rules {
         strictness: Strictness::PartialFailures,

@@ -1,5 +1,8 @@
-//! The runs from which a profile is derived. They guess at timeouts, so their verdicts are not
-//! findings, but the hunt repeats a run that has violated safety.
+//! Runs a few simple tests before a hunt, to measure how the cluster behaves.
+//!
+//! These tests have to guess how long to wait, so a correct node may fail them, and we do not
+//! report their verdicts. If one of them finds a safety violation, the hunt repeats it as a normal
+//! test.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -28,35 +31,43 @@ use crate::runner::{Rules, Runner};
 use crate::hunt::violates_safety;
 use crate::trial::run_trial;
 
-/// The factor by which the time limit grows when a run that showed too little is repeated.
+/// The factor by which the time limit grows if the fault-free run was too short to measure and has
+/// to be repeated.
 const RETRY_TIME_FACTOR: u32 = 6;
 /// The factor by which pauses grow if the cluster did not fail over during the first ones.
 const RETRY_PAUSE_FACTOR: u32 = 8;
 
-/// The number of events in a run of programs from which profiling makes do with fewer runs.
+/// A simulation of the user's programs counts as expensive if it has at least this many events.
+/// Calibration then leaves out some of its runs.
 const EXPENSIVE_EVENTS: u64 = 20_000;
 
 /// The largest number of nodes that are paused in turn.
 const MAX_PAUSED_NODES: usize = 5;
-/// The number of operations during one pause, which sets the precision of the failover time.
+/// The number of operations that clients invoke during one pause. More operations measure the
+/// failover time more precisely.
 const OPERATIONS_PER_PAUSE: f64 = 75.0;
-/// The number of disturbed operations below which an outage may be a coincidence.
+/// An outage counts as a failover only if it spans at least this many operations. A shorter one may
+/// be a coincidence.
 const MIN_FAILOVER_OPERATIONS: usize = 2;
-/// The number of clients per node, which leaves some free while others wait for a timeout.
+/// The number of clients per node. It is high enough that some clients stay free while others wait
+/// for a timeout.
 const CLIENTS_PER_NODE: usize = 16;
 
 /// The number of operations in the run that measures recovery.
 pub(crate) const BACKLOG_OPERATIONS: f64 = 400.0;
 /// The factor by which the run that measures recovery is shorter than the fault-free run.
 const RECOVERY_RUN_TIME_DIVISOR: u32 = 4;
-/// The longest recovery that a profile waits for, in operation scales.
+/// The longest time for which a simulation waits for recovery, as a multiple of
+/// [`Profile::operation_scale`].
 const MAX_RECOVERY_SCALES: u32 = 600;
 /// The longest recovery that a profile waits for in a live run, whatever the time scale.
 pub(crate) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
 
-/// The factor by which a run with faults may have more events than its length explains.
+/// A run with faults is cut short once it has this many times the events of an equally long run
+/// without faults, plus [`SPARE_EVENTS`].
 const MAX_EVENT_GROWTH: u64 = 5;
-/// The number of further events that such a run may have, which allows for its operations.
+/// A constant that is added to the limit on the events of a run with faults, to allow for the
+/// events that its operations cause.
 const SPARE_EVENTS: u64 = 300_000;
 
 /// The behavior of a cluster without faults.
@@ -74,18 +85,20 @@ pub(super) struct Baseline {
     /// See [`Profile::is_diskless`].
     pub is_diskless: bool,
     pub cost: Cost,
-    /// The operations that say nothing about outages. See [`local_operations`].
+    /// The names of the operations that succeed even without a leader, and are therefore ignored
+    /// when measuring outages. See [`local_operations`].
     local_operations: BTreeSet<String>,
     logs: Logs,
 }
 
-/// The behavior of a cluster that loses one node at a time.
+/// The behavior of a cluster whose nodes are paused one at a time.
 #[derive(Default)]
 pub(super) struct Losses {
-    /// The messages of each run, in the order of their growing pauses.
+    /// The messages of each run with pauses. The run with the shortest pauses comes first.
     pub traffic: Vec<Traffic>,
-    /// The typical time until the other nodes serve their clients again. It is `None` if they never
-    /// stop to do so, or if they cannot do without some node.
+    /// The typical time from the start of a pause until the other nodes serve their clients again.
+    /// `None` if no pause interrupted the service, or if the service did not resume during the
+    /// pause of some node.
     pub failover: Option<Duration>,
     /// See [`Profile::rare_logs`].
     pub rare_logs: BTreeSet<String>,
@@ -112,7 +125,7 @@ struct Records {
     uses_disk: bool,
 }
 
-/// The loss of one node. Times count from the start of operations.
+/// The pause of one node. Times count from the start of operations.
 struct Pause {
     node: String,
     start: Duration,
@@ -150,7 +163,8 @@ impl<'a> Calibration<'a> {
             model: None,
             availability: None,
             explore: None,
-            // A send that waits for the disk would look like the work of a timer.
+            // Remove the disk's latency. A message that is sent after waiting for the disk would be
+            // mistaken for one that a timer sent.
             disk_latency: first_run.simulates_programs().then_some(Duration::ZERO),
             ..first_run.clone()
         };
@@ -169,13 +183,16 @@ impl<'a> Calibration<'a> {
         })
     }
 
-    /// Executes a run without faults. If it is undecided, for example because no leader was elected
-    /// in time, or if the timers of sockets hardly fired in a cheap run, it is repeated once with a
-    /// longer time limit.
+    /// Executes a run without faults, and measures it.
+    ///
+    /// The run is repeated once with a longer time limit in two cases. The first is that it was
+    /// undecided, for example because no leader was elected in time. The second is that it was
+    /// cheap, and its nodes use sockets, but their timers fired too rarely to be measured.
     pub(super) fn run_baseline(&mut self) -> Result<Baseline, RunError> {
         let mut spec = self.fault_free.clone();
         let mut records = self.run(&spec)?;
-        // More time for operations cannot help a run that ended before its time limit.
+        // Repeat only a run that reached its time limit. A longer limit cannot help a run that
+        // ended earlier.
         if records.exit_status == ExitStatus::Inconclusive && records.has_reached_limit {
             spec.time_limit = Some(spec.time_limit() * RETRY_TIME_FACTOR);
             records = self.run(&spec)?;
@@ -228,14 +245,16 @@ impl<'a> Calibration<'a> {
         self.fault_free.simulates_programs() && events >= EXPENSIVE_EVENTS
     }
 
-    /// Pauses each node in turn for the `expected` failover time. The first node for which that was
-    /// not enough is then paused alone, for much longer.
+    /// Measures failover by pausing each node in turn for the `expected` failover time. If the
+    /// cluster does not fail over during some pause, a second run pauses only that node, for much
+    /// longer.
     ///
-    /// The later nodes are not tried again, because their outages may be aftereffects of the first
-    /// one. For example, Redis Sentinel takes no part in a failover for 30 s after it was paused.
+    /// If several pauses were too short, only the first of those nodes is paused again, because the
+    /// later outages may be aftereffects of the first. For example, Redis Sentinel takes no part in
+    /// a failover for 30 s after it was paused.
     ///
-    /// Unlike a partition, a pause also keeps a node from renewing a lease with a service. Unlike a
-    /// kill, it does no harm to a node that stores nothing.
+    /// We use pauses because a partition would still let a node renew its lease with a service, and
+    /// a kill would erase the state of a node that stores nothing.
     pub(super) fn run_losses(
         &mut self,
         baseline: &Baseline,
@@ -245,7 +264,8 @@ impl<'a> Calibration<'a> {
         if self.fault_free.sim() && !baseline.response_times.is_empty() {
             lengths.push(expected * RETRY_PAUSE_FACTOR);
         }
-        // A failover that outlasts the user's runs does not matter.
+        // Limit the pauses to the user's time limit, because no run of the hunt could show a longer
+        // failover.
         let limit = self.given.time_limit.unwrap_or(Duration::MAX);
         let lengths = lengths.into_iter().map(|length| length.min(limit));
 
@@ -267,7 +287,7 @@ impl<'a> Calibration<'a> {
             let mut first_missed = None;
             for pause in pauses {
                 match records.outage_during(&pause, baseline) {
-                    // The loss of a follower goes unnoticed.
+                    // The service was not interrupted, as is usual when a follower is paused.
                     Some(Duration::ZERO) => {}
                     Some(outage) => outages.push(outage),
                     None => first_missed = first_missed.or(Some(pause.node)),
@@ -279,7 +299,8 @@ impl<'a> Calibration<'a> {
                 losses.failover = typical_outage(&outages, baseline);
                 break;
             };
-            // No time is long enough to replace a backend that the cluster needs.
+            // Do not try a longer pause if the cluster has no quorum without this node, because it
+            // can never fail over. Frontends are not needed for a quorum.
             let paused = all_nodes.iter().positions(|name| *name == node).collect();
             if !quorum.can_spare(&paused) && !self.fault_free.is_frontend(&node) {
                 break;
@@ -289,7 +310,8 @@ impl<'a> Calibration<'a> {
         Ok(losses)
     }
 
-    /// Returns a run with `pauses` and then a restart, which shows the messages of recovery.
+    /// Returns a run that has the `pauses`, followed by a restart of the last node. The restart
+    /// reveals the types of message that a node sends when it recovers.
     fn pausing_spec(&self, pauses: &[Pause]) -> RunSpec {
         let mut faults = Vec::new();
         for pause in pauses {
@@ -308,17 +330,18 @@ impl<'a> Calibration<'a> {
             faults: self.delays.schedule(faults),
             time_limit: Some(restart_time + last.length / 4),
             rate: Some(self.rate(OPERATIONS_PER_PAUSE, last.length)),
-            // Only the main phase is measured, so a cluster that stays broken is not waited for.
+            // Do not wait for recovery, because only the main phase is measured.
             recovery: Some(Duration::ZERO),
             ..self.fault_free.clone()
         }
     }
 
-    /// Isolates one node during all operations, and returns the time until the final reads agree.
+    /// Measures how long the cluster takes to recover. One node is isolated while the clients are
+    /// active. The result is the time from the end of that partition until the final reads agree.
     ///
-    /// Returns zero if there is no recovery time for faults to adapt to: the workload has no final
-    /// reads, or the nodes never agree. Nodes that agree on an order have little to catch up on, so
-    /// they are not measured if runs are expensive.
+    /// Returns zero if the workload has no final reads, or if the nodes never agree. The
+    /// measurement is also skipped if runs are expensive and the workload orders its operations,
+    /// because such nodes have little to catch up on.
     pub(super) fn measure_recovery(&mut self, profile: &Profile) -> Result<Duration, RunError> {
         let mut spec = self.fault_free.clone();
         let is_ordered = spec.workload_properties().search.orders_operations;
@@ -332,14 +355,16 @@ impl<'a> Calibration<'a> {
         spec.faults = self.delays.schedule(vec![partition]);
         spec.time_limit = Some(time_limit);
 
-        // A fixed recovery phase would read only at its end, and hide when the nodes agreed.
+        // Turn off `--recovery-fixed`. A fixed recovery phase reads only at its end, so it would
+        // not show when the nodes agreed.
         spec.recovery_fixed = None;
         if spec.sim() {
             spec.recovery = Some(profile.operation_scale() * MAX_RECOVERY_SCALES);
             let backlog_rate = self.rate(BACKLOG_OPERATIONS, time_limit);
             spec.rate = self.given.rate.or(Some(backlog_rate));
         } else {
-            // Live runs have too few operations to build up a backlog.
+            // Keep the rate of a live run, which has too few operations to build up a backlog
+            // anyway.
             spec.recovery = Some(MAX_LIVE_RECOVERY);
         }
 
@@ -380,7 +405,8 @@ impl<'a> Calibration<'a> {
         rules
     }
 
-    /// Remembers the first run that is worth repeating as a test.
+    /// Remembers the first run that violates safety with faults that the user allows, so that the
+    /// hunt can repeat it as a normal test.
     fn record(&mut self, spec: &RunSpec, report: &Report) {
         let kinds = report.faults.iter().map(|fault| fault.scope.action);
         let kinds = kinds.unique().collect_vec();
@@ -407,7 +433,8 @@ impl<'a> Calibration<'a> {
         let directory = directory.unwrap_or_else(|| store.path().to_owned());
         let archive = Archive::new(directory, report);
 
-        // The run may have recorded nothing, or a node may have replaced a file.
+        // Treat missing records as empty. The run may have recorded nothing, or a node may have
+        // replaced a file.
         let traffic = match archive.journal() {
             Ok(journal) => Traffic::read(&spec, archive.report.milestones.limit, journal)?,
             Err(_) => Traffic::default(),
@@ -455,7 +482,8 @@ impl Records {
                 let until_first_success = &self.attempts[..=operations];
                 until_first_success.iter().map(Attempt::completed).max()
             }
-            // Some kind of operation may never work, so settle for the first answer.
+            // The outage seems never to end if some kind of operation never works. Use the first
+            // operation that was served instead.
             Outage::Lasting => {
                 let first_answer = self
                     .attempts
@@ -467,12 +495,13 @@ impl Records {
         ready.map_or(Duration::ZERO, |ready| ready.since(self.zero))
     }
 
-    /// Returns for how long `pause` kept the other nodes from serving their clients, or `None` if
-    /// it did so until its end.
+    /// Returns how long `pause` kept the other nodes from serving their clients, or `None` if they
+    /// did not serve them again before the pause ended.
     fn outage_during(&self, pause: &Pause, baseline: &Baseline) -> Option<Duration> {
         let patience = patience(&baseline.response_times);
         let start = self.zero + pause.start;
-        // A request that is held back until the node resumes would look served if it came late.
+        // Ignore the requests from just before the end of the pause. They could be held until the
+        // node resumes, and still be answered quickly enough to count as served.
         let end = start + pause.length.saturating_sub(patience);
         let attempts = self
             .attempts
@@ -515,7 +544,8 @@ fn plan_pauses(nodes: Vec<String>, startup_time: Duration, length: Duration) -> 
 /// Returns the failover time that `outages` show, or `None` if there are none.
 fn typical_outage(outages: &[Duration], baseline: &Baseline) -> Option<Duration> {
     if baseline.rejects_requests {
-        // A few rejections in a row look like a short outage.
+        // Take the longest outage. In a cluster that often rejects requests, the short ones may be
+        // only a few rejections in a row.
         outages.iter().copied().max()
     } else {
         median(outages)
@@ -524,7 +554,7 @@ fn typical_outage(outages: &[Duration], baseline: &Baseline) -> Option<Duration>
 
 /// Returns the time after which an answer is late, given the `response_times` without faults.
 fn patience(response_times: &[Duration]) -> Duration {
-    /// The allowance for nodes that answer at once, whose times vary with their start-up work.
+    /// The minimum patience. Nodes that usually answer at once can be slower while they start up.
     const MIN_PATIENCE: Duration = Duration::from_millis(50);
 
     let slowest = response_times.iter().copied().max().unwrap_or_default();

@@ -1,4 +1,5 @@
-//! The delays of the network in the user's schedule, which override `--latency`.
+//! Extracts the network delays from the user's schedule, so that the runs that profile the nodes
+//! can have the same delays. These delays override `--latency`.
 
 use std::time::Duration;
 
@@ -8,8 +9,8 @@ use swelkie_spec::{Faults, RunSpec, UsageError};
 
 /// The latencies and bandwidths in the `[network]` table of a schedule, without any of its faults.
 ///
-/// They last for a whole run, so the timing of a node includes them. A lost message, in contrast,
-/// would look like an outage.
+/// Delays last for a whole run, so they are part of the timing that a profile measures. Message
+/// loss is left out, because it would look like an outage.
 pub(super) struct Delays(Document);
 
 impl Delays {

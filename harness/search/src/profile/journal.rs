@@ -27,7 +27,8 @@ const LIVE_REACTION_TIME: Duration = Duration::from_millis(30);
 
 /// The number of regular intervals that make a timer periodic.
 const MIN_PERIODS: usize = 3;
-/// The factor by which those intervals may differ, which allows for a jitter of half the period.
+/// The largest factor by which the intervals of a periodic timer may differ. This allows for a
+/// jitter of half the period.
 const PERIOD_TOLERANCE: f64 = 2.5;
 
 /// A summary of the messages that the nodes sent in one run.
@@ -47,7 +48,8 @@ pub(super) struct Traffic {
     pub has_peer_traffic: bool,
     /// `true` if any node accepted a TCP connection from another node.
     pub has_connections: bool,
-    /// The time from a node's `init_ok` to the first timer of any node.
+    /// The time from a node's `init_ok` until its first timer, for the node whose timer fired
+    /// first.
     pub first_timer: Option<Duration>,
     /// The intervals between the consecutive timers of each node.
     pub timer_intervals: Vec<Duration>,
@@ -67,7 +69,8 @@ impl Traffic {
         journal::read(journal, &mut reader)?;
 
         let mut traffic = reader.traffic;
-        // The data no longer grows during the final reads, which may be repeated many times.
+        // Ignore the sizes after the time limit. The final reads may be repeated many times, and
+        // the data does not grow during them.
         traffic.sizes.retain(|&(time, _)| time <= limit);
         traffic.replies.remove(&"init_ok".into());
         traffic.replies.remove(&"topology_ok".into());
@@ -98,7 +101,8 @@ impl Traffic {
     pub(super) fn longest_period(&self) -> Duration {
         let mut periods = Vec::from_iter(regular_period(&self.timer_intervals));
         for sent in self.node_messages.values() {
-            // A timer may choose any recipient, and its type of message may also serve as an answer.
+            // Measure intervals per sender and not per link, because a timer may choose any
+            // recipient. Skip the messages of this type that were sent in answer to another node.
             let timed = sent.iter().filter(|sent| sent.is_timed);
             let by_sender = timed.sorted_by_key(|sent| (sent.link[0], sent.time));
             let intervals = by_sender
@@ -127,7 +131,8 @@ impl Traffic {
     pub(super) fn roles(&self) -> BTreeMap<MessageKind, MessageRole> {
         let mut roles = BTreeMap::new();
         for (kind, sent) in &self.node_messages {
-            // Up to half of a broadcast goes to the node that prompted it.
+            // Require two thirds of the messages to be responses. Up to half of a broadcast goes
+            // back to the node that prompted it, and so looks like a response.
             let responses = sent.iter().filter(|sent| sent.is_response).count();
             let role = if 3 * responses > 2 * sent.len() {
                 MessageRole::Response
@@ -140,8 +145,8 @@ impl Traffic {
     }
 }
 
-/// Returns the median of `intervals`, if those between the quartiles are similar. Others may be
-/// due to the startup.
+/// Returns the median of `intervals` if they are regular, which means that those between the
+/// quartiles are similar. The other intervals are ignored, because they may be due to the startup.
 pub(super) fn regular_period(intervals: &[Duration]) -> Option<Duration> {
     let sorted = intervals.iter().copied().sorted().collect_vec();
     let outliers = sorted.len().saturating_sub(1) / 4;
@@ -184,7 +189,8 @@ impl Observer for JournalReader {
     type Message = Route;
 
     fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<Route> {
-        // An adapter's messages stand for the traffic between a server and its clients.
+        // Segments to or from an adapter are traffic between a server and its clients, so do not
+        // count them as messages between nodes.
         let ends = [&message.src, &message.dest];
         if message.is_segment && ends.iter().any(|name| NodeId::server_of(name).is_some()) {
             return Some(Route {
@@ -233,11 +239,12 @@ impl JournalReader {
         sender: usize,
         recipient: Option<usize>,
     ) {
-        // Only data shows the protocol at work. Handshakes would look like rare messages, and
+        // Count only segments with new data. Handshakes would look like rare messages, and
         // retransmissions like timers.
         if let Some(segment) = message.segment() {
             self.traffic.has_connections |= segment.kind == SegmentKind::TcpAccept;
-            // An exchange on a new connection is timed by its request for the connection.
+            // If a timer opens a new connection for each exchange, the timer fired when the
+            // connection was requested, and not when the data was sent.
             if segment.kind == SegmentKind::TcpConnect
                 && !segment.retransmission
                 && self.traffic.has_connections

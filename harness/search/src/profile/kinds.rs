@@ -1,8 +1,9 @@
-//! Tells kinds of message apart: by `type`, or on sockets by port and leading bytes.
+//! Classifies the messages between nodes, so that a fault can target one kind of message. JSON
+//! messages are classified by `type`, and data on sockets by port and leading bytes.
 //!
 //! Most protocols put the type of a message near its start, after constants, lengths or checksums.
 //! The first byte that varies among only a few values is therefore taken as a *tag*. A wrong guess
-//! is harmless, because a tag only aims faults.
+//! is harmless, because a tag only decides which messages a fault strikes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -18,9 +19,10 @@ const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 const HEAD_LEN: usize = 32;
 /// The largest number of tags on one channel.
 const MAX_TAGS: usize = 16;
-/// The mean number of segments per tag below which the values may be arbitrary.
+/// A byte is taken as a tag only if there are at least this many segments per distinct value. With
+/// fewer segments, the values may be arbitrary data.
 const SEGMENTS_PER_TAG: usize = 4;
-/// The number of consecutive letters that are unlikely to be binary data.
+/// The minimum number of consecutive letters that count as a word, and not as binary data.
 const MIN_WORD_LEN: usize = 3;
 
 /// A class of messages that a fault can select.
@@ -28,7 +30,7 @@ const MIN_WORD_LEN: usize = 3;
 pub(crate) enum MessageKind {
     /// The messages with this `type`.
     Typed(String),
-    /// The data on a channel, or only that with a tag.
+    /// The data on a channel. If there is a tag, only the data with that tag.
     Socket(Channel, Option<Tag>),
 }
 
@@ -159,7 +161,7 @@ impl Segment {
             return Some(Tag::Byte { offset, value });
         }
 
-        // With its quotes, `"vote"` does not match `"vote_ok"`.
+        // Include the surrounding punctuation, so that the tag `"vote"` does not match `"vote_ok"`.
         start -= usize::from(head[..start].last().is_some_and(u8::is_ascii_punctuation));
         end += usize::from(head.get(end).is_some_and(u8::is_ascii_punctuation));
         Some(Tag::Word(
@@ -224,7 +226,8 @@ fn has_tag_at(segments: &[&Segment], offset: usize) -> bool {
     let count: usize = by_link.values().map(Vec::len).sum();
     let has_few_values = (2..=MAX_TAGS.min(count / SEGMENTS_PER_TAG)).contains(&tags.len());
     let is_number = by_link.values().flatten().any(u8::is_ascii_digit);
-    // An address, an incarnation or a term does not return to an earlier value.
+    // Require some value to come back after a different one. That rules out addresses, incarnations
+    // and terms, which never return to an earlier value.
     let recurs = by_link
         .values()
         .any(|values| !values.iter().dedup().all_unique());

@@ -1,4 +1,5 @@
-//! Finds the rare lines in the nodes' logs. Like rare messages, they mark changes of state.
+//! Finds the lines that the nodes rarely log. Such a line often marks a change of state, such as an
+//! election, so a hunt uses it to trigger faults.
 
 use std::collections::BTreeMap;
 use std::io::BufRead;
@@ -7,9 +8,10 @@ use itertools::Itertools as _;
 use swelkie_engine::journal::{Activity, EventRecord, LoggedEvent};
 use swelkie_protocol::Time;
 
-/// The number of words by which lines are told apart. Structured logs start with the same few.
+/// The number of leading words by which lines are told apart. It is large because all lines of a
+/// structured log start with the same few words.
 const MAX_WORDS: usize = 14;
-/// The longest word. Anything longer is data.
+/// The maximum length of a word. A longer string of letters is treated as data, and ignored.
 const MAX_WORD_LEN: usize = 32;
 /// The largest number of times that a rare line is logged in the run that pauses each node.
 const MAX_OCCURRENCES: usize = 30;
@@ -50,13 +52,15 @@ impl Logs {
         }
     }
 
-    /// Returns the regular expressions of the lines that were rare since `first_fault`, and that
-    /// were no more frequent without faults, in `baseline`.
+    /// Returns the regular expressions of the rare lines. A line is rare if this run logged it only
+    /// a few times, at least once since `first_fault`, and at least as often as the fault-free
+    /// `baseline` did.
     pub(super) fn rare(&self, first_fault: Time, baseline: &Logs) -> Vec<String> {
         let mut rare = Vec::new();
         for (regex, times) in &self.0 {
             let usual = baseline.0.get(regex).map_or(0, Vec::len);
-            // A line that appears only once may contain a random word.
+            // Require two occurrences, because a line that appears only once may contain a random
+            // word.
             let is_rare = (usual.max(2)..=MAX_OCCURRENCES).contains(&times.len());
             if is_rare && times.last() >= Some(&first_fault) {
                 rare.push(regex.clone());

@@ -1,4 +1,5 @@
-//! The profile of a node: its timing, message types, disk use and speed of recovery.
+//! Measures how a cluster behaves before a hunt: its timing, message types, disk use and speed of
+//! recovery. The hunt adapts its runs to the result, which is called the *profile*.
 //!
 //! ```text
 //!   run without faults ───────► timers, messages, startup time, disk use ─┐
@@ -35,11 +36,12 @@ use crate::runner::Runner;
 pub(super) use calibration::{BACKLOG_OPERATIONS, FailedRun, MAX_LIVE_RECOVERY};
 pub(super) use kinds::MessageKind;
 
-/// The factor by which a rare type of message is less frequent than the most common type.
+/// A type of message is rare if the most common type is at least this many times as frequent.
 const RARITY: u64 = 25;
 
 const MIN_TIME_SCALE: Duration = Duration::from_millis(50);
-/// The operating system delays live processes by more than a shorter time scale allows for.
+/// The minimum time scale of live nodes. With a shorter one, the delays of the operating system's
+/// scheduler would disturb the runs.
 const MIN_LIVE_TIME_SCALE: Duration = Duration::from_millis(200);
 const MAX_TIME_SCALE: Duration = Duration::from_secs(10);
 
@@ -47,7 +49,8 @@ const MAX_TIME_SCALE: Duration = Duration::from_secs(10);
 const PERIODS_PER_TIMEOUT: u32 = 4;
 /// The typical share of a failover that passes until the failure is detected.
 const DETECTION_SHARE: f64 = 0.7;
-/// The factor by which an election timeout may differ from the failover that it explains.
+/// The first timer is taken for the election timeout only if it is within this factor of the
+/// measured failover time.
 const ELECTION_TOLERANCE: u32 = 3;
 /// The number of intervals that it takes to tell a timer from coincidences.
 const MIN_TIMER_INTERVALS: usize = 8;
@@ -63,7 +66,7 @@ pub(super) struct Profile {
     pub message_scale: Duration,
     /// The median time of an operation, but at most the time scale.
     pub response_time: Duration,
-    /// The mean latency of the calibration runs, unless the user's schedule sets it.
+    /// The mean latency of the calibration runs, or `None` if the user's schedule sets the latency.
     pub latency: Option<Duration>,
     /// The period of the slowest timer that sends regularly, or zero. Timeouts may be multiples of it.
     pub longest_period: Duration,
@@ -167,8 +170,9 @@ impl Profile {
         self.is_diskless && self.services.is_empty()
     }
 
-    /// Returns the unit of the time that clients wait. Unlike the message scale, it grows with slow
-    /// operations, which say nothing about the latency that nodes tolerate.
+    /// Returns the unit in which the clients' waits are measured: the message scale or the response
+    /// time, whichever is longer. The message scale itself leaves out the response time, because
+    /// slow operations say nothing about the latency that nodes tolerate.
     pub(super) fn operation_scale(&self) -> Duration {
         self.message_scale.max(self.response_time)
     }
@@ -191,8 +195,9 @@ impl Profile {
 
     /// Executes the calibration runs, and returns the profile of their nodes.
     ///
-    /// `given` has the user's options, and `first_run` completes them. Unless `given` sets
-    /// `recovery`, live nodes that never recover make this take [`MAX_LIVE_RECOVERY`].
+    /// `given` has the user's options, and `first_run` is the hunt's fault-free run, which adds
+    /// drawn options to them. If `given` does not set `recovery`, this function waits up to
+    /// [`MAX_LIVE_RECOVERY`] for live nodes to recover.
     ///
     /// # Errors
     /// Returns an error if a run cannot be started or its records cannot be read.
@@ -215,7 +220,8 @@ impl Profile {
             ..Profile::unmeasured(given)?
         };
 
-        // Every message of a live run costs real time, so silent nodes get no further run there.
+        // Live runs cost real time, so skip the run with pauses for live nodes that have sent each
+        // other nothing.
         let is_cluster = first_run.nodes().len() > 1;
         let may_cooperate = first_run.sim() || baseline.traffic.has_peer_traffic;
         let mut losses = Losses::default();
@@ -227,7 +233,8 @@ impl Profile {
             timing.failover = losses.failover;
         }
 
-        // The run that pauses each node has the most kinds of traffic.
+        // Infer the tags of socket data from the run that pauses each node, because it has the most
+        // kinds of traffic.
         let varied = losses.traffic.first().unwrap_or(&baseline.traffic);
         let offsets = TagOffsets::infer(varied.segments.iter());
         profile.uses_sockets = !varied.segments.is_empty();
@@ -328,8 +335,8 @@ struct Timing {
     period: Option<Duration>,
     /// `true` if those timers send regularly without faults.
     is_regular: bool,
-    /// The time until the first timer of a cluster that did not work before, which is usually an
-    /// election timeout.
+    /// The time until the first timer fired, if the cluster did not serve its clients at once. This
+    /// is usually an election timeout.
     election: Option<Duration>,
     startup: Duration,
     /// The median time of an operation.
@@ -362,8 +369,9 @@ impl Timing {
 
     /// Corrects the period with the timers of a run in which messages went unanswered.
     ///
-    /// A retry timer rarely has anything to send without faults, so its period seems much too long.
-    /// With faults, one timer per message seems much too short, so there is a lower limit.
+    /// Without faults, a retry timer rarely has anything to send, so its period seems much too
+    /// long. With faults, a node that has one timer per message seems to have a much too short
+    /// period, so the corrected period has a lower limit.
     fn add_retry_timers(&mut self, traffic: &Traffic) {
         if !self.is_regular
             && traffic.timer_intervals.len() >= MIN_TIMER_INTERVALS
@@ -380,7 +388,8 @@ impl Timing {
             return self.election;
         };
 
-        // A timer is more precise than what clients see, provided that it explains the failover.
+        // Prefer the first timer, which is more precise than the outage that clients see, but only
+        // if it is close to the measured failover time.
         let plausible = failover / ELECTION_TOLERANCE..failover * ELECTION_TOLERANCE;
         let election = self.election.filter(|time| plausible.contains(time));
         Some(election.unwrap_or(failover.mul_f64(DETECTION_SHARE)))

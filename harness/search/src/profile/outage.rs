@@ -17,8 +17,8 @@ use swelkie_store::archive::{Completion, StoredOperation};
 
 /// The number of served operations that one disturbed operation outweighs.
 const DISTURBANCE_WEIGHT: i64 = 3;
-/// The number of served operations after an outage that show it to have ended, and that each later
-/// disturbance needs in addition.
+/// An outage has ended only if at least this many operations are served after it. Each later
+/// disturbed operation requires this many more.
 const CONFIRMING_OPERATIONS: usize = 8;
 
 /// The errors with which a working cluster answers.
@@ -128,7 +128,8 @@ impl Outage {
             return Outage::None;
         }
 
-        // The sum also peaks by chance if some keys stay unavailable.
+        // Check that the service really works after the peak. If some keys stay unavailable, the
+        // sum can peak by chance while the outage goes on.
         let later = &services[operations..];
         let served = count(later, Service::Served);
         let disturbed = count(later, Service::Disturbed);
@@ -139,8 +140,8 @@ impl Outage {
         }
     }
 
-    /// Finds the outage of a cluster that fails many requests even when it works, as one does whose
-    /// followers reject them. The first success ends such an outage.
+    /// Finds the outage of a cluster that fails many requests even when it works, for example
+    /// because its followers reject them. The first success ends such an outage.
     pub(super) fn find_first_success(attempts: &[Attempt], patience: Duration) -> Outage {
         let first = attempts
             .iter()

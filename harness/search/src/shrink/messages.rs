@@ -1,4 +1,5 @@
-//! Replaces link faults and drawn latencies with faults on the single messages that they affected.
+//! A step of shrinking that replaces link faults and random latencies with faults on the individual
+//! messages that they affected.
 //!
 //! A random fault draws once per message, so removing any message changes the fate of all later
 //! ones. A fault on one message is independent of the others, and shows which message matters:
@@ -26,13 +27,14 @@ use super::recording::Recording;
 use super::setup::{FailingRun, Setup};
 use super::times::{UNITS, round_down};
 
-/// The maximum number of faults that replace the sources. More would make each trial slow.
+/// The maximum number of single-message faults in one candidate. More would make each trial slow.
 const MAX_NEW_FAULTS: usize = 1000;
-/// The multiple of a drawn latency's mean above which a message stands out as delayed. Exponential
-/// latency exceeds it for 5% of the messages.
+/// With random latency, a message counts as delayed if it takes at least this multiple of the mean.
+/// With exponential latency, 5% of the messages do.
 const OUTLIER_FACTOR: u32 = 3;
 
-/// The parts of a setup whose effects are replaced.
+/// The faults and network conditions of a setup that are to be replaced with faults on single
+/// messages.
 #[derive(Default)]
 pub(super) struct Sources {
     /// The names of scheduled link faults.
@@ -64,7 +66,8 @@ impl Sources {
         })
     }
 
-    /// Returns `fault`, or `None` unless it is a link fault that does not count its messages yet.
+    /// Returns `fault` as a source, or `None` if it is not a link fault or is already limited to a
+    /// number of messages.
     pub(super) fn broad_fault(fault: &Fault) -> Option<Sources> {
         effect_of(fault)?;
         let filter = fault.reactive.filter.as_ref();
@@ -117,8 +120,9 @@ pub(super) fn is_drawn(latency: Latency) -> bool {
 
 /// Returns the setups in which faults on single messages replace `sources`, smallest first.
 ///
-/// The journal does not say which fault delayed a message. Every delay that is not the network's
-/// constant latency is therefore kept, at first only if it stands out from the drawn latency.
+/// The journal does not say which fault delayed a message, so every transit time that differs from
+/// the network's mean latency is treated as a delay. If the latency is random, the first candidate
+/// keeps only the delays that are far above the mean.
 pub(super) fn replace(
     failing: &FailingRun,
     recording: &Recording,
@@ -301,7 +305,7 @@ impl<'a> Attribution<'a> {
         let messages = &self.recording.messages;
         match messages.faults.get(fault as usize) {
             Some(name) => self.activations.iter().any(|record| record.name == *name),
-            // The conditions of the network have no names.
+            // A drop without the name of a fault is due to a permanent condition of the network.
             None => {
                 self.sources.permanent
                     && messages.reasons[reason as usize]
@@ -321,7 +325,7 @@ impl<'a> Attribution<'a> {
         };
         let is_usual = transit == usual.unwrap_or(Latency::ZERO).mean;
 
-        // A message that is lost has no latency.
+        // Ignore a transit time of zero, which is what a lost message has.
         (!is_usual && !transit.is_zero() && transit >= self.min_transit).then_some(transit)
     }
 }
@@ -401,7 +405,7 @@ impl<'a> Burst<'a> {
         table.pattern = (!self.stream.kind.is_empty()).then(|| Pattern::of_type(self.stream.kind));
         table.skip = Some(self.skip);
         table.count = NonZeroU64::new(self.count);
-        // A program that has been fixed may not send the message.
+        // Make the fault optional, because a corrected program may no longer send this message.
         table.optional = Some(true);
         if let Effect::Delayed(transit) = self.effect {
             table.latency = Some(Latency::constant(transit));
@@ -410,8 +414,9 @@ impl<'a> Burst<'a> {
     }
 }
 
-/// Returns a round time about halfway between two messages, so that a fault still selects the
-/// second one if both move a little. Messages that are too close yield a time before both.
+/// Returns the time at which to arm a fault for the message that is `sent` after the `previous`
+/// one. This is a round time about halfway between them, so that the fault still selects the right
+/// message if both move a little. If they are too close for that, the time is before both.
 fn arming_time(previous: Option<Duration>, sent: Duration) -> Duration {
     let Some(previous) = previous else {
         return Duration::ZERO;

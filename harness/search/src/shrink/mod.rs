@@ -1,9 +1,9 @@
 //! Minimizes a failing run while it keeps failing with the same cause.
 //!
 //! Shrinking repeats a list of steps, each of which tries smaller candidates and keeps one that
-//! fails. Random choices stand in its way: a run with one message fewer draws other latencies and
-//! losses, and a run with a lower rate draws other operations. Some steps therefore first write what
-//! happened into the schedule, and then remove single operations and messages from it.
+//! fails. Random choices make that hard: a run with one message fewer draws other latencies and
+//! losses, and a run with a lower rate draws other operations. Some steps therefore first write
+//! what happened into the schedule, and then remove single operations and messages from it.
 //!
 //! | module | responsibility |
 //! |---|---|
@@ -236,7 +236,8 @@ impl Shrunk {
         if let Some(run) = &mut smaller {
             match trials.confirm(run) {
                 Confirmation::Confirmed(evidence) => {
-                    // A longer recovery has more final reads, which would inflate the size.
+                    // Keep the trial's report if the confirmation had a longer recovery. Its
+                    // additional final reads would inflate the number of operations that we report.
                     if trials.long_recovery.is_none() {
                         run.report = evidence.report.clone();
                     }
@@ -244,7 +245,8 @@ impl Shrunk {
                 }
                 Confirmation::CutShort => is_confirmed = false,
                 Confirmation::Refuted => {
-                    // The search has strayed to a run that is only slow, so it starts over patiently.
+                    // The result passes with the full waits, so its nodes were only slow. Shrink
+                    // again from the start, and give every candidate the full waits.
                     trials.is_shortened = false;
                     smaller = shrinker::shrink(&trials, &start);
                     is_complete = !trials.should_stop();
@@ -254,8 +256,9 @@ impl Shrunk {
 
         let minimized = smaller.unwrap_or_else(|| original.clone());
 
-        // With the short recovery of the trials, a fixed node could fail the regression test, and
-        // further shrinking could end with a run that is only late.
+        // Give the regression test the long recovery time. With the short one of the trials, a
+        // corrected node could still fail the test, and shrinking the test again could end with a
+        // run whose nodes are only slow.
         let mut spec = minimized.setup.complete_spec();
         spec.recovery = trials.long_recovery.or(spec.recovery);
 
@@ -275,11 +278,13 @@ impl Shrunk {
     /// Writes the regression test. Its paths are relative to `project`, the directory in which the
     /// user started the original run.
     ///
-    /// An error quotes the test, which would otherwise be lost.
+    /// If the file cannot be written, the error message contains the text of the test, so that the
+    /// result is not lost.
     pub(super) fn save(&self, project: &Path, runner: &dyn Runner) -> io::Result<()> {
         let text = runner.regression_test(&self.cause, &self.spec, project);
 
-        // On a full disk, writing in place would destroy the result of an earlier `shrink`.
+        // Write to a temporary file and rename it. On a full disk, writing in place would destroy
+        // the result of an earlier `shrink`.
         let path = &self.regression_test;
         let temporary = path.with_extension("tmp");
         let result =

@@ -32,8 +32,9 @@ impl Recording {
         watcher: &mut dyn Watcher,
     ) -> Result<Recording, RunError> {
         let store = runner.scratch(&setup.spec)?;
-        // The user's checker could replace the files, and its verdict is not needed. The run must
-        // still be as long as one that the checker examines.
+        // Run without the user's checker, which could replace the files, and whose verdict is not
+        // needed. If there was a checker, do not end early, so that the run is as long as the one
+        // that the checker examined.
         let trial = setup.trial_spec();
         let rules = Rules {
             ends_at_violation: rules.ends_at_violation && trial.checker.is_none(),

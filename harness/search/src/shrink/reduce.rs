@@ -18,11 +18,13 @@ use crate::trial::two_digits;
 /// The options that only make a run more varied, so that their defaults are simpler.
 const VARIATIONS: [Key; 2] = [Key::Explore, Key::DiskLatency];
 
-/// The options of the generator, which has little to do once the operations are listed.
+/// The options of the workload's generator. They hardly matter once the schedule lists the
+/// operations.
 const GENERATOR_OPTIONS: [Key; 3] = [Key::KeyCount, Key::MaxWritesPerKey, Key::MaxTxnLength];
 
-/// Writes the damage that each corruption did into its fault. Otherwise it would be drawn anew
-/// from files that every other step changes.
+/// Rewrites each `corrupt` fault to name the exact damage that it did. Otherwise, each candidate
+/// would choose its damage at random again, from files that the other steps of shrinking have
+/// changed.
 pub(super) fn pin_damage(failing: &FailingRun) -> Vec<Setup> {
     let mut faults = Vec::new();
     for fault in failing.setup.scheduled_faults() {
@@ -39,7 +41,8 @@ pub(super) fn pin_damage(failing: &FailingRun) -> Vec<Setup> {
             continue;
         };
 
-        // Dynamic targets cannot be told apart, and a later step splits a trigger that repeats.
+        // Damage in several places needs one fault per place. That is impossible if the targets are
+        // chosen during the run. If the trigger repeats, a later step splits the fault first.
         let is_divisible = fault.reactive.targets.is_none() && fault.reactive.times() == 1;
         if places.is_empty() || (places.len() > 1 && !is_divisible) {
             faults.push(fault.clone());

@@ -31,11 +31,13 @@ impl Setup {
         let (original, faults) = runner.plan(spec)?;
         let is_generated = faults.plan.schedule.operations.is_empty();
         let mut spec = RunSpec {
-            // Shrinking may change these, so they are always part of its result.
+            // Set these options explicitly, because shrinking may change them and its result must
+            // state them.
             sim: Some(original.sim()),
             time_limit: Some(original.time_limit()),
             rate: is_generated.then(|| original.rate()),
-            // The user may have set this in the schedule, which shrinking can remove.
+            // Copy `fifo` from the schedule into the options, because shrinking may remove the
+            // schedule.
             fifo: faults.plan.network.fifo.filter(|&is_fifo| is_fifo),
             // These are now part of the resolved faults.
             faults: None,
@@ -73,7 +75,8 @@ impl Setup {
             return self.trial_spec();
         }
 
-        // The setup has no latency, but a simulation has some by default.
+        // A setup without a schedule has no latency. Say so explicitly, because a simulation has
+        // some latency by default.
         let mut spec = self.spec.clone();
         if spec.sim() {
             spec.latency = Some(Duration::ZERO);
@@ -102,7 +105,8 @@ impl Setup {
     /// Returns the setup in which the clients invoke exactly these `operations`.
     pub(super) fn with_operations(&self, operations: Vec<ScheduledOperation>) -> Setup {
         let mut setup = self.clone();
-        // An empty list would leave the choice to the generator.
+        // An empty list would let the workload generate operations, so set the rate to zero in that
+        // case.
         setup.spec.rate = operations.is_empty().then_some(Rate::PerSecond(0.0));
         setup.faults.plan.schedule.operations = operations;
         setup.faults.plan.schedule.operations_until = None;
@@ -184,8 +188,9 @@ impl FailingRun {
 
     /// Returns the setup with only some of its `faults`.
     ///
-    /// A fault whose predecessor is missing waits for the time at which the predecessor ended in
-    /// this run. A fault that targets the nodes of a missing fault is removed.
+    /// If a fault was to start after a fault that is now removed, it starts by the clock instead,
+    /// counting from the time at which the removed fault ended in this run. A fault that targets
+    /// the nodes of a removed fault is removed too.
     pub(super) fn with_faults(&self, mut faults: Vec<Fault>) -> Setup {
         let kept: BTreeSet<String> = faults.iter().map(|fault| fault.name.clone()).collect();
         for fault in &mut faults {
@@ -197,7 +202,8 @@ impl FailingRun {
                 fault.at += end;
             }
 
-            // Without the other faults, an operator would draw another request.
+            // Pin an `operator` fault to the request that it made in this run. Without the other
+            // faults, it would choose a different request at random.
             let mut records = self.records(fault);
             if let (Some(record), None) = (records.next(), records.last())
                 && let Some(request) = record.scope.request.clone()
@@ -214,7 +220,7 @@ impl FailingRun {
 
     /// Returns the records of the activations of `fault`.
     ///
-    /// The run has sorted its schedule again, so the indices in its records may differ.
+    /// Records are matched by name and not by index, because the run has sorted its schedule again.
     pub(super) fn records<'a>(&'a self, fault: &'a Fault) -> impl Iterator<Item = &'a FaultRecord> {
         let records = self.report.faults.iter();
         records.filter(|record| record.scheduled_name() == fault.name)

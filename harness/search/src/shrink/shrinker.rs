@@ -19,7 +19,8 @@ const SMALL_NODES: usize = 3;
 const MAX_SPECIFIC_FAULTS: usize = 8;
 /// The number of operations that a schedule may list instead of generating them.
 const MAX_LISTED_OPERATIONS: usize = 200;
-/// The number of generated operations beyond which listing them would make each trial slow.
+/// Operations are listed only if the run has at most this many. A longer list would make each trial
+/// slow.
 const MAX_RECORDED_OPERATIONS: u64 = 10_000;
 /// The number of faults up to which each is [narrowed](Step::NarrowFaults).
 const MAX_NARROWED_FAULTS: usize = 6;
@@ -39,7 +40,8 @@ enum Step {
     SplitTriggers,
     /// Replaces random effects with faults on the messages that are needed.
     Isolate(fn(&Setup) -> Option<Sources>),
-    /// Replaces each link fault that needs only one type of message on one link.
+    /// Narrows a link fault to one burst of messages of one type on one link, if the failure needs
+    /// no more than that.
     NarrowFaults,
 }
 
@@ -102,8 +104,9 @@ impl Effort {
 pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRun> {
     let mut failing = original.clone();
 
-    // With fewer faults, clients wait less and invoke more. Such a run is a useful step, because
-    // later steps remove operations, but it must not be the result.
+    // Remember the latest run that has no more operations than the original. Removing faults can
+    // add operations, because clients wait less. Such a run is a useful intermediate step, but must
+    // not be the result.
     let mut smallest = None;
     let mut on_change = |run: &FailingRun| {
         if run.operation_count() <= original.operation_count() {
@@ -117,7 +120,8 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
         &STEPS
     };
 
-    // A live run fails only by luck, so one attempt says little.
+    // Skip the quick pass for a live run. It fails only by chance, so one attempt at each candidate
+    // says little.
     let is_simulated = failing.setup.spec.sim();
     if is_simulated {
         let effort = Effort::QUICK;
@@ -130,8 +134,9 @@ pub(super) fn shrink(trials: &Trials, original: &FailingRun) -> Option<FailingRu
     smallest
 }
 
-/// Returns `true` if the `cause` is a limit on a statistic of the whole run. Correct nodes would miss
-/// it too in a few selected operations.
+/// Returns `true` if the `cause` is a missed limit on a statistic of the whole run, such as
+/// availability. The load of such a run must not be shrunk, because even correct nodes could miss
+/// the limit in a few selected operations.
 fn is_missed_limit(run: &FailingRun, cause: &str) -> bool {
     let mut conditions = run.setup.spec.availability().iter();
     let allows_failures = conditions.any(|each| each.fraction().is_some_and(|share| share < 1.0));
@@ -139,8 +144,9 @@ fn is_missed_limit(run: &FailingRun, cause: &str) -> bool {
         || (cause == AnomalyKind::Unavailable.as_str() && allows_failures)
 }
 
-/// Lowers the rate of a run with many operations, which make every trial slow. In a smaller run, they
-/// help the failure to survive the other steps.
+/// Lowers the rate, but only for a run with many operations, which make every trial slow. A smaller
+/// run keeps its rate for now, because more operations make the failure likelier to survive the
+/// other steps.
 fn lower_high_rate(run: &FailingRun) -> Vec<Setup> {
     if run.operation_count() > MAX_LISTED_OPERATIONS as u64 {
         reduce::lower_rate(run)
@@ -216,8 +222,8 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
-    /// Cycles through the steps, because one can enable an earlier one, until all others have been
-    /// tried since the last one that had an effect.
+    /// Cycles through the steps until a whole round has no effect. One pass is not enough, because
+    /// a later step can enable an earlier one.
     fn repeat_steps(
         self,
         steps: &[Step],
@@ -238,7 +244,8 @@ impl Shrinker<'_> {
     }
 
     fn apply(self, step: Step, failing: &mut FailingRun) -> bool {
-        // A short enough run trivially has no successful operation.
+        // If the failure is that no operation succeeded, do not shorten the run or remove
+        // operations. Any short enough run would fail in that way.
         let needs_operations = self.trials.cause == AnomalyKind::NeverSucceeded.as_str();
         match step {
             Step::Shorten(_) | Step::RemoveOperations if needs_operations => false,
@@ -325,7 +332,8 @@ impl Shrinker<'_> {
     }
 
     /// Returns `true` if the `smaller` cluster fails even without faults, and the `larger` one does
-    /// not. That is another failure: the program may rely on a removed node, such as its seed.
+    /// not. The smaller cluster then has a different problem: the program may rely on a removed
+    /// node, for example as the seed node that the others join.
     fn is_broken_cluster(self, smaller: &FailingRun, larger: &FailingRun) -> bool {
         // A canceled trial says nothing, so the larger cluster is kept.
         (!self.needs_faults(smaller) && self.needs_faults(larger)) || self.trials.should_stop()
@@ -341,8 +349,9 @@ impl Shrinker<'_> {
             .is_none()
     }
 
-    /// Takes a detour through the first of `expansions` that fails. An expansion describes the same
-    /// run with more elements in `list`, which can then be removed one by one.
+    /// Finds the first of `expansions` that fails, and minimizes its `list`. An *expansion*
+    /// describes the same run as `failing`, but with more elements in `list`, which can then be
+    /// removed one by one.
     ///
     /// Returns the minimized expansion, which the caller may still reject.
     fn minimize_expansion(
@@ -401,7 +410,9 @@ impl Shrinker<'_> {
         expansions: &[Setup],
         max_new: usize,
     ) -> bool {
-        // Give up early if too many chunks are needed. Each is halved before the next attempt.
+        // Limit the number of chunks, to give up early if more than `max_new` faults are needed.
+        // The limit is about twice `max_new`, because each remaining chunk is halved in the next
+        // round.
         self.effort.max_chunks = self.effort.max_chunks.min(2 * max_new + 2);
 
         let existing = failing.setup.fault_names();

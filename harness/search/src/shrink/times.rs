@@ -30,7 +30,8 @@ pub(super) fn truncate(FailingRun { setup, report, .. }: &FailingRun) -> Vec<Set
     let limit = setup.spec.time_limit();
     let mut limits = vec![limit / 4, limit / 2, limit * 3 / 4];
 
-    // Without these guesses, the fractions would take many steps to get close.
+    // Also try to end just after the first anomaly, and just after the last listed operation. The
+    // fractions alone would take many steps to get there.
     let zero = report.milestones.zero.unwrap_or(Time::MAX);
     let anomaly_times = report.anomalies.iter().filter_map(|anomaly| anomaly.time);
     let first_anomaly = anomaly_times

@@ -24,14 +24,16 @@ pub(super) const ATTEMPTS: u64 = 3;
 
 /// The factor by which a candidate may have more events than the original run.
 const MAX_EVENT_GROWTH: u64 = 3;
-/// The number of events that any candidate may have.
+/// The lowest limit on the events of a candidate, however small the original run was.
 const MIN_EVENT_LIMIT: u64 = 50_000;
-/// The factor by which those limits grow when a candidate is confirmed with a longer wait.
+/// The factor by which the limit on events grows when a candidate is confirmed with a longer wait.
 const MAX_RERUN_GROWTH: u64 = 10;
 
-/// The factor by which candidates get less time to recover than the result must outlast.
+/// Candidates get the original recovery time divided by this number. The result is then confirmed
+/// with the whole time.
 const RECOVERY_DIVISOR: u32 = 10;
-/// The time to recover that they get in any case. With less, many would only be late.
+/// The shortest recovery time that a candidate gets. With less, many candidates would fail only
+/// because their nodes are slow.
 const MIN_RECOVERY: Duration = Duration::from_secs(10);
 
 /// The time by which a confirmation may outlast an interrupt.
@@ -39,8 +41,8 @@ const INTERRUPT_GRACE: Duration = Duration::from_millis(300);
 
 /// The runs of one search for a smaller run that fails with a given cause.
 ///
-/// Nothing that they return depends on the number of jobs. Parallel jobs only try later candidates
-/// in advance, and those attempts are forgotten if an earlier candidate fails.
+/// The results do not depend on the number of jobs. Parallel jobs only try later candidates in
+/// advance, and those attempts are forgotten if an earlier candidate fails.
 pub(crate) struct Trials<'a> {
     /// The key of the cause that every candidate must show.
     pub cause: &'a str,
@@ -69,11 +71,12 @@ pub(crate) struct Trials<'a> {
     error: Mutex<Option<RunError>>,
 }
 
-/// The period since a candidate last failed.
+/// The period without progress, which began when a candidate last failed.
 struct Stall {
     start: Instant,
     runs: u64,
-    /// `true` once the period has reached the limit. A run that was under way does not change that.
+    /// `true` once the period has reached the limit. It stays `true` even if a run that was still
+    /// under way then fails.
     is_final: bool,
 }
 
@@ -99,8 +102,9 @@ pub(super) enum Goal {
     Fail,
     /// Fail, and also [exercise the workload](exercises_workload).
     FailAndExercise,
-    /// Fail before the final heal. Nodes without clients would otherwise go on to fail during
-    /// recovery, where faults on single messages cannot replace a random network.
+    /// Fail before the faults are healed at the time limit. Without this goal, shrinking a run
+    /// without clients could move the failure into the recovery phase. Faults on single messages
+    /// end before that phase, so they could not replace the network's random behavior.
     FailBeforeHeal,
 }
 
@@ -225,13 +229,15 @@ impl<'a> Trials<'a> {
         self.is_shortened = true;
         self.ends_at_violation = is_safety_violation(&original.report, self.cause);
 
-        // Confirming a smaller run takes at most about as long as confirming the original did.
+        // Reserve time to confirm the result. That takes at most about as long as confirming the
+        // original did.
         if let Some(evidence) = &original.evidence {
             let time = Duration::from_secs_f64(evidence.report.run.wall_s);
             self.reserve = time.min(self.limit.max / 2);
         }
 
-        // Without latency, for example, an endless exchange of messages would use up the budget.
+        // Limit the events of each candidate. Otherwise, a candidate without latency could exchange
+        // messages endlessly, and use up the budget.
         self.max_events = event_limit(original);
         let Some(shorter) = self.with_shorter_recovery(original) else {
             return original.clone();
@@ -246,7 +252,8 @@ impl<'a> Trials<'a> {
         let spec = &original.setup.spec;
         let recovery = spec.recovery().timeout;
 
-        // A live run could not be confirmed, because it would not repeat itself.
+        // Do this only for simulations. The result must later be confirmed with the long recovery,
+        // and a live run would not repeat itself.
         let is_worthwhile = spec.sim()
             && recovery > MIN_RECOVERY
             && self.long_recovery.is_none()
@@ -270,7 +277,8 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Repeats the last of the shortened trials with all the time to recover, unless it has had that.
+    /// Repeats the `failing` result of shrinking with the full waits and recovery time, unless its
+    /// trial already had them.
     ///
     /// This run may outlast the limit by the [`GRACE`], and an interrupt by the [`INTERRUPT_GRACE`].
     pub(super) fn confirm(&self, failing: &FailingRun) -> Confirmation {
@@ -326,11 +334,13 @@ impl<'a> Trials<'a> {
             let mut simulated = setup.clone();
             simulated.spec.sim = Some(true);
             if setup.latency().mean.is_zero() {
-                // A live hop takes time even without latency, and a race may depend on that time.
+                // Give the simulation its default latency. A live message takes time even without
+                // latency, and a race may depend on that time.
                 simulated.faults.plan.network.latency = Some(simulated.spec.latency());
             }
             let found = self.first_failing(&[simulated], Goal::Fail, ATTEMPTS);
-            // The machine may only forbid tracing. Any other problem recurs in the next run.
+            // Ignore an error of the simulation, because the machine may simply forbid tracing. Any
+            // other problem will recur in the live run below.
             self.take_error();
             if let Some((_, failing)) = found {
                 return Ok(Some(failing));
@@ -401,7 +411,8 @@ impl<'a> Trials<'a> {
             let setup = setup_for_attempt(&candidates[position % count], position / count);
             let attempt = self.attempt(&setup, goal);
 
-            // Attempts start in order, so any further one would come after this failure.
+            // Stop once any attempt has failed. Attempts start in order, so a further one could not
+            // be the first to fail.
             let mut results = lock(&results);
             results.insert(position, attempt);
             !results
@@ -432,7 +443,8 @@ impl<'a> Trials<'a> {
     }
 
     fn attempt(&self, setup: &Setup, goal: Goal) -> Attempt {
-        // A live run may have another result each time.
+        // Skip a candidate that was rejected before, unless it is live. A live run may have a
+        // different result each time.
         let key = SetupKey::new(setup);
         let is_known = setup.spec.sim() && lock(&self.rejected).contains(&key);
         if is_known || self.should_stop() {
@@ -444,7 +456,8 @@ impl<'a> Trials<'a> {
         let Some((report, mut evidence)) = self.accept(result) else {
             return Attempt::NotRun;
         };
-        // A canceled run may already show the cause, but its report describes only a part of it.
+        // Discard a canceled run. It may already show the cause, but its report describes only a
+        // part of the run.
         if report.exit_status.is_interrupted() {
             return Attempt::NotRun;
         }
@@ -466,7 +479,7 @@ impl<'a> Trials<'a> {
             }
         }
 
-        // Planning sorts the edited faults, and describes them anew.
+        // Plan the setup again, which sorts the edited faults and updates their descriptions.
         let Ok(setup) = Setup::plan(&spec, self.runner) else {
             return Attempt::NotRun;
         };

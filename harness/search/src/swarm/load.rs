@@ -19,11 +19,11 @@ use crate::trial::two_digits;
 /// The shortest run of a cluster that fails over, in time scales.
 const MIN_FAILOVER_SCALES: f64 = 8.0;
 
-/// The number of events below which a startup is cheap, however little the nodes do afterwards.
+/// A startup with fewer events than this is cheap, and never causes a run to be lengthened.
 const CHEAP_STARTUP_EVENTS: u64 = 10_000;
 /// The factor by which the rest of a typical run should cost more than an expensive startup.
 const WORK_PER_STARTUP: f64 = 4.0;
-/// The length of a typical run.
+/// The length of a typical run, in [paces](Swarm::pace).
 const TYPICAL_PACES: f64 = 30.0;
 /// The largest factor by which an expensive startup lengthens a run.
 const MAX_LENGTHENING: f64 = 4.0;
@@ -31,7 +31,8 @@ const MAX_LENGTHENING: f64 = 4.0;
 const MIN_OPERATIONS: f64 = 25.0;
 /// The number of operations of a saturated run, unless they are transactions.
 const SATURATED_OPERATIONS: f64 = 400.0;
-/// The highest latency between adapters and servers. The timeouts of client libraries are unknown.
+/// The highest latency between adapters and servers. It is low because we do not know the timeouts
+/// of the adapters' client libraries.
 const MAX_CLIENT_LATENCY: f64 = 0.01;
 
 /// The shortest timeout of a request, in time scales.
@@ -40,7 +41,7 @@ const MIN_TIMEOUT_SCALES: f64 = 5.0;
 const LONG_TIMEOUT_SCALES: f64 = 15.0;
 const LONG_TIMEOUT_CHANCE: f64 = 0.35;
 
-/// The probability that clients ask all nodes alike, although most of them refuse.
+/// The probability that a run does not use sticky clients, although most nodes refuse requests.
 const UNSTICKY_CHANCE: f64 = 0.25;
 
 /// The probability that a run of a queue dequeues only in its final drain.
@@ -82,7 +83,8 @@ impl Swarm<'_> {
             Length::Saturated => return self.saturated_extent(),
         };
 
-        // A run with a total of operations is defined by its size.
+        // Lengthen the run only if its operations are given per pace. A load with a fixed total
+        // keeps its size.
         if matches!(load.operations, Operations::PerPace(_)) {
             paces *= self.lengthening();
             operations = (operations * paces).max(MIN_OPERATIONS);
@@ -98,7 +100,8 @@ impl Swarm<'_> {
 
     /// Returns an extent with one operation per latency, so that several are in progress at any time.
     fn saturated_extent(self) -> Extent {
-        // If messages carry the whole database, thousands of transactions take too long.
+        // Use the most operations only for transactions, and only if messages do not grow. If each
+        // message carries the whole database, thousands of transactions take too long.
         let hints = self.hints();
         let operations = if hints.has_transactions && !self.profile.has_growing_messages {
             f64::from(hints.max_operations)
@@ -134,7 +137,7 @@ impl Swarm<'_> {
             length = length.max(MIN_FAILOVER_SCALES * scale);
         }
 
-        // The time that a cluster needs to start varies.
+        // Add the startup time with a margin, because it varies from run to run.
         let mut time_limit = length + 1.5 * self.profile.startup_time.as_secs_f64();
         let mut rate = operations / time_limit;
         if let Some(limit) = self.given.time_limit {
@@ -189,7 +192,8 @@ impl Swarm<'_> {
             .sticky_clients
             .take_if(|_| !is_saturated && rng.random_bool(UNSTICKY_CHANCE));
 
-        // Without latency, a server executes all statements of a transaction at one instant.
+        // Add latency between clients and a real server. Without it, the server executes all
+        // statements of a transaction at one instant, and transactions never overlap.
         let needs_overlap = self.hints().has_transactions || is_saturated;
         if needs_overlap && self.given.server.is_some() && self.given.faults.is_none() {
             let mean = round_time(extent.latency.min(MAX_CLIENT_LATENCY));
@@ -199,12 +203,14 @@ impl Swarm<'_> {
         let long_timeout = round_time(LONG_TIMEOUT_SCALES * self.scale());
         let default = round_time(self.default_timeout());
         let is_longer = options.rpc_timeout.unwrap_or(default) < long_timeout;
-        // With only a few clients, all of them would soon be waiting.
+        // Use the long timeout only with many clients. If there were only a few, all of them would
+        // soon be waiting.
         if is_longer && clients_per_node >= 8 && rng.random_bool(LONG_TIMEOUT_CHANCE) {
             options.rpc_timeout = Some(long_timeout);
         }
 
-        // The fault that loses an item tends to time out a read too, which would excuse the loss.
+        // Sometimes dequeue only in the final drain. A fault that loses an item tends to make a
+        // dequeue time out too, and that dequeue would excuse the loss.
         if self.hints().has_destructive_reads && rng.random_bool(DRAIN_ONLY_CHANCE) {
             options.drain_only = Some(true);
         }

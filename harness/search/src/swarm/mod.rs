@@ -1,4 +1,9 @@
-//! Draws the specification of each run of a hunt (swarm testing: Groce et al., ISSTA 2012).
+//! Chooses the options and the faults of each run of a hunt at random, from the run's seed (swarm
+//! testing: Groce et al., ISSTA 2012).
+//!
+//! Most runs come from a table. Its rows are *patterns*, which define the clients' load and the
+//! main faults of a run, and *backgrounds*, which add further faults. The faults of a row are
+//! described as *series* of similar faults.
 //!
 //! ```text
 //!   seed ───────────────┐ ┌─► a few kinds of fault ──────────► RunSpec, with `--nemesis`
@@ -13,9 +18,9 @@
 //! | `load` | turns a load into the length of the run, its clients and its latency |
 //! | `generator` | turns series into faults |
 //!
-//! Drawing is a pure function, so a seed means the same run for any `--jobs` and `--shard`. Each row
-//! has its own random streams, so adding or removing a row changes only the runs that have it. All
-//! times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
+//! Drawing a run is a pure function, so a seed means the same run for any `--jobs` and `--shard`.
+//! Each row has its own random streams, so adding or removing a row changes only the runs that have
+//! it. All times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
 //!
 //! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
 //! latency) therefore stay far below the time scale, link faults spare clients other than adapters,
@@ -95,18 +100,19 @@ fn is_opt_in(kind: FaultKind) -> bool {
     }
 }
 
-/// The kinds that get a run of their own, unless `--nemesis` names others. A hunt of a server has
-/// so few runs that chance could leave one of them out.
+/// The kinds of fault that each get a run with only that kind, unless `--nemesis` names others. A
+/// hunt of a real server completes so few runs that a random choice could miss one of these kinds.
 const BASIC_KINDS: [FaultKind; 3] = [FaultKind::Kill, FaultKind::Partition, FaultKind::Pause];
 
 /// The usual number of nodes, which is the smallest that tolerates a failure.
 const SMALL_CLUSTER: usize = 3;
 const LARGE_CLUSTER: usize = 5;
-/// The other numbers of nodes, whose quorums are special cases. They take turns in every tenth seed.
+/// Cluster sizes whose quorums are special cases. Every tenth seed uses one of them, in turn.
 const UNUSUAL_CLUSTERS: [usize; 3] = [4, 7, 2];
 
-/// The probability that faults last until the time limit, if final reads will show their damage.
-/// Any operation after the last fault could repair that damage.
+/// The probability that faults last until the time limit, in a workload that has final reads. This
+/// helps to find bugs, because an operation after the last fault could repair the damage before the
+/// final reads see it.
 const LATE_FAULTS_CHANCE: f64 = 0.6;
 /// The probability that a run of simulated programs also preempts their threads (`--explore`).
 const EXPLORE_CHANCE: f64 = 0.1;
@@ -115,12 +121,14 @@ const EXPLORE_CHANCE: f64 = 0.1;
 const RANDOM: &str = "random";
 /// The name of the run in which all nodes lose power.
 const BLACKOUT: &str = "blackout";
-/// The name that switches all patterns off, which leaves the random runs as a control.
+/// The name that disables all patterns at once. Only the random runs remain, which is the baseline
+/// for measuring the patterns.
 const ALL_PATTERNS: &str = "patterns";
-/// One seed in this many has a random run, whatever the table says. No change to the table can
-/// therefore starve a bug that `--nemesis` finds easily with faults of about the time scale.
+/// One seed in this many gets a run with plain `--nemesis` faults instead of a pattern. Whatever is
+/// changed in the table, a hunt therefore still finds the bugs that `--nemesis` finds easily.
 const RANDOM_PERIOD: u64 = 5;
-/// Each kind is active for half of a random run, so with more kinds the cluster would hardly work.
+/// The maximum number of kinds of fault in a random run. Each kind is active for half of the run,
+/// so with more kinds the cluster would hardly work.
 const MAX_RANDOM_KINDS: usize = 4;
 
 /// A stage of a hunt. The simple stages come first, so that the first failure is easy to read.
@@ -202,7 +210,8 @@ impl<'a> Swarm<'a> {
         let seed = Seed(seed);
         match (stage, &self.profile.failed_run) {
             (Stage::Profiling, Some(failed)) => self.repeat(failed),
-            // If profiling has not failed under a light load, there is no need to try that again.
+            // Profiling has already passed without faults under a light load, so use a heavy load
+            // here.
             (Stage::FaultFree, None)
                 if self.profile.is_valid && self.allows_load(&CONTENTION.load) =>
             {
@@ -220,7 +229,8 @@ impl<'a> Swarm<'a> {
         let is_random = seed.0.is_multiple_of(RANDOM_PERIOD) && self.is_enabled(RANDOM);
         if !is_random && let Some(pattern) = self.choose_pattern(seed) {
             let draw = self.draw_pattern(pattern, Stage::Swarm, seed);
-            // The table lacks some of the kinds to which the user may have limited the hunt.
+            // If `--nemesis` limits the kinds of fault, the pattern may have none of them. Fall
+            // back to a random run in that case.
             let has_faults = draw.spec.faults.is_some() || !draw.kinds.is_empty();
             if has_faults || self.given.nemesis.is_none() {
                 return draw;
@@ -229,9 +239,10 @@ impl<'a> Swarm<'a> {
         self.draw_random(None, seed)
     }
 
-    /// Chooses among the patterns that apply by weighted rendezvous hashing: each draws an
-    /// exponential time at the rate of its weight, and the earliest wins. Unlike one draw from all
-    /// weights, this lets a pattern take seeds from the others without moving seeds between them.
+    /// Chooses one of the patterns that apply, by weighted rendezvous hashing: each pattern draws
+    /// an exponential time at the rate of its weight, and the earliest wins. With this method,
+    /// adding a pattern changes only the seeds that the new pattern wins. A single draw from all
+    /// weights would also move seeds between the other patterns.
     fn choose_pattern(self, seed: Seed) -> Option<&'static Pattern> {
         let nodes = self.nodes(self.unusual_size(seed).unwrap_or(SMALL_CLUSTER));
         let cluster = self.cluster(seed, &nodes, None);
@@ -253,12 +264,14 @@ impl<'a> Swarm<'a> {
         if !is_enabled || !self.allows_load(&pattern.load) {
             return false;
         }
-        // Only transactions are worth more than one run without faults.
+        // Use a pattern without faults only for transactions. For other workloads, the first
+        // fault-free run is enough.
         if pattern.series.is_empty() {
             return self.hints().has_transactions && self.given.nemesis.is_none();
         }
 
-        // A focused pattern needs its own schedule, and its own time between faults.
+        // A focused pattern times its faults precisely, so it does not apply if the user has set a
+        // schedule or the time between faults.
         let has_own_times = self.given.faults.is_none() && self.gap().is_none();
         let mut required = pattern.series.iter().filter(|series| series.chance >= 1.0);
         !pattern.is_focused
@@ -270,7 +283,8 @@ impl<'a> Swarm<'a> {
     }
 
     fn system(self) -> System {
-        // Without clients, a profile cannot show a failover. Most such systems have a leader.
+        // Assume a leader if there are no clients. Profiling cannot detect a failover without them,
+        // and most such systems have a leader.
         if self.profile.has_failover || !self.given.has_operations() {
             System::Leader
         } else if self.hints().orders_operations {
@@ -296,7 +310,8 @@ impl<'a> Swarm<'a> {
             end: extent.time_limit - (4.0 * self.scale()).min(extent.time_limit / 3.0),
         };
 
-        // A focused pattern may leave a cluster without a leader until it ends.
+        // Keep the quiet time at the end if a focused pattern may leave the cluster without a
+        // leader for as long as its faults last.
         let needs_quiet_time = pattern.is_focused && self.profile.has_failover;
         let is_late = rng.random_bool(LATE_FAULTS_CHANCE) && stage == Stage::Swarm;
         if is_late && self.given.has_final_reads() && !needs_quiet_time {
@@ -328,9 +343,11 @@ impl<'a> Swarm<'a> {
         draw
     }
 
-    /// Draws an ordinary run with `--nemesis`, which has `only` one kind of fault or else a few.
+    /// Draws an ordinary run with `--nemesis`. It has the one kind of fault in `only`, or else a
+    /// few random kinds.
     fn draw_random(self, only: Option<FaultKind>, seed: Seed) -> Draw {
-        // The stages with one kind share their seed, but should not share their load.
+        // The stages with a single kind all have the same seed. Derive the stream from the kind
+        // too, so that they get different loads.
         let rng = &mut seed.child(RANDOM).fork(only.map_or("any", FaultKind::name));
         let extent = self.draw_extent(&BUSY, rng);
 
@@ -355,14 +372,16 @@ impl<'a> Swarm<'a> {
 
     /// Draws a run with a light load, and without faults.
     fn draw_fault_free(self, seed: Seed) -> Draw {
-        // The search waits for the profile, and real time is expensive.
+        // Make a live run shorter. Profiling is based on this run, and the search cannot start
+        // until profiling is done.
         let scales = if self.given.sim() { 50.0 } else { 50.0 / 3.0 };
         let extent = self.simple_extent(scales * self.operation_scale(), 60.0);
         self.draw_simple(&extent, Faults::default(), "simple", seed)
     }
 
-    /// Draws a run in whose middle all nodes lose power. A write that is acknowledged before it is
-    /// synced survives any lesser failure.
+    /// Draws a run in which all nodes lose power at once, about halfway through. Only this fault
+    /// exposes a write that is acknowledged before it is synced, because another node would
+    /// otherwise still have the write.
     fn draw_blackout(self, seed: Seed) -> Draw {
         let extent = self.simple_extent(20.0 * self.pace(), 200.0);
         let at = round_time(0.6 * extent.time_limit);
@@ -370,7 +389,8 @@ impl<'a> Swarm<'a> {
         faults.kinds.insert(FaultKind::Power);
         faults.tables.push(FaultTable {
             duration: Some(HumanDuration(round_time(0.5 * self.scale())).into()),
-            // Otherwise, chance could keep the writes of a node that never syncs.
+            // Lose all unsynced writes. If some survived by chance, a node that never syncs could
+            // pass.
             unsynced: Some(Unsynced::Lost),
             ..FaultTable::new(FaultKind::Power, at, Selection::targets([ALL_NODES]))
         });
@@ -384,7 +404,7 @@ impl<'a> Swarm<'a> {
         self.finish(drawn, faults, name, seed)
     }
 
-    /// Returns a profiling run, with the time to recover that any other run gets.
+    /// Returns the `failed` profiling run as a run of the hunt, with the usual time to recover.
     fn repeat(self, failed: &FailedRun) -> Draw {
         let extent = Extent {
             time_limit: failed.spec.time_limit().as_secs_f64(),
@@ -418,8 +438,8 @@ impl<'a> Swarm<'a> {
         spec.drop_unused(|key| !self.given.is_set(key));
         spec.seed = Some(seed);
 
-        // The drawn faults replace `--nemesis`. The kinds that need a second node stay there, so
-        // that the run warns about them.
+        // The drawn faults replace the user's `--nemesis`. If there is only one node, leave the
+        // kinds that need a second node in the option, so that the run warns about them.
         let is_single_node = spec.nodes().len() == 1;
         spec.nemesis_interval = None;
         if let Some(named) = &mut spec.nemesis {
@@ -427,7 +447,8 @@ impl<'a> Swarm<'a> {
         }
 
         let kinds = Vec::from_iter(faults.kinds);
-        // A run has only one schedule. To keep the user's, a pattern becomes `--nemesis` too.
+        // A run can have only one schedule. If the user has given one, keep it, and pass the kinds
+        // of the pattern's faults as `--nemesis` instead.
         let is_random = faults.tables.is_empty() || self.given.faults.is_some();
         if is_random && !kinds.is_empty() {
             spec.nemesis = Some(kinds.clone());
@@ -455,8 +476,9 @@ impl<'a> Swarm<'a> {
 
     /// Draws the `--nemesis-interval` for these `kinds`, unless the user has set it.
     fn draw_interval(self, kinds: &[FaultKind], seed: Seed) -> Duration {
-        // The timeouts that faults must outlast lie between the two scales: the time scale also
-        // covers slow operations, whose time may be mostly queueing.
+        // Faults must outlast the nodes' timeouts, so use the geometric mean of the two scales
+        // between which those timeouts lie. The time scale alone may be too long, because it
+        // includes the time that slow operations spend in queues.
         let scale = (self.message_scale() * self.scale()).sqrt();
         let rng = &mut seed.child("interval").fork(kinds[0].name());
         round_time(self.gap().unwrap_or(scale * log_uniform(rng, &(1.0..4.0))))
@@ -484,7 +506,7 @@ impl<'a> Swarm<'a> {
         scale.max(latency * 4).as_secs_f64()
     }
 
-    /// Returns the unit of the length of a run.
+    /// Returns the *pace*, which is the unit in which the length of a run is drawn.
     ///
     /// The number of faults that fit into a run follows the time scale, but the cost of a run follows
     /// the number of heartbeats. Where the two differ, their geometric mean is a compromise.
@@ -526,7 +548,8 @@ impl<'a> Swarm<'a> {
 
     /// Returns `true` if faults of this `kind` may strike the nodes or the links between them.
     fn is_available(self, kind: FaultKind, node_count: usize) -> bool {
-        // A named kind is drawn even if it cannot have an effect, so that the hunt says so.
+        // If the user has named the kind, draw it even if it cannot have an effect. The hunt can
+        // then report that it had none.
         let is_named = self.given.nemesis.is_some();
         let suits_nodes = match kind {
             FaultKind::Duplicate | FaultKind::Reorder => is_named || !self.given.fifo(),
@@ -555,7 +578,8 @@ impl<'a> Swarm<'a> {
         }
     }
 
-    /// Returns the number of nodes that `seed` has in any pattern, if there is such a number.
+    /// Returns the unusual cluster size that `seed` gets regardless of its pattern, or `None` if
+    /// the pattern chooses the size.
     fn unusual_size(self, Seed(seed): Seed) -> Option<usize> {
         let size = UNUSUAL_CLUSTERS[(seed / 10) as usize % UNUSUAL_CLUSTERS.len()];
         let is_allowed = !self.may_name_nodes() && size >= self.min_size();
@@ -564,7 +588,8 @@ impl<'a> Swarm<'a> {
 
     /// Returns the smallest number of nodes that may be drawn.
     fn min_size(self) -> usize {
-        // A corrupted node needs a quorum to repair it, and two nodes have no majority without one.
+        // Some tests need three nodes. A corrupted node is repaired by a quorum of the others, and
+        // a cluster of two has no majority once one node fails.
         let needs_three = self.given.nemesis().contains(&FaultKind::Corrupt)
             || self.given.availability().contains(&Availability::Majority);
         if needs_three { SMALL_CLUSTER } else { 1 }
@@ -577,7 +602,8 @@ impl<'a> Swarm<'a> {
         seed: Seed,
         rng: &mut Rng,
     ) -> (Vec<String>, Option<usize>) {
-        // A cluster needs room to grow or to shrink.
+        // If the pattern changes the membership, use a large cluster with spares, so that there are
+        // nodes to add and to remove.
         let changes = Vec::from_iter(self.profile.actions.iter().filter_map(Request::change));
         let has_changes = pattern.series.iter().any(|series| series.change.is_some());
         let may_add_spares = !self.may_name_nodes() && self.given.spares.unwrap_or(0) == 0;
@@ -606,7 +632,8 @@ impl<'a> Swarm<'a> {
         self.nodes(self.unusual_size(seed).unwrap_or(usual))
     }
 
-    /// Returns `true` if files or roles may fit only one number of nodes.
+    /// Returns `true` if the user's schedule, topology or roles may refer to particular nodes. The
+    /// hunt must then not vary the number of nodes.
     fn may_name_nodes(self) -> bool {
         self.given.faults.is_some() || self.given.topology.is_some() || self.given.names_nodes()
     }
@@ -629,8 +656,8 @@ impl<'a> Swarm<'a> {
         recovery += (5.0 + 3.0 * backlogs) * self.profile.recovery_time.as_secs_f64();
 
         if faults.kinds.contains(&FaultKind::Clock) {
-            // A retry that is due at a time of day is late if the clock has stepped back. The steps
-            // of a pattern and of a background can add up.
+            // Allow for clock steps. A retry that is due at a wall-clock time is late if the clock
+            // has stepped back, and the steps of a pattern and of a background can add up.
             recovery += 2.0 * MAX_CLOCK_STEP * scale;
         }
         recovery
@@ -645,14 +672,16 @@ impl<'a> Swarm<'a> {
             latency_dist: Some(LatencyDistribution::Exact(LatencyShape::Exponential)),
             rpc_timeout: self.rpc_timeout(),
             recovery: Some(round_time(self.recovery(extent, faults))),
-            // Nodes that have converged rarely diverge again.
+            // Require only a short period of agreement, because nodes that have converged rarely
+            // diverge again.
             agreement: Some(round_time((3.0 * self.scale()).max(0.5))),
             sticky_clients: self.prefers_sticky_clients().then_some(true),
             ..RunSpec::default()
         };
         let properties = self.given.workload_properties();
         if properties.search.keys == Keys::PerClientGroup {
-            // With many keys, a lost write is likely to be read before it is overwritten.
+            // More clients mean more keys. With many keys, a lost write is likely to be read before
+            // it is overwritten.
             options.concurrency = Some(Concurrency::PerNode(16));
         }
         if properties.is_linearizable {
@@ -662,7 +691,9 @@ impl<'a> Swarm<'a> {
         options
     }
 
-    /// Returns `true` if many requests would be refused, and the user has no condition on that.
+    /// Returns `true` if clients should stick to a node that serves them. That is the case if the
+    /// nodes refuse many requests, unless the user measures the results with `--assert` or an
+    /// availability fraction.
     fn prefers_sticky_clients(self) -> bool {
         let mut availability = self.given.availability().iter();
         let is_measured =
@@ -674,7 +705,8 @@ impl<'a> Swarm<'a> {
     fn vary_options(self, options: &mut RunSpec, load: &Load, extent: &Extent, rng: &mut Rng) {
         self.vary_clients(options, load, extent, rng);
 
-        // With varying latencies, a fault can strike when only some nodes have received a message.
+        // Prefer varying latencies, with which a fault can strike when only some nodes have
+        // received a message.
         let shapes = [
             (LatencyShape::Exponential, 3.0),
             (LatencyShape::Constant, 1.0),
@@ -695,7 +727,8 @@ impl<'a> Swarm<'a> {
         /// The largest fraction of the time between two operations that one sync may take.
         const MAX_FRACTION_OF_OPERATION: f64 = 0.1;
 
-        // A server may sync hundreds of times as it starts, and `--init-timeout` does not scale.
+        // Keep a server's disk fast. It may sync hundreds of times as it starts, and
+        // `--init-timeout` does not grow with the time scale.
         let mut scale = self.message_scale();
         if self.profile.uses_sockets {
             scale = scale.min(Profile::DEFAULT_TIME_SCALE.as_secs_f64());

@@ -1,4 +1,5 @@
-//! The columns of the [table](super::table) that most runs are drawn from.
+//! The types that describe a row of the [table](super::table) from which most runs of a hunt are
+//! drawn.
 //!
 //! Times are in [time scales](crate::profile::Profile::time_scale). Ranges are sampled
 //! log-uniformly, and an entry that a list repeats is more likely.
@@ -13,8 +14,9 @@ pub(super) struct Pattern {
     pub name: &'static str,
     /// The relative frequency of the pattern for each [`System`].
     pub weights: [f64; 4],
-    /// `true` if the pattern arranges a coincidence, and is pointless without each series that has a
-    /// chance of one. Other patterns make do with the kinds of fault that are available.
+    /// `true` if the pattern aims at one particular combination of events. A focused pattern is
+    /// used only if every series whose `chance` is 1.0 is possible. An unfocused pattern uses
+    /// whichever kinds of fault are available.
     pub is_focused: bool,
     pub load: Load,
     pub series: &'static [Series],
@@ -74,7 +76,8 @@ pub(super) enum Operations {
     Total(Range<f64>),
 }
 
-/// Faults that share their kind, trigger and target, which are drawn from those that apply.
+/// A sequence of faults that all have the same kind, trigger and target. Each of these three is
+/// drawn once for the series, from the listed choices that apply to the run.
 pub(super) struct Series {
     /// The probability that a run with the row has this series.
     pub chance: f64,
@@ -142,12 +145,14 @@ pub(super) enum Tier {
     Role,
 }
 
-/// The nodes or links that a fault affects. A link fault of nodes affects their links to others.
+/// The nodes or links that a fault affects. If the target of a link fault is a set of nodes, the
+/// fault affects their links to the other nodes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Target {
     /// The node at which the trigger fires, or else the busiest node, which is usually the leader.
     Subject,
-    /// The subject and, in a large cluster, usually enough random nodes for a largest minority.
+    /// The subject, and in a large cluster some random nodes. Usually, these form the largest
+    /// possible minority.
     Minority,
     /// The subject and the spares.
     SubjectAndSpares,
@@ -187,8 +192,11 @@ pub(super) enum Span {
 
 /// The times at which the faults of a series are armed.
 ///
-/// A series that waits for a rare event has no period, and strikes at most of its occurrences. The
-/// last three variants add a fault to each fault of the nearest earlier series that follows none.
+/// A series that waits for a rare event ignores its period, and strikes at most occurrences of that
+/// event.
+///
+/// The last three variants make a series *follow* another one, namely the nearest earlier series
+/// that is not a follower itself. The follower adds one fault for each fault of that series.
 pub(super) enum Period {
     /// One fault for the whole run, or for a [`Target::Stream`] one for every other stream.
     Throughout,

@@ -1,11 +1,12 @@
-//! The rows that most runs are drawn from. [`pattern`](super::pattern) describes the columns.
+//! The table of patterns and backgrounds from which most runs of a hunt are drawn.
+//! [`pattern`](super::pattern) describes the columns.
 //!
 //! A deep bug needs several unlikely events in a row. A run therefore has only a few series of
-//! faults, and repeats each many times. More would hide each other's effects: a restart, for example,
-//! clears the state that a long partition has built up.
+//! faults, and repeats each many times. With more series, the faults would hide each other's
+//! effects: a restart, for example, clears the state that a long partition has built up.
 //!
-//! A row must find something that the [random runs](super::RANDOM) miss, or stand for a published
-//! bug. "Hunt" in the guide's benchmarks says how to measure that.
+//! Add a row only if it finds a bug that the [random runs](super::RANDOM) miss, or if it models a
+//! published bug. The section "Hunt" in the guide's benchmarks says how to measure that.
 
 use swelkie_faults::Change;
 use swelkie_faults::FaultKind::{
@@ -96,7 +97,8 @@ const BRIDGE: Series = Series {
     ..CONDITION
 };
 
-/// If the outage starts on a message, it leaves an exchange unfinished for all that time.
+/// One outage that lasts for most of the run. If a message triggers it, that message's exchange
+/// stays unfinished for the whole outage.
 const LONG_OUTAGE: Series = Series {
     kinds: &[
         (Partition, 4.0),
@@ -150,7 +152,8 @@ const CUT_AT_REQUEST: Series = Series {
     ..OUTAGE
 };
 
-/// Faults between tiers. The profile does not reveal the caller's timeout, which a stall must exceed.
+/// Faults on the calls from one tier to another. Their durations vary widely, because a stall must
+/// exceed the caller's timeout, which the profile does not reveal.
 const CALLS: Series = Series {
     targets: &[Target::Call],
     duration: Span::Share(0.3..2.5),
@@ -219,7 +222,7 @@ const MIX: &[Series] = &[
     },
 ];
 
-/// A moderate load, for the time of many faults.
+/// A moderate load, in a run that is long enough for many faults.
 pub(super) const STEADY: Load = Load {
     length: Length::Paces(18.0..50.0),
     operations: Operations::PerPace(1.2..8.0),
@@ -259,14 +262,15 @@ const SHORT: Load = Load {
     ..FOCUSED
 };
 
-/// The time for two faults in a row, each of which outlasts a failover.
+/// A load that is long enough for two faults in a row, each of which outlasts a failover.
 const FAILOVERS: Load = Load {
     length: Length::Scales(20.0..32.0),
     operations: Operations::PerPace(2.0..6.0),
     ..FOCUSED
 };
 
-/// This load costs as much as five to ten others, unless operations need no messages.
+/// A load with very many operations. It costs as much as five to ten other runs, unless operations
+/// need no messages.
 const BULK: Load = Load {
     length: Length::Paces(12.0..36.0),
     operations: Operations::Total(700.0..4000.0),
@@ -277,7 +281,8 @@ const BULK: Load = Load {
     ..STEADY
 };
 
-/// Isolation may fail only once in a thousand transactions, and faults would take time from them.
+/// As many concurrent transactions as possible, without faults. Isolation may fail only once in a
+/// thousand transactions, and faults would reduce the number that complete.
 pub(super) const CONTENTION: Pattern = Pattern {
     name: "contention",
     weights: [43.0; 4],
@@ -294,7 +299,8 @@ pub(super) const CONTENTION: Pattern = Pattern {
     series: &[],
 };
 
-/// The weights are those for systems with a leader, leaderless, unordered and local ones.
+/// All patterns. Each has four weights, one for each [`System`](super::pattern::System): `Leader`,
+/// `Leaderless`, `Unordered` and `Local`.
 pub(super) const PATTERNS: &[Pattern] = &[
     // The most general run.
     Pattern {
@@ -304,8 +310,8 @@ pub(super) const PATTERNS: &[Pattern] = &[
         load: STEADY,
         series: MIX,
     },
-    // Thousands of operations reach snapshots and full buffers. A node that has been away needs a
-    // snapshot from its peers.
+    // Thousands of operations make nodes take snapshots and fill their buffers. A node that has
+    // been away then needs a snapshot from its peers.
     Pattern {
         name: "bulk",
         weights: [1.0, 0.5, 2.0, 6.0],
@@ -330,7 +336,8 @@ pub(super) const PATTERNS: &[Pattern] = &[
             },
         ],
     },
-    // Retries run out, tombstones are collected, and members are declared dead.
+    // An outage so long that retries run out, tombstones are collected, and members are declared
+    // dead.
     Pattern {
         name: "long-outage",
         weights: [1.5, 2.0, 12.0, 5.0],
@@ -353,8 +360,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
         ],
     },
     CONTENTION,
-    // Both halves have a quorum, and the quorums share only the victim. Safety then depends on each
-    // of its votes, also across a crash.
+    // Two halves of the cluster can reach one node, the victim, but not each other. Each half forms
+    // a quorum with the victim, so safety depends on the victim remembering its votes, even across
+    // a crash.
     Pattern {
         name: "bridge",
         weights: [26.0, 0.0, 0.0, 0.0],
@@ -374,8 +382,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
             SLOW_LINKS,
         ],
     },
-    // Without a leader, each operation competes for the victim's promise. One that needs both halves
-    // stays unfinished, and completes in the next gap.
+    // A bridge that comes and goes, for systems without a leader. Operations on both sides compete
+    // for the victim's promise. An operation that needs both halves stays unfinished, and completes
+    // when the partition next heals.
     Pattern {
         name: "flapping-bridge",
         weights: [0.0, 30.0, 4.0, 0.0],
@@ -396,8 +405,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
             },
         ],
     },
-    // A node forgets a counter or a value. More crashes would leave so many indeterminate operations
-    // that any result is excused. Under a leader, the other nodes would hide the loss.
+    // A node crashes a few times, and may forget a counter or a value. More crashes would leave so
+    // many indeterminate operations that any result is excused. Systems with a leader do not get
+    // this pattern, because the other nodes would hide the loss.
     Pattern {
         name: "crash-loop",
         weights: [0.0, 6.0, 32.0, 32.0],
@@ -473,7 +483,8 @@ pub(super) const PATTERNS: &[Pattern] = &[
             ..OUTAGE
         }],
     },
-    // With three nodes, one response makes a quorum. With five, a node in a minority can miscount.
+    // Partitions of five nodes, in which a node of the minority can miscount its responses. Three
+    // nodes cannot show that bug, because one response already makes a quorum.
     Pattern {
         name: "minority",
         weights: [6.0, 1.0, 0.0, 0.0],
@@ -494,8 +505,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
             DUPLICATION,
         ],
     },
-    // Every quorum of two nodes needs both. A node that an outage has left stuck then stalls the
-    // cluster, where a larger one would go on without it. This is how raft-rs 0.3.0 deadlocks.
+    // A cluster of two, in which every quorum needs both nodes. If an outage leaves one node stuck,
+    // the cluster stalls, whereas a larger cluster would go on without that node. This is how
+    // raft-rs 0.3.0 deadlocks.
     Pattern {
         name: "pair",
         weights: [5.0, 1.0, 0.0, 0.0],
@@ -511,8 +523,8 @@ pub(super) const PATTERNS: &[Pattern] = &[
             ..OUTAGE
         }],
     },
-    // The phases of concurrent operations reach each node in a different order. Equal delays for all
-    // links and types would mostly slow the whole cluster down.
+    // Each type of message on each link gets its own delay, so the phases of concurrent operations
+    // reach each node in a different order. Equal delays would mostly slow the whole cluster down.
     Pattern {
         name: "jitter",
         weights: [0.0, 36.0, 3.0, 0.0],
@@ -528,8 +540,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
             ..CONDITION
         }],
     },
-    // Responses reach a node that has begun another round, or has been replaced. It must not take
-    // them for votes, or renew a lease. Only frequent operations observe such a brief mistake.
+    // Responses reach a node that has begun another round, or has been replaced. The node must not
+    // count them as votes, or use them to renew a lease. Such a mistake is brief, so the load is
+    // high enough to observe it.
     Pattern {
         name: "late-responses",
         weights: [10.0, 2.0, 2.0, 0.0],
@@ -602,8 +615,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
             },
         ],
     },
-    // Members are replaced in good order, because a stale configuration is harmless until it is two
-    // changes old. Later requests overlap, and some go to a leader that has just been cut off.
+    // Members are first replaced one after another, because a stale configuration is harmless until
+    // it is two changes old. Later requests overlap, and some go to a leader that has just been cut
+    // off.
     Pattern {
         name: "reconfiguration",
         weights: [50.0; 4],
@@ -667,10 +681,11 @@ pub(super) const PATTERNS: &[Pattern] = &[
     },
 ];
 
-/// Most of these rows are rarer in a focused pattern, which they could disturb.
+/// All backgrounds. Most of them are added less often to a focused pattern, because they could
+/// disturb its timing.
 pub(super) const BACKGROUNDS: &[Background] = &[
-    // Outages cause elections and repairs, of which loss then leaves any step unfinished. This is
-    // how OmniPaxos 0.2.4 diverges.
+    // The pattern's outages cause elections and repairs, and message loss can then interrupt those
+    // at any step. This is how OmniPaxos 0.2.4 diverges.
     Background {
         name: "lossy-links",
         chances: [0.4, 0.08],
@@ -707,7 +722,8 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             },
         ],
     },
-    // A handshake is cut short, which is how ZooKeeper loses writes. Resets hide no other fault.
+    // A handshake is cut short, which is how ZooKeeper loses writes. Resets do not disturb other
+    // faults, so they are just as likely in a focused pattern.
     Background {
         name: "resets",
         chances: [0.35, 0.35],
@@ -750,7 +766,7 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             ..CALLS
         }],
     },
-    // So may a frontend.
+    // A frontend that loses a reply from its backend may also send its request again.
     Background {
         name: "role-calls",
         chances: [0.4, 0.4],
@@ -762,8 +778,9 @@ pub(super) const BACKGROUNDS: &[Background] = &[
     },
     // The remaining rows apply only if `--nemesis` names their kind.
     //
-    // Only a restart shows what a node has failed to store, so one follows before later writes can
-    // repair the damage. A crash of all nodes also keeps the others from repairing it.
+    // A crash follows each disk error, because only a restart shows what a node has failed to
+    // store. It comes soon, before later writes can repair the damage. Crashing all nodes also
+    // keeps the others from repairing it.
     Background {
         name: "disk-errors",
         chances: [0.8, 0.8],
@@ -786,8 +803,9 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             },
         ],
     },
-    // Healthy nodes usually hide the damage. With the outages, the victim is all that two consecutive
-    // quorums have in common, so the cluster depends on what it remembers.
+    // Healthy nodes usually hide the damage to a corrupted node, the victim. One half of them is
+    // therefore down before the corruption, and the other half after it. The victim is then the
+    // only node in both quorums, so the cluster depends on what it remembers.
     Background {
         name: "corruption",
         chances: [0.8, 0.8],

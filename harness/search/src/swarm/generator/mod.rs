@@ -1,4 +1,5 @@
-//! Turns the series of a row into the faults of one run. All times are in seconds.
+//! Turns a row of the hunt's table (a pattern or a background) into the scheduled faults of one
+//! run. All times are in seconds.
 
 mod parameters;
 mod target;
@@ -27,7 +28,8 @@ const MAX_LOG_FAULTS: usize = 8;
 /// The name of the group of all nodes in a schedule.
 pub(super) const ALL_NODES: &str = "nodes";
 
-/// The nodes of a run, which decide together with the profile and the options which series apply.
+/// The nodes of a run. Together with the profile and the user's options, they decide which series
+/// of faults are possible.
 #[derive(Clone, Copy)]
 pub(super) struct Cluster<'a> {
     pub swarm: Swarm<'a>,
@@ -65,8 +67,8 @@ struct Choice {
 }
 
 impl Cluster<'_> {
-    /// Returns `true` if the nodes and the user's options allow the `series`. If it `needs_effect`,
-    /// links that carry no messages do not count.
+    /// Returns `true` if the nodes and the user's options allow the `series`. With `needs_effect`,
+    /// link faults do not count if the nodes never send each other messages.
     pub(super) fn allows(self, series: &Series, needs_effect: bool) -> bool {
         let ignores_links = needs_effect && !self.swarm.profile.has_peer_traffic;
         let mut choices = self.choices(series).into_iter();
@@ -110,7 +112,8 @@ impl Setting<'_> {
             last_change: None,
         };
 
-        // A row without faults would waste the run, so then all of its series get their turn.
+        // If chance selects no series, try again with all of them, because a row without faults
+        // would waste the run.
         for ignores_chances in [false, true] {
             if generator.faults.tables.len() > generator.first {
                 break;
@@ -170,7 +173,7 @@ struct Slot {
     occurrence: Option<u64>,
     /// The index of the fault that this one follows.
     followed: Option<usize>,
-    /// The time from the end of that fault, which then replaces `at`.
+    /// The delay after the end of the followed fault. If it is set, it replaces `at`.
     after: Option<f64>,
 }
 
@@ -259,8 +262,8 @@ impl Generator<'_> {
             return self.draw_occurrences(shared, is_until_next);
         }
 
-        // Without a quiet time at the end, faults from the start could keep every operation from
-        // succeeding.
+        // If faults last until the time limit, always wait for the warm-up (unless the series never
+        // does). Faults from start to end could keep every operation from succeeding.
         let warm_up = shared.series.warm_up;
         let must_wait = warm_up > 0.0 && end >= self.run.time_limit;
         let mut start = 0.0;
@@ -323,8 +326,8 @@ impl Generator<'_> {
             Target::Link => node_count * (node_count - 1) / 2,
             _ => 1,
         };
-        // Consecutive faults sometimes overlap, but a cluster that cannot spare a node is whole for
-        // about half of the time.
+        // Consecutive faults may overlap, unless the cluster is too small to spare a node. Such a
+        // cluster is left without a fault for about half of the time.
         let min_durations = if node_count < SMALL_CLUSTER { 2.0 } else { 0.8 };
 
         let mut slots: Vec<Slot> = Vec::new();
@@ -347,7 +350,8 @@ impl Generator<'_> {
             slot.period = period.max(self.run.end / MAX_REPETITIONS as f64);
             slots.push(slot);
 
-            // A fault that the end has cut short would otherwise be followed by ever shorter ones.
+            // Stop after a fault that lasts until the end. It would otherwise be followed by ever
+            // shorter ones.
             if links == 1 && at + slot.duration >= self.run.end {
                 break;
             }
@@ -379,7 +383,8 @@ impl Generator<'_> {
         slots
     }
 
-    /// Returns one slot per spare. The first of a row comes as soon as the cluster can serve it.
+    /// Returns one slot per spare. The first change of a row is requested as soon as the cluster
+    /// can serve it, and each later change when the previous one has ended.
     fn draw_changes(&mut self) -> Vec<Slot> {
         let mut slots = Vec::new();
         for index in 0..self.run.cluster.spares {
@@ -409,7 +414,8 @@ impl Generator<'_> {
                 Period::FromStart(offsets) => followed.at + offset(offsets),
                 Period::FromEnd(offsets) => {
                     let offset = offset(offsets) * libm::pow(self.rng.random(), 2.0);
-                    // A schedule cannot count back from an event, so an earlier start is a guess.
+                    // A schedule can start a fault after another one ends, but not before. For a
+                    // negative offset, use the estimated time instead.
                     after = (offset >= 0.0).then_some(offset);
                     followed.at + (followed.duration + offset).max(0.0)
                 }

@@ -86,7 +86,8 @@ impl Generator<'_> {
         let rng = &mut self.rng;
         let is_condition = matches!(shared.series.period, Period::Throughout);
         match shared.kind {
-            // Overlapping drifts would add up, so only a fault that never repeats is one.
+            // Use drift only for a fault that lasts for the whole run, because the drifts of
+            // repeated faults could overlap and add up.
             FaultKind::Clock if is_condition => {
                 fault.drift = Some(Drift(pick(rng, &[-0.05, -0.02, 0.02, 0.05])));
             }

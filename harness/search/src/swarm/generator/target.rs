@@ -16,7 +16,8 @@ impl Cluster<'_> {
     pub(super) fn has_target(self, target: Target, kind: FaultKind, trigger: Trigger) -> bool {
         let (given, profile) = (self.swarm.given, self.swarm.profile);
         let is_available = match target {
-            // `--nemesis`, which adds the drawn kinds to the user's schedule, spares these links.
+            // If the user has a schedule, the drawn faults become `--nemesis`, which cannot strike
+            // these links.
             Target::Services | Target::Call => given.faults.is_none() && self.swarm.allows(kind),
             _ => self.swarm.is_available(kind, self.nodes.len()),
         };
@@ -35,8 +36,9 @@ impl Cluster<'_> {
         is_available && exists
     }
 
-    /// Returns the victim, and the other nodes of its group in random order. The other groups must
-    /// keep working, or no quorum would use the victim.
+    /// Returns the victim (see [`Target::Victim`]), and the other nodes of its quorum group in
+    /// random order. The nodes of other groups are left out, because those groups must keep working
+    /// for any quorum to use the victim.
     ///
     /// If possible, the victim is in a group that can spare a node. The first `corrupt` fault uses
     /// the same ranking to choose among the nodes that have something to damage.
@@ -107,7 +109,8 @@ impl Generator<'_> {
                 let [left, right] = halves(cluster);
                 return Selection::between(left, right);
             }
-            // The name of such a fault stands for its first side, which lacks the subject.
+            // Put the subject on the second side. A later fault that refers to this one by name
+            // targets its first side, which must be the other nodes.
             Target::Others => {
                 let sides = vec![vec![ALL_NODES.to_owned().into()], vec![subject.into()]];
                 return Selection::Sides(sides.into());

@@ -70,7 +70,8 @@ impl<'a> Cluster<'a> {
             let weight = match class {
                 // The most frequent exchange is the one that a node relies on.
                 Message::Request | Message::Response => 1.0 + count as f64,
-                // Without quorums, a response promises no more than any other message.
+                // Prefer responses only if the workload orders its operations. Without quorums, a
+                // response promises no more than any other message.
                 _ if is_response && self.swarm.hints().orders_operations => RESPONSE_WEIGHT,
                 _ => 1.0,
             };
@@ -142,7 +143,7 @@ impl Generator<'_> {
                 table.disk = Some(pick_weighted(&mut self.rng, &points));
                 table.from = subjects;
             }
-            // Each fault draws its own step.
+            // The disk call is drawn separately for each fault, in `draw_trigger`.
             Trigger::Maintenance => table.from = subjects,
             Trigger::Call(tier) => call = Some(self.draw_call(tier, kind, &mut table)),
         }
@@ -176,7 +177,8 @@ impl Generator<'_> {
             }
         }
 
-        // A reset overtakes the reply that triggers it, whereas other faults must precede the reply.
+        // A reset can be triggered by the reply itself, because the reset overtakes it. Other
+        // faults must start before the reply is sent, so the request triggers them.
         if kind == FaultKind::Reset {
             table.sent = Some(pattern);
             table.from = Some(callees.into());
@@ -208,12 +210,13 @@ impl Generator<'_> {
             fault.until = Some(table.clone().into());
         }
 
-        // Some events pass first, so that a fault can strike at any step of an exchange.
+        // Skip a few events, so that a fault can strike at any step of an exchange.
         let skipped = pick(&mut self.rng, &[0, 0, 0, 1, 1, 2, 3, 5]);
         table.skip = Some(slot.occurrence.unwrap_or(skipped));
         if shared.event.is_rare && !shared.kind.targets_processes() && shared.target != Target::Peer
         {
-            // So do some messages, so that a new leader is cut off at any step of its first exchange.
+            // Let a few messages pass too, so that a new leader can be cut off at any step of its
+            // first exchange.
             fault.skip = Some(self.rng.random_range(0..8)).filter(|&count| count > 0);
         }
 
@@ -229,7 +232,7 @@ impl Generator<'_> {
             table.skip = Some(skipped / 2);
         }
 
-        // A disk error that waits for a call makes only one call fail.
+        // If a disk call triggers a disk error, end the fault after one call has failed.
         if let (Some(call), Some(_)) = (fault.call, table.disk) {
             let failing = match call {
                 FallibleCall::Write => CrashPoint::Write,
