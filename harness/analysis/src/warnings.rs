@@ -153,8 +153,8 @@ fn warning_groups(report: &Report, seed: u64) -> BTreeMap<GroupKey, Group> {
     groups
 }
 
-/// Returns one group for each kind of violation that is the fault of a node but not an anomaly,
-/// however many nodes committed it.
+/// Returns one group for each kind of protocol violation for which a node is to blame, but that is
+/// not reported as an anomaly. The violations of all nodes share that group.
 fn violation_groups(report: &Report, seed: u64) -> BTreeMap<GroupKey, Group> {
     let mut groups = BTreeMap::new();
     for violation in &report.violations {
@@ -206,7 +206,8 @@ impl Warnings {
         }
     }
 
-    /// Removes the warnings that point to no defect of the nodes, and those that `known` has too.
+    /// Keeps only the warnings that indicate a defect in the nodes, and that are not also in
+    /// `known`.
     pub fn retain_new_defects(&mut self, known: &Warnings) {
         self.groups
             .retain(|key, _| key.is_defect() && !known.groups.contains_key(key));

@@ -93,14 +93,14 @@ pub(super) fn find(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
         .collect()
 }
 
-/// Returns the stale values that services last returned to the node, and what the sum would have
-/// been with the current ones.
+/// Finds the keys whose last read by the node returned a stale value. Returns those reads, and what
+/// the sum would have been with the current values.
 fn stale_values<'a>(
     sum: &WrongSum,
     records: &Records<'a>,
 ) -> (Vec<(&'a Location, &'a KeyLog, Read)>, i128) {
-    // A node may answer from what it has polled since the adds ended. An earlier read may instead
-    // belong to an add.
+    // Consider the node's reads since the last add ended, because it may answer from what it has
+    // polled in the background. Earlier reads are left out, because they may belong to an add.
     let ends = acknowledged_adds(records.history).map(|(add, _)| add.end_time());
     let since = ends.max().unwrap_or(0).min(sum.read.invoked);
 
@@ -112,7 +112,8 @@ fn stale_values<'a>(
         if let Some(&read) = reads.next()
             && log.sum(read.returned) != log.sum(read.current)
         {
-            // A poll that a write followed may be part of a lost update.
+            // Skip a background read if the key was written afterward. That read may be part of a
+            // lost update, and not merely stale.
             let until_read = read.sent..sum.read.invoked;
             if log
                 .writes
@@ -159,7 +160,7 @@ fn failed_cas(sum: &WrongSum, records: &Records) -> Option<String> {
     let (node, location, first) = lost.iter().min_by_key(|(_, _, cas)| cas.sent)?;
     let total: i128 = lost.iter().map(|(_, _, cas)| cas.step).sum();
 
-    // The node may also trust a stale read.
+    // Also try the sum without stale values, because the node may have both bugs.
     let (_, corrected) = stale_values(sum, records);
     let is_explained = [sum.returned, corrected].into_iter().any(|base| {
         i64::try_from(base + total).is_ok_and(|right| counter::is_possible_sum(history, right))
@@ -191,8 +192,8 @@ fn unrepeated_failures<'a>(
     }
     attempts.sort_by_key(|(_, cas)| cas.sent);
 
-    // Concurrent adds can have equal deltas. The one that ends first takes the earliest success,
-    // which leaves as few as possible without one.
+    // Match each add with a `cas`. Concurrent adds can have equal deltas, so give the earliest
+    // success to the add that ends first. That leaves as few adds as possible without a success.
     let mut adds: Vec<_> = acknowledged_adds(records.history)
         .filter(|&(add, delta)| add.node == node && delta != 0)
         .collect();
@@ -216,7 +217,8 @@ fn unrepeated_failures<'a>(
     failures
 }
 
-/// A peer of the node with a wrong sum, which has neither failed nor restarted.
+/// Another node that may have sent its adds to the node with the wrong sum. It has neither failed
+/// nor restarted.
 struct Peer<'a> {
     name: &'a str,
     /// Its messages to the node before the end of the final read.
@@ -236,7 +238,7 @@ impl Peer<'_> {
 /// Describes the dropped messages that account for what the sum lacks, and names their faults.
 fn dropped_adds(sum: &WrongSum, records: &Records) -> Option<(String, Vec<String>)> {
     let history = records.history;
-    // A restart can lose adds too.
+    // Do not blame dropped messages if the node has restarted, because a restart can lose adds too.
     if sum.read.incarnation > 0 {
         return None;
     }
@@ -253,7 +255,8 @@ fn dropped_adds(sum: &WrongSum, records: &Records) -> Option<(String, Vec<String
                 .collect(),
         };
 
-        // A peer that still tries may only have been waiting to send again.
+        // Give up if a peer was still retrying, because its next attempt may not have been due
+        // before the read.
         if let [.., before, last] = &peer.messages[peer.before_last_drops()..]
             && last.sent + MAX_BACKOFF_FACTOR * (last.sent - before.sent) >= sum.read.invoked
         {
@@ -273,7 +276,8 @@ fn dropped_adds(sum: &WrongSum, records: &Records) -> Option<(String, Vec<String
             droppers.any(|name| name == Some(&fault.name))
         })
         .collect();
-    // No retry could have passed a fault that lasts.
+    // Blame missing retries only if all of the faults ended before the read. Otherwise, a retry
+    // would have been dropped too.
     let has_ended =
         |fault: &&FaultRecord| fault.end.is_some_and(|end| end.nanos() <= sum.read.invoked);
     if faults.is_empty() || !faults.iter().all(has_ended) {
@@ -285,8 +289,9 @@ fn dropped_adds(sum: &WrongSum, records: &Records) -> Option<(String, Vec<String
     Some((text, names))
 }
 
-/// Finds the peers whose last message was dropped, if the adds that they have acknowledged since their
-/// last delivered one cover the shortfall. Other nodes may have relayed some of those adds.
+/// Tries to explain the shortfall by the peers whose last message was dropped. That succeeds if the
+/// adds that they have acknowledged since their last delivered message are enough to cover the
+/// shortfall. The match need not be exact, because other nodes may have relayed some of those adds.
 ///
 /// Returns the start of a sentence, and the dropped messages.
 fn last_messages<'a>(sum: &WrongSum, peers: &[Peer<'a>]) -> Option<(String, Vec<&'a LinkMessage>)> {
@@ -324,8 +329,9 @@ fn last_messages<'a>(sum: &WrongSum, peers: &[Peer<'a>]) -> Option<(String, Vec<
     Some((text, dropped))
 }
 
-/// Finds the adds after which the next message of their node was dropped, if they sum to the shortfall.
-/// A node that forwards each add on its own does not make up for those with later messages.
+/// Tries to explain the shortfall by the adds after which their node's next message was dropped.
+/// That succeeds if those adds sum to exactly the shortfall. This fits a node that forwards each
+/// add in a message of its own, so that later messages do not make up for a lost one.
 ///
 /// Returns the start of a sentence, and the dropped messages.
 fn skipped_adds<'a>(sum: &WrongSum, peers: &[Peer<'a>]) -> Option<(String, Vec<&'a LinkMessage>)> {

@@ -12,7 +12,8 @@ use swelkie_store::report::{Cause, Reason};
 use super::{Records, count_anomalies, positions};
 
 const KIND: AnomalyKind = AnomalyKind::DuplicateId;
-/// The number of distinct IDs that do not all look rounded by chance.
+/// The minimum number of distinct IDs for a diagnosis of rounding. Fewer IDs could all look rounded
+/// by chance.
 const MIN_ROUNDED_IDS: usize = 8;
 
 /// An event between two requests to one node that can make it repeat an ID.
@@ -77,7 +78,8 @@ pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
         if requests.len() < 2 {
             continue;
         }
-        // If IDs also repeat without a reset, some repetitions span a reset by chance.
+        // If any ID repeats without a reset, blame no reset at all, because the other repetitions
+        // may span one only by chance. Rounding may still explain the duplicates.
         let Some(reset) = explain(requests, records.faults, records.history) else {
             return Vec::from_iter(rounding(verdict, &by_id, records));
         };
@@ -118,7 +120,8 @@ fn rounding(
         .map(|&id| history.values.text(id).trim_start_matches('-').parse().ok());
     let ids: Vec<u128> = ids.collect::<Option<_>>()?;
 
-    // Nodes that draw the same random numbers repeat only each other, with or without rounding.
+    // Require that some node repeats its own ID. If nodes only repeat each other, they may be
+    // generating the same random numbers, which has nothing to do with rounding.
     let mut repetitions = by_id.values().flat_map(|requests| requests.windows(2));
     let repeats_itself = repetitions.any(|pair| {
         pair[0].node == pair[1].node
@@ -139,10 +142,10 @@ fn rounding(
     Some(cause.explained_by(Reason::Rounded, text))
 }
 
-/// Returns `true` if `ids` have exactly the precision of a double, and would need more.
+/// Returns `true` if `ids` look like large integers that were rounded to the precision of an `f64`.
 ///
-/// IDs that merely end in zeros, such as a shifted or scaled timestamp, fit into a double too. But
-/// they never use its last bit or digit.
+/// IDs that merely end in zeros, such as a shifted or scaled timestamp, fit into an `f64` too. They
+/// are told apart by never using its last significant bit or digit.
 fn are_rounded(ids: &[u128]) -> bool {
     if ids.len() < MIN_ROUNDED_IDS || ids.iter().any(|&id| spacing(id) == 1) {
         return false;

@@ -1,6 +1,7 @@
-//! Attributes to a malformed reply the anomalies that only follow from it.
+//! Explains the anomalies that are only consequences of malformed replies.
 //!
-//! A node that misspells a field of `read_ok` has no read that succeeds, and so no final read.
+//! For example, if a node misspells a field of `read_ok`, none of its reads succeeds, and so it
+//! also has no final read.
 
 use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, Operation, Outcome, ViolationKind};
 use swelkie_protocol::text::short;
@@ -11,12 +12,13 @@ use super::{Records, positions};
 /// Adds a cause for each kind of operation that never succeeded because its replies were malformed.
 pub(super) fn add(causes: &mut Vec<Cause>, anomalies: &[Anomaly], records: &Records) {
     let operations = &records.history.operations;
-    // An operation is `ok` if only the reply to its follow-up request was malformed.
+    // Skip operations that are `ok`. For those, only the reply to a follow-up request was
+    // malformed.
     let is_malformed = |reply: &Operation| {
         reply.outcome != Outcome::Ok && reply.cause_kind() == Some(&CauseKind::MalformedReply)
     };
 
-    // Returns the kind of operation whose malformed replies are all the evidence of an anomaly.
+    // If all operations that an anomaly cites had malformed replies, returns their name (`f`).
     let malformed_kind = |anomaly: &Anomaly| {
         let is_symptom = matches!(
             anomaly.kind,
@@ -36,7 +38,8 @@ pub(super) fn add(causes: &mut Vec<Cause>, anomalies: &[Anomaly], records: &Reco
             continue;
         };
 
-        // Only the first malformed reply of each node is quoted, which may be to another request.
+        // Find a recorded violation that belongs to this kind of operation. Only the first
+        // malformed reply of each node is recorded, and it may answer another kind of request.
         let example = records.violations.iter().find(|violation| {
             let mut replies = operations.iter().filter(|reply| is_malformed(reply));
             violation.kind == ViolationKind::MalformedReply

@@ -40,8 +40,8 @@ use requests::RequestAnalysis;
 pub use missing::explain_stored_value;
 pub(crate) use missing::explain_values;
 
-/// The most by which a sender that still retries is assumed to multiply its last wait. Backoff
-/// usually doubles it, but jitter and the ticks of a timer add to that.
+/// We assume that a sender which is still retrying waits at most this multiple of its previous
+/// wait. Backoff usually doubles the wait, but jitter and the ticks of a timer can add to that.
 const MAX_BACKOFF_FACTOR: u64 = 4;
 
 /// The records of a run that are searched for causes.
@@ -63,8 +63,8 @@ pub(crate) struct Records<'a> {
 }
 
 impl Records<'_> {
-    /// Returns the nodes that crashed, lost a thread, or were up but did not answer their final read.
-    /// What they did not send shows nothing about their retries.
+    /// Returns the nodes that crashed, lost a thread, or were up but did not answer their final
+    /// read. If such a node did not resend a message, that does not show that it lacks retries.
     fn failed_nodes(&self) -> BTreeSet<usize> {
         let history = self.history;
         let mut nodes: BTreeSet<usize> = (0..history.nodes.len())
@@ -112,8 +112,9 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     causes.extend(unread_replies::find(anomalies, records, &causes));
     causes.extend(find_wrong_state(anomalies, records));
 
-    // These explanations blame the nodes, and would be shown instead of an excuse. They also assume
-    // that a node reads what it has stored.
+    // Discard the causes so far if an anomaly is excused, because they blame the nodes and would be
+    // shown instead of the excuse. Also discard them if a fault has damaged files, because they
+    // assume that a node reads back what it has stored.
     let has_damage = records
         .faults
         .iter()
@@ -126,7 +127,8 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     causes.extend(violations::find(anomalies, history));
     malformed::add(&mut causes, anomalies, records);
 
-    // Each explanation is written without its final period. That of an offset ends with a quotation.
+    // Add the final period, which the explanations leave out. An explanation of offsets needs none,
+    // because it ends with a quotation.
     for cause in &mut causes {
         if let Some(text) = &mut cause.text
             && !matches!(cause.reason, Some(Reason::Offsets(_)))
@@ -138,7 +140,8 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     causes
 }
 
-/// Explains wrong sums, lists and logs. The candidates overlap, so only the most specific is used.
+/// Explains wrong sums, lists and logs. Several explanations can fit the same anomalies, so only
+/// the most specific one is used.
 fn find_wrong_state(anomalies: &[Anomaly], records: &Records) -> Vec<Cause> {
     let history = records.history;
     let offset_causes = offsets::find(anomalies, history);
@@ -174,7 +177,8 @@ fn group_explained(
         }
     }
 
-    // The listed anomalies are a sample. If all have this reason, they stand for the others.
+    // A verdict lists only a sample of the anomalies of each kind. If all listed ones have this
+    // reason, count the unlisted ones too.
     for (kind, count) in &mut cause.cases {
         let listed = positions(anomalies, |each| {
             each.kind == *kind && each.omitted.is_none()
@@ -191,7 +195,8 @@ fn explain_missing_values(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     let anomalies = &verdict.anomalies;
     let mut missing: Vec<&MissingValue> = verdict.missing.iter().collect();
 
-    // A value that only changed its type is not missing, so its path explains nothing.
+    // First take out the values that only changed their type. They are not really missing, so their
+    // paths explain nothing.
     let mut causes = Vec::new();
     causes.extend(type_mismatch::extract(
         &mut missing,

@@ -5,9 +5,10 @@
 //!   n2     read ─► 5 ── write 7 ─►
 //! ```
 //!
-//! Such a race is often harmless, as with the committed offset of a log. A read and a later write of
-//! one key may also belong to different requests. So a race counts only if the read and the write
-//! served one client operation, and if it destroyed what the anomaly is about.
+//! Such a race is often harmless, as with the committed offset of a log. A read and a later write
+//! of one key may also belong to different requests. A race is therefore blamed only if the read
+//! and the write served the same client operation, and if the write destroyed the data that the
+//! anomaly is about.
 
 use std::collections::BTreeMap;
 
@@ -21,14 +22,15 @@ use super::counter::WrongSum;
 use super::requests::services::{KeyLog, Location, Read, ServiceLog, Write};
 use super::{Explanation, group_explained};
 
-/// The percentage of the writes of a key that must be [`Increment`]s. By chance, a few writes of any
-/// key look like one. A few true ones do not, because their client had given up.
+/// A key is treated as a counter if at least this percentage of its writes are [`Increment`]s. A
+/// few writes of any key look like increments by chance. A few real increments are not recognized,
+/// because their client had already given up.
 const MIN_INCREMENT_PERCENT: usize = 90;
 
 /// A message of a log or a value of a transaction, after the name of its key.
 type Item = (String, i64);
 
-/// A write without `cas` that applied an `add`, or allocated the offset of a `send`.
+/// A plain write (not a `cas`) that applied an `add`, or allocated the offset of a `send`.
 struct Increment<'a> {
     version: usize,
     /// The read that it was computed from.
@@ -42,7 +44,7 @@ struct Counter<'a> {
     increments: Vec<Increment<'a>>,
 }
 
-/// The write without `cas` that removed an item, which it had not read.
+/// A plain write (not a `cas`) that removed an item which the writer had not read.
 struct Removal<'a> {
     location: &'a Location,
     /// The write that had added the item.
@@ -149,11 +151,13 @@ impl<'a> Counter<'a> {
         })
     }
 
-    /// Describes the lost increments, if `sum` comes from this key and is wrong in their direction.
+    /// Describes the lost increments of this key, if the node computed `sum` from the key, and some
+    /// lost increment has the same sign as the shortfall.
     fn explain_sum(&self, sum: &WrongSum) -> Option<String> {
         let log = self.log;
         let end = sum.read.end_time();
-        // A node may also answer from a cache.
+        // The node may have answered from a cache. Accept an earlier read of the key if it returned
+        // the same sum.
         let last_read = log.reads_between(sum.node, 0, end).next()?;
         if last_read.sent < sum.read.invoked && log.sum(last_read.returned) != sum.returned {
             return None;
@@ -231,7 +235,8 @@ impl<'a> Counter<'a> {
         let write = &self.log.writes[increment.version];
         self.increments.iter().find(|other| {
             let other_write = &self.log.writes[other.version];
-            // A write that was sent or delivered twice follows the same read.
+            // Ignore a write that was only sent or delivered twice. Both copies follow the same
+            // read.
             let is_repetition =
                 other_write.writer == write.writer && std::ptr::eq(other.read, increment.read);
             other_write.sum == write.sum && !is_repetition && other_write.time <= until
@@ -246,7 +251,8 @@ impl<'a> Counter<'a> {
     }
 }
 
-/// Returns the read within `operation` to whose result `write` applies that operation, if any.
+/// If `write` stores the result of a read plus the increment of `operation`, and that read was made
+/// during the operation, returns the read.
 fn incremented_read<'a>(log: &'a KeyLog, write: &Write, operation: &Operation) -> Option<&'a Read> {
     let step = match (operation.f, &operation.input) {
         ("add", &Value::Int(delta)) => delta.into(),
@@ -277,7 +283,8 @@ fn removals<'a>(services: &'a ServiceLog, operations: &Operations) -> BTreeMap<I
             };
 
             for &(number, version) in &write.removed {
-                // A node may remove what it has read on purpose.
+                // Skip an item that the node had read, because it may have removed that item on
+                // purpose.
                 if Some(version) <= read.returned {
                     continue;
                 }
@@ -314,7 +321,8 @@ fn modified_read<'a>(log: &'a KeyLog, write: &Write, operations: &Operations) ->
         .min_by_key(|read| read.returned)
 }
 
-/// Describes the removal of an item of the anomaly's key that its operations wrote or returned.
+/// Describes the write that removed an item of the anomaly's key. The item must be one that the
+/// anomaly's operations wrote or returned.
 fn explain_removal(
     anomaly: &Anomaly,
     history: &History,
@@ -359,7 +367,7 @@ fn subjects<'a>(anomaly: &Anomaly, history: &'a History) -> impl Iterator<Item =
     indices.map(|&index| history.operation(index))
 }
 
-/// Returns the time by which `anomaly` had shown.
+/// Returns the time by which `anomaly` had become visible to the clients.
 fn shown_at(anomaly: &Anomaly, history: &History) -> Nanos {
     // An anomaly of the final state need not cite the final reads.
     if anomaly.class == Class::Convergence {

@@ -1,4 +1,4 @@
-//! Explains timeouts by a reply that a node has asked for, but left in its stdin.
+//! Explains timeouts of a node that sent a request, but never read the reply from its stdin.
 
 use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind};
 use swelkie_engine::UnreadReply;
@@ -37,8 +37,9 @@ pub(super) fn find(anomalies: &[Anomaly], records: &Records, known: &[Cause]) ->
     cause
 }
 
-/// Returns the node of the first request that `anomaly` cites, and a reply that was unread after it.
-/// Each of these anomalies lasts from that request to the end of the run.
+/// Returns the node of the first request that `anomaly` cites, and a reply that was still unread in
+/// that node's stdin after the request. Only anomalies that last from their first request to the
+/// end of the run are considered.
 fn unread_reply<'a>(anomaly: &Anomaly, records: &Records<'a>) -> Option<(usize, &'a UnreadReply)> {
     if !matches!(
         anomaly.kind,

@@ -1,4 +1,5 @@
-//! Causes that are proved value by value, including values that the verdict does not list.
+//! A cause that is proved separately for each value. It also covers the values that the verdict
+//! counts but does not list.
 
 use std::collections::BTreeMap;
 

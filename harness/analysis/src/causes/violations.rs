@@ -61,7 +61,8 @@ fn add_consequences_to_first_crash(causes: &mut [Cause], anomalies: &[Anomaly], 
     }
 }
 
-/// Returns `false` for the findings of checkers, which cite operations, a value or an assertion.
+/// Returns `true` for an anomaly that names a node and nothing else, as a protocol violation does.
+/// The findings of checkers also cite operations, a value or an assertion.
 fn concerns_only_a_node(anomaly: &Anomaly) -> bool {
     anomaly.node_name.is_some()
         && anomaly.operations.is_empty()

@@ -1,4 +1,4 @@
-//! Describes messages that the nodes pass around until the end of a run.
+//! Warns if the nodes kept forwarding the same message to each other until the end of a run.
 
 use swelkie_checkers::excuses::{Circumstance, CircumstanceKind};
 use swelkie_engine::{EndReason, FinishedRun};
@@ -8,8 +8,8 @@ use swelkie_store::report::{Warning, WarningKind};
 /// The number of characters of the message that the warning quotes.
 const MAX_QUOTED_MESSAGE: usize = 120;
 
-/// Returns a warning about a circulating message. It states an observation, because a token ring
-/// works like that on purpose.
+/// Returns a warning about a circulating message. The warning does not call it a bug, because a
+/// token ring works like that on purpose.
 pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     // The anomaly of a storm already shows the message, and gives the same advice.
     if matches!(run.end_reason, EndReason::Storm(_)) {
@@ -37,8 +37,9 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     Some(Warning::new(WarningKind::Circulation, text))
 }
 
-/// Returns the index of the throttled node, if `circumstance` is the throttling of a node that
-/// circulating messages have kept busy. Such a node need not have a loop of its own.
+/// If `circumstance` says that the simulator throttled a node, and circulating messages kept that
+/// node busy, returns the node's index. The throttling then does not mean that the node has a busy
+/// loop of its own.
 pub(super) fn kept_busy(run: &FinishedRun, circumstance: &Circumstance) -> Option<usize> {
     let node = circumstance.node?;
     let is_recipient = run.circulation.as_ref()?.recipients.contains(&node);

@@ -1,4 +1,5 @@
-//! Collects the circumstances of a run, and dates its anomalies, so that the two can be compared.
+//! Collects the circumstances of a run: the facts that may excuse an anomaly, such as a node that
+//! stayed down. Each circumstance has a period, which is compared with that of the anomaly.
 
 use std::ops::RangeInclusive;
 
@@ -23,7 +24,8 @@ pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circ
         }
     }
 
-    // Responding to its peers excuses a node because it may be a follower, which this one is not.
+    // A node that responds to its peers but not to clients is usually excused, because it may be a
+    // follower. Remove that excuse for a stuck member, which used to answer such requests.
     if let Some(stuck) = run.stuck_member() {
         circumstances.retain(|each| {
             each.kind != CircumstanceKind::RespondsToPeers || each.node != Some(stuck.node)
@@ -47,10 +49,11 @@ pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circ
     circumstances
 }
 
-/// Returns the period from the end of the first startup, which has no bearing on the operations,
-/// until `end`. If the startup has failed, the period begins with the run.
+/// Returns the period from the end of the initial startup until `end`. The startup is left out
+/// because it has no bearing on the operations. If the startup failed, the period begins with the
+/// run.
 pub(super) fn until(run: &FinishedRun, end: Time) -> RangeInclusive<Nanos> {
-    // What ended the startup has happened at time zero, and does not count either.
+    // Start one nanosecond later, to also leave out the event that ended the startup.
     let start = run.milestones.zero.map_or(0, |zero| zero.nanos() + 1);
     start.min(end.nanos())..=end.nanos()
 }

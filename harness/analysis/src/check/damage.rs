@@ -18,10 +18,12 @@ const MAX_LISTED: usize = 3;
 /// The number of characters that are shown of a log line.
 const MAX_LINE: usize = 300;
 
-/// Returns a circumstance if the nodes that were written off account for all that the final state lacks.
-/// They may have had the only copy, or have been on the only path.
+/// Returns an excuse for the missing data, if the nodes that were *written off* (that stopped
+/// working after a corruption) account for all of it. They may have had the only copy of the data,
+/// or have been on its only path to the other nodes.
 ///
-/// The workload's checker decides that, from a history in which the other nodes are not held to it.
+/// To decide this, the workload's checker is run again on an edited history, which does not require
+/// the other nodes to have that data.
 pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
     let lost: BTreeSet<usize> = run.write_offs.iter().map(|each| each.node).collect();
     if lost.is_empty() {
@@ -45,7 +47,8 @@ pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
         ));
     }
 
-    // Nodes of which a majority must suffice have to route around the others.
+    // There is no such excuse with `--availability majority`, which requires the remaining nodes to
+    // route around the failed ones.
     let topology = run.topology.as_ref().filter(|_| run.majority.is_none())?;
     let stopped = run
         .write_offs
@@ -73,7 +76,8 @@ fn without_answers(run: &FinishedRun) -> History {
         if !run.write_offs.iter().any(|each| each.includes(operation)) {
             return false;
         }
-        // A read that consumes stays. An indeterminate dequeue would explain the loss of any item.
+        // Keep a read that consumes data, such as a dequeue. If it became indeterminate, it would
+        // explain the loss of any item.
         let invocation = Invocation {
             f: operation.f,
             input: operation.input.clone(),
@@ -129,7 +133,8 @@ pub(super) fn warnings(run: &FinishedRun) -> Vec<Warning> {
             "{} was corrupted and {}",
             run.nodes[write_off.node], write_off.breakdown
         );
-        // The last line of a stack trace says little.
+        // Name the location of the crash too, because the node's last log line may be only the end
+        // of a stack trace.
         let exit = run.exits.iter().rfind(|exit| {
             exit.node == write_off.node && write_off.replaced.is_none_or(|time| exit.time <= time)
         });
@@ -151,7 +156,8 @@ pub(super) fn warnings(run: &FinishedRun) -> Vec<Warning> {
         warnings.push(Warning::new(WarningKind::WrittenOff, text));
     }
 
-    // A required fault without any damage has made the run unknown.
+    // Warn only if all `corrupt` faults are optional. A required one that damaged nothing has
+    // already made the run unknown.
     let faults = || {
         let faults = run.faults.iter();
         faults.filter(|fault| fault.scope.action == FaultKind::Corrupt)

@@ -1,4 +1,5 @@
-//! Reports the exits after which the engine has let a node go, or has restarted it.
+//! Reports the exits of nodes that did not count as crashes during the run, such as the exit of a
+//! node that was being removed, or that `--restart` started again.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -21,7 +22,8 @@ struct Series<'a> {
 fn series(run: &FinishedRun) -> impl Iterator<Item = Series<'_>> {
     let mut all = BTreeMap::new();
     for exit in &run.exits {
-        // A node can exit, restart and fail within one instant. Its excuse must not cover both.
+        // Skip an exit if the node also has a violation at the same time. A node can exit, restart
+        // and fail within one instant, and the excuse for the exit must not cover the failure.
         let mut violations = run.violations.iter();
         let has_failed =
             violations.any(|each| each.node == exit.node && each.first_time == exit.time);
@@ -73,8 +75,8 @@ pub(super) fn circumstances(run: &FinishedRun) -> impl Iterator<Item = Circumsta
     })
 }
 
-/// Warns about the servers that exited while they joined, and about the nodes that an uncaught error
-/// ended while they left.
+/// Warns about the servers that exited while they were joining the cluster, and about the nodes
+/// that died of an uncaught error while they were leaving it.
 pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
     let join = warning(run, "while it joined, and was restarted", |exit| {
         exit.excuse == Some(CircumstanceKind::Joining)

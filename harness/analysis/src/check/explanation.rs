@@ -34,7 +34,8 @@ pub(super) fn explain(
         inconclusive: true,
         ..gap.clone()
     });
-    // The user's checker may reuse the name of a built-in kind, whose explanation would not apply.
+    // Set the anomalies of the user's checker aside. It may reuse the name of a built-in kind,
+    // whose explanation would not apply.
     let (from_checker, mut built_in): (Vec<Anomaly>, Vec<Anomaly>) = ruling
         .reasons
         .iter()
@@ -43,7 +44,8 @@ pub(super) fn explain(
         .partition(|anomaly| anomaly.from_checker);
     list_hangs_before_losses(&mut built_in);
 
-    // Values whose loss is excused would be explained as if the nodes had lost them.
+    // If a loss is excused, do not pass the missing values on. They would be explained as if the
+    // nodes were to blame.
     let mut assessments = ruling.reasons.iter().chain(&ruling.excused);
     let is_loss_excused =
         assessments.any(|each| each.anomaly.class == Class::Convergence && each.excuse.is_some());
@@ -68,7 +70,8 @@ pub(super) fn explain(
     let records = Records {
         history: &run.history,
         faults: &run.faults,
-        // The causes of missing values take a node that is not checked for one that went down.
+        // Use the paths of values only if every node is a permanent member that serves clients. The
+        // explanations assume that a node without a final read has gone down.
         propagation: if run.membership.is_fixed() && run.frontends.len() == run.nodes.len() {
             observed.journal.propagation.as_ref()
         } else {
@@ -79,7 +82,8 @@ pub(super) fn explain(
         unread_input: &observed.journal.unread_input,
         violations: &run.violations,
     };
-    // Some causes quote an anomaly, and must not quote its context too.
+    // Find the causes before adding the context, because some causes quote an anomaly and must not
+    // quote its context too.
     let mut causes = find_causes(&verdict, &records);
     add_context(run, &records, &mut verdict);
 
@@ -104,8 +108,9 @@ pub(super) fn explain(
     Explanation { verdict, causes }
 }
 
-/// Moves the nodes that hung before the anomalies of the final state, because a node that hangs does not
-/// pass its values on. Crashes are collected first anyway.
+/// Moves the anomalies of hung nodes in front of those about the final state. A hang is the
+/// likelier root cause, because a node that hangs does not pass its values on. Crashes are already
+/// at the front.
 fn list_hangs_before_losses(anomalies: &mut [Anomaly]) {
     let mut classes = anomalies.iter().map(|anomaly| anomaly.class);
     let Some(first_loss) = classes.position(|class| class == Class::Convergence) else {
@@ -146,7 +151,8 @@ fn describe(
     anomaly.excuse = Some(circumstance.kind);
     anomaly.inconclusive = true;
 
-    // A placeholder follows the anomalies that it stands for, which give the reason.
+    // Do not repeat the excuse in the placeholder for unlisted anomalies. The listed ones before it
+    // already give the reason.
     if anomaly.omitted.is_none() {
         let reason = &circumstance.text;
         let _ = write!(

@@ -123,7 +123,8 @@ impl Finding {
         let mut text = format!("{subject} {}", self.action);
         let tail = stderr::expand_tabs(output.stderr_tail.trim());
         stderr::append(&mut text, "\nits stderr ends with:", &tail);
-        // The program may reuse the name of a built-in kind, whose excuses do not apply.
+        // Always use the class `Safety`, which nothing excuses. The program may reuse the name of a
+        // built-in kind, and must not inherit that kind's excuses.
         Anomaly::new(self.kind, text).with_class(Class::Safety)
     }
 
@@ -161,7 +162,8 @@ impl Finding {
 fn interpret_exit(exit: Exit, stdout: &str, nodes: &[NodeId]) -> Option<Finding> {
     let finding = match exit {
         VALID => return None,
-        // An uncaught exception also exits with status 1, but writes only to stderr.
+        // Without output, treat status 1 as a failure of the checker. An uncaught exception also
+        // exits with that status, but writes only to stderr.
         INVALID if stdout.is_empty() => {
             Finding::failed(format!("{exit} without naming an anomaly on stdout"))
         }
@@ -206,7 +208,7 @@ fn anomaly_kind(line: &str, nodes: &[NodeId]) -> Option<String> {
     let title = line.split(':').next()?;
     let words: Vec<&str> = title
         .split_whitespace()
-        // A node's name may itself contain separators.
+        // Remove node names before splitting words, because a name may itself contain separators.
         .filter(|word| !varies_between_runs(word.trim_matches(is_separator), nodes))
         .flat_map(|word| word.split(is_separator))
         .filter(|word| !word.is_empty() && !varies_between_runs(word, nodes))

@@ -1,4 +1,5 @@
-//! Compares the final reads of different nodes, for the circumstances that depend on them.
+//! Compares the final reads of different nodes. Some excuses apply only if the nodes agree, or if a
+//! value could not have reached a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,7 +65,8 @@ pub(super) fn is_unanimous(history: &History, workload: &dyn Workload) -> bool {
         }
     }
 
-    // A node without a final read may still hold what it has acknowledged.
+    // Require a final read from every node that acknowledged a write. A node without one may hold
+    // data that the others lack.
     !readers.is_empty()
         && writers.is_subset(&readers)
         && answers.values().all(|by_node| are_equal(by_node.values()))
@@ -76,8 +78,9 @@ fn are_equal<T: PartialEq>(mut items: impl Iterator<Item = T>) -> bool {
     items.all(|item| Some(item) == first)
 }
 
-/// Adds to each final read of a set the values that could only have reached its node through one of the
-/// `stopped` nodes: other nodes have them, but every path of `topology` from those is blocked.
+/// Edits the final reads of a set, so that the checker does not miss the values that could not have
+/// reached a node. These are the values that other nodes have, but for which every path in
+/// `topology` leads through one of the `stopped` nodes.
 pub(super) fn add_cut_off_values(
     history: &mut History,
     topology: &Topology,

@@ -29,7 +29,8 @@ pub(super) fn check(
         return Err((validity, anomaly));
     }
 
-    // The text ends with the measured value. These are the words that a suite's table has for it.
+    // The text ends with the measured value. Append the same unit that the results table of a suite
+    // shows for this metric.
     let metric = KeyMetric::find(assertion.name(), run.workload.name());
     if let Some(metric) = metric {
         let _ = write!(anomaly.text, " {metric}");
@@ -64,7 +65,8 @@ pub(super) fn check(
     Err((validity, anomaly))
 }
 
-/// Says what a stable latency has measured. It follows the figure, and so does not repeat it.
+/// Describes the stale read behind a stable latency. The sentence comes right after the measured
+/// latency, and refers to it as "that long".
 fn describe_stale_read(history: &History, stale: &StaleRead) -> String {
     let known = if stale.was_acknowledged {
         "was acknowledged"

@@ -1,4 +1,5 @@
-//! Measures for how long the main phase had no success, although a majority was up and connected.
+//! Measures the outages of a cluster: the periods of the main phase in which no request succeeded,
+//! although a majority of the nodes was up and connected.
 //!
 //! The same majority must last for the whole outage, because even a correct cluster cannot follow one
 //! that keeps changing. No fault of any kind may be active on its nodes, on the links among them, or
@@ -19,8 +20,9 @@ use swelkie_protocol::{NodeId, Time};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::progress::is_success;
 
-/// The number of majorities that are tracked at a time. Finding one is the clique problem, so an
-/// outage of a large cluster may be underestimated.
+/// The maximum number of candidate majorities that are tracked at a time. Finding a connected
+/// majority is the clique problem, so we do not try them all, and may underestimate an outage of a
+/// large cluster.
 const MAX_CANDIDATES: usize = 35;
 /// The maximum number of nodes that the warning lists.
 const MAX_LISTED: usize = 5;
@@ -28,7 +30,9 @@ const MAX_LISTED: usize = 5;
 /// Indices of nodes.
 type Nodes = BTreeSet<usize>;
 
-/// A period during which a majority must leave out all nodes of one of the `alternatives`.
+/// A period during which a fault or a downtime rules out some majorities. An unaffected majority
+/// must leave out all nodes of at least one of the `alternatives`. For a cut link, those are its
+/// two ends.
 struct Impairment {
     period: Range<Nanos>,
     alternatives: Vec<Nodes>,
@@ -58,7 +62,8 @@ pub(super) fn longest_outage(run: &FinishedRun) -> Option<Nanos> {
 
 /// Warns about the longest outage that exceeds the recovery timeout although clients kept trying.
 pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
-    // Other workloads do not suggest quorums, and a lossy network may never connect one.
+    // Warn only for linearizable workloads, because others need not use quorums. Do not warn on a
+    // lossy network, where a majority may never be properly connected.
     let mut circumstances = run.circumstances.iter();
     let is_lossy = circumstances.any(|each| each.kind == CircumstanceKind::MessageLoss);
     if !run.workload.properties().is_linearizable || is_lossy || !run.membership.is_fixed() {
@@ -91,8 +96,8 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     Some(Warning::new(WarningKind::Outage, text))
 }
 
-/// Returns `true` if each frontend of `majority`, any of which may be the leader, was asked in each
-/// third of `outage`.
+/// Returns `true` if each frontend in `majority` had a client's request during each third of
+/// `outage`. All frontends must be tried, because any of them may be the leader.
 fn was_tried_throughout(run: &FinishedRun, outage: &Range<Nanos>, majority: &Nodes) -> bool {
     let frontends = majority & &run.frontends.iter().copied().collect();
     let third = length(outage) / 3;
@@ -143,7 +148,8 @@ fn length(period: &Range<Nanos>) -> Nanos {
 fn windows_of(run: &FinishedRun) -> Vec<Window> {
     let indices: BTreeMap<&str, usize> = run.nodes.iter().map(NodeId::as_str).zip(0..).collect();
 
-    // A node is down for longer than its fault lasts, because it must be initialized again.
+    // Use the downtimes as well as the faults. A node is down for longer than its fault lasts,
+    // because it must be initialized again.
     let mut impairments = Vec::new();
     for downtime in &run.downtimes {
         impairments.push(Impairment {
@@ -167,7 +173,8 @@ fn windows_of(run: &FinishedRun) -> Vec<Window> {
         }
 
         for choice in choices {
-            // Services and clients cannot be left out.
+            // Drop an alternative that names a service or a client, because a majority cannot do
+            // without those.
             let alternatives = choice
                 .iter()
                 .filter_map(|names| {
@@ -187,7 +194,7 @@ fn windows_of(run: &FinishedRun) -> Vec<Window> {
     let milestones = &run.milestones;
     let start = milestones.zero.unwrap_or(Time::MAX).nanos();
     let mut end = milestones.limit.min(milestones.end);
-    // A cluster that is no longer asked has no outage.
+    // Stop measuring when the clients stop sending requests.
     if let (Some(zero), Some(until)) = (milestones.zero, run.operations_until) {
         end = end.min(zero + until);
     }
@@ -236,7 +243,8 @@ fn windows(all: &Quorum, mut impairments: Vec<Impairment>, period: Range<Nanos>)
 }
 
 impl Impairment {
-    /// Returns `true` if a majority remains of any of `candidates`.
+    /// Returns `true` if any of the `candidates` is still a majority without the nodes that this
+    /// impairment rules out.
     fn spares_any(&self, candidates: &[Quorum]) -> bool {
         candidates.iter().any(|candidate| {
             let mut alternatives = self.alternatives.iter();
@@ -248,7 +256,8 @@ impl Impairment {
     fn survivors(&self, candidates: Vec<Quorum>) -> Vec<Quorum> {
         let mut reduced = Vec::new();
         for candidate in candidates {
-            // A large cluster has many downtimes, which must not each copy the candidate.
+            // `repeat_n` moves the candidate into its last copy. That avoids a clone for each
+            // downtime, of which a large cluster has many.
             let copies = std::iter::repeat_n(candidate, self.alternatives.len());
             for (copy, left_out) in copies.zip(&self.alternatives) {
                 reduced.extend(copy.without(left_out));

@@ -58,7 +58,8 @@ fn unused_spares(run: &FinishedRun) -> Option<Warning> {
         if let Some(request) = &fault.scope.request
             && request.change() == Some(Change::Add)
         {
-            // Random requests need not get to every spare.
+            // If any random fault asked to add a node, warn about no spare, because random requests
+            // need not cover them all.
             let is_random = fault.origin == Origin::Random;
             spares.retain(|&spare| !is_random && request.subject() != Some(spare));
         }

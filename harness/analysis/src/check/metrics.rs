@@ -10,8 +10,9 @@ use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 
 use super::{majorities, progress};
 
-/// The silence after which nodes count as having stopped sending. It is longer than most gossip
-/// intervals, and leaves time for the last acknowledgments within the default `--agreement` of 2 s.
+/// Nodes count as having stopped gossiping once they have been silent for this long. This is longer
+/// than most gossip intervals, but short enough that the last acknowledgments and the silence both
+/// fit into the default `--agreement` of 2 s.
 const SILENCE: Duration = Duration::from_millis(1500);
 
 /// Sets the metrics of the network, of the phases of the run, and of the nodes.
@@ -83,7 +84,8 @@ pub(super) fn is_still_sending(run: &FinishedRun) -> bool {
 
 /// Relates the traffic between nodes to the number of operations, as Maelstrom does.
 fn set_messages_per_operation(run: &FinishedRun, metrics: &mut Metrics) {
-    // The ratio of a run that was aborted is neither Maelstrom's nor a bound on it.
+    // Omit these metrics for a run that was aborted. Its ratio is neither what Maelstrom would
+    // measure, nor a bound on that.
     if !has_finished_recovery(run) {
         return;
     }

@@ -1,4 +1,5 @@
-//! The additions to the anomalies that report a missing value.
+//! Adds evidence to the anomalies that report a missing value: why it is missing, or else which
+//! faults were active.
 
 use std::collections::BTreeMap;
 
@@ -37,11 +38,13 @@ pub(super) fn explain(verdict: &Verdict, records: &Records) -> BTreeMap<usize, S
         .collect()
 }
 
-/// Returns a sentence about the faults since the first operation of a missing value whose path
-/// explains nothing, for example because the nodes talk over sockets. The sentence blames no fault.
+/// Returns a sentence that lists the faults since a missing value was added, without blaming any of
+/// them. It is used if the value's path explains nothing, for example because the nodes talk over
+/// sockets.
 pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
     let spreads = run.workload.properties().propagates || run.sockets.is_between_nodes;
-    // The reads of a counter do not show which add is missing, nor when it was made.
+    // Skip anomalies without a value. The reads of a counter do not show which add is missing, nor
+    // when it was made.
     if !spreads || !is_missing_value(anomaly) || anomaly.value.is_none() {
         return None;
     }
@@ -61,7 +64,7 @@ pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<St
         return Some(format!("Faults in effect since {time}: {active}."));
     }
 
-    // An earlier fault may have broken a connection for good.
+    // Mention the last earlier fault, which may have broken a connection permanently.
     let earlier = others.into_iter().filter(|fault| overlaps(fault, 0, since));
     Some(match earlier.max_by_key(|fault| fault.end) {
         Some(last) => format!(

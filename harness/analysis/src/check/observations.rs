@@ -83,7 +83,8 @@ impl Observations {
             found = found.merge(model);
         }
 
-        // The user may limit the metrics of propagation too, so the journal comes before the limits.
+        // Analyze the journal before checking the `--assert` limits, which may refer to the metrics
+        // of propagation.
         let journal = analyze(&found);
         let is_measured = has_started && run.end_reason != EndReason::SafetyViolated;
         if is_measured {
@@ -97,7 +98,8 @@ impl Observations {
             }
         }
 
-        // What has failed an assertion must not also be listed as if it were harmless.
+        // If a warning or a violation is the example of a failed `--assert`, do not also list it as
+        // if it were harmless.
         let mut quoted_violations = Vec::new();
         for example in &found.examples {
             let mut failed_metrics = found.anomalies.iter().flat_map(|each| &each.metric);
@@ -135,8 +137,9 @@ impl Observations {
     }
 }
 
-/// Checks the assertions of the nodes. One that first fails while its node shuts down is about the
-/// final state, and the node cannot know whether it has had the time to converge.
+/// Checks the assertions of the nodes. An assertion that first fails while its node shuts down is
+/// classed as a failure to converge. It is about the final state, and the node cannot know whether
+/// it has had enough time to converge.
 fn check_node_assertions(run: &FinishedRun) -> Verdict {
     let end = run.milestones.end;
     let mut verdict = run.assertions.check();
@@ -149,7 +152,7 @@ fn check_node_assertions(run: &FinishedRun) -> Verdict {
     verdict
 }
 
-/// Returns a gap if no node was left to show that the cluster still works.
+/// Returns a gap (see [`Gaps`]) if no node was left to show that the cluster still works.
 fn no_survivor(run: &FinishedRun) -> Option<Anomaly> {
     let has_survivor = run.history.nodes.iter().any(|node| node.checked);
     if has_survivor || run.end_reason != EndReason::Complete {
@@ -159,8 +162,9 @@ fn no_survivor(run: &FinishedRun) -> Option<Anomaly> {
     Some(Anomaly::new(AnomalyKind::NoProgress, text))
 }
 
-/// Returns a gap if a violation has cut the run short. That violation hides the gap, which only
-/// ensures that such a run is never valid.
+/// Returns a gap if the run was cut short by a violation. Normally, the violation is reported
+/// instead of the gap. The gap ensures that the run is not valid if the final check does not find
+/// the violation again.
 fn stopped_early(run: &FinishedRun) -> Option<Anomaly> {
     let is_stopped = run.end_reason == EndReason::SafetyViolated || run.has_skipped_progress;
     let text = "the run stopped early, at a violation that the final check has not confirmed";

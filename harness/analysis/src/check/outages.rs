@@ -1,4 +1,5 @@
-//! Finds the outages from which a cluster recovered before its progress phase failed.
+//! Finds earlier outages from which a cluster recovered by itself. If the cluster makes no progress
+//! at the end of the run, a long earlier outage suggests that it may only be slow.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,8 +10,8 @@ use swelkie_protocol::Time;
 use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{Probe, ProbeKind, is_success};
 
-/// An outage is long if it lasted, without a fault, for the base timeout of the progress phase
-/// divided by this number.
+/// An outage counts as long if its time without a fault is at least the base timeout of the
+/// progress phase, divided by this number.
 const LONG_OUTAGE_DIVISOR: u32 = 20;
 /// The number of failures on one node that make an outage. A single timeout does not.
 const MIN_FAILURES: usize = 2;
@@ -34,7 +35,8 @@ pub(super) fn long_earlier_outage(
     let workload = &*run.workload;
     let all = without_final_stall(requests, &record.unfinished, workload);
 
-    // A node may serve reads from its own state while the cluster is out.
+    // Also look for outages of the writes alone, because a node may serve reads from its own state
+    // during an outage.
     let mut writes = all.clone();
     writes.retain(|operation| !workload.role(operation).reads());
 
@@ -56,8 +58,8 @@ struct Stuck<'a> {
 impl<'a> Stuck<'a> {
     /// Returns what was stuck at the end of the run, given the probes that never succeeded.
     fn at_end(unfinished: &[Probe], workload: &'a dyn Workload) -> Stuck<'a> {
-        // If not even a write works, the keys are not stuck on their own, and their failures may
-        // well belong to an earlier outage.
+        // If writes fail on any key, treat no particular key as stuck. The failures on those keys
+        // may well belong to an earlier outage.
         let are_writes_stuck = unfinished
             .iter()
             .any(|probe| probe.kind == ProbeKind::Write);
@@ -97,8 +99,8 @@ impl<'a> Stuck<'a> {
 
 /// Returns `requests` without the failures of keys and operations that never worked again.
 ///
-/// If only some are stuck, their failures would otherwise look like outages that the other requests
-/// end.
+/// If only some keys or operations are stuck, each series of their failures would otherwise look
+/// like an outage, which the next success of another request ends.
 fn without_final_stall<'a>(
     requests: &[&'a Operation],
     unfinished: &[Probe],

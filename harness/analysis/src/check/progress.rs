@@ -1,7 +1,8 @@
 //! Checks that the cluster worked again after its faults, and in the majority phase.
 //!
-//! A finite run cannot prove that a cluster is stuck forever, so the cluster's own past is among the
-//! circumstances of a stall: one that has been out for long without a fault may just be out again.
+//! A finite run cannot prove that a cluster is stuck forever. The cluster's own past can therefore
+//! excuse a stall: if it has already recovered from a long outage without a fault, it might recover
+//! again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -80,14 +81,15 @@ pub(super) fn was_unanswered(run: &FinishedRun) -> bool {
 fn was_silent(record: &ProgressRecord) -> bool {
     record.operations.iter().all(|operation| {
         let cause = operation.cause.as_ref();
-        // An operation is `ok` if only its follow-up request has timed out.
+        // Check the outcome too. An operation is `ok` despite a timeout if only its follow-up
+        // request timed out.
         operation.outcome != Outcome::Ok
             && cause.is_some_and(|cause| cause.kind == CauseKind::Timeout)
     })
 }
 
 /// Returns the time from the final heal until the first success of an operation invoked since. The
-/// time for which a fixed recovery sends no requests does not count.
+/// time in which no client sends a request, as with `--recovery-fixed`, does not count.
 pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
     let healed = run.milestones.healed?.nanos();
     let settled = run.milestones.settled?.nanos();
@@ -202,7 +204,8 @@ impl<'a> Stall<'a> {
         })
     }
 
-    /// Returns the last success before those attempts of an operation like a stalled probe.
+    /// Returns the last operation like a stalled probe that succeeded before the failed attempts
+    /// began.
     fn last_success(&self) -> Option<(usize, &'a Operation)> {
         self.requests.iter().copied().rfind(|&(index, operation)| {
             index < self.record.first_stalled
@@ -453,7 +456,8 @@ fn describe_fault(fault: &FaultRecord) -> Option<String> {
 
 fn describe_error(operation: &Operation) -> String {
     match operation.cause.as_deref() {
-        // The text of a timeout names the node, which would keep equal errors apart.
+        // Leave out the text of a timeout. It names the node, so the timeouts of different nodes
+        // would not be grouped.
         Some(cause) if cause.text.is_empty() || cause.kind == CauseKind::Timeout => {
             short(cause.kind.as_str())
         }

@@ -1,4 +1,5 @@
-//! Says what the majority phase has tried, and what it has left out.
+//! Reports on the majority phase, in which `--availability majority` impairs one minority after
+//! another to check that the other nodes suffice.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

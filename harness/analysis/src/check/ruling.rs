@@ -10,7 +10,8 @@ use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity};
 /// The ways in which a run has tested less than it should. Any of them makes it at best unknown.
 #[derive(Default)]
 pub(super) struct Gaps {
-    /// The checks that had nothing to judge. Whatever else went wrong may explain that.
+    /// The checks that had nothing to judge. They are reported only if nothing else went wrong,
+    /// because another anomaly may be the reason.
     pub untested: Vec<Anomaly>,
     /// The faults that never fired. They do not matter once a bug has been found without them.
     pub unfired: Vec<Anomaly>,
@@ -23,7 +24,8 @@ pub(super) struct Ruling<'a> {
     pub reasons: Vec<Assessment<'a>>,
     /// The gaps to report after the reasons.
     pub gaps: Vec<&'a Anomaly>,
-    /// The excused anomalies that would only dilute the reasons.
+    /// The excused anomalies that are listed separately, so that they do not distract from the
+    /// reasons.
     pub excused: Vec<Assessment<'a>>,
 }
 
@@ -54,11 +56,12 @@ impl<'a> Ruling<'a> {
                 Some(Effect::Doubt) => validity != Validity::Invalid,
                 Some(Effect::Expected | Effect::Premature) => false,
             });
-        // A possible bug says more than the reason why a check could not decide.
+        // List possible bugs first, before the anomalies that only say why a check could not
+        // decide.
         reasons.sort_by_key(|each| each.anomaly.inconclusive);
 
-        // A majority need not work if even all nodes together do not, and a stall without any
-        // replies says only that a node has hung.
+        // Remove redundant stalls. If the whole cluster makes no progress, a stall of the majority
+        // adds nothing. If no node replied at all, `no-progress` adds nothing to `unresponsive`.
         let has_violation = |kind| {
             let mut all = assessments.iter();
             all.any(|each| each.anomaly.kind == kind && each.validity() == Validity::Invalid)
@@ -71,7 +74,8 @@ impl<'a> Ruling<'a> {
             _ => true,
         });
 
-        // Naming the request that a node ignores says more than that its last ones went unanswered.
+        // If a node has `stopped-answering`, which names the request that it ignores, remove the
+        // vaguer anomalies about that node's silence.
         let stuck = assessments.iter().find(|each| {
             each.anomaly.kind == AnomalyKind::StoppedAnswering
                 && each.validity() == Validity::Invalid
@@ -84,7 +88,7 @@ impl<'a> Ruling<'a> {
             });
         }
 
-        // A run that has found a bug has tested something, however few operations it had.
+        // Do not complain of too few operations in a run that has found a bug.
         if validity == Validity::Invalid {
             reasons.retain(|each| {
                 each.anomaly.kind != AnomalyKind::NoOperations || !each.anomaly.inconclusive

@@ -1,4 +1,5 @@
-//! Reports nodes that needed something beyond their network.
+//! Reports problems with the nodes' sockets, such as an address outside the cluster that they could
+//! not reach, or a port on which nobody listened.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -58,8 +59,9 @@ pub(super) fn warnings(
     warnings
 }
 
-/// Returns advice for a failed node with real sockets, if the end of its `stderr` names an error
-/// that nodes get from sharing one host. The advice does not claim that the error was fatal.
+/// Returns advice to use `--sim` for a failed node with real sockets, if its `stderr` mentions an
+/// error that comes from running all nodes on one host. The advice does not claim that the error
+/// was fatal.
 pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
     let stderr = stderr.to_lowercase();
     if LOOKUP_ERRORS.iter().any(|error| stderr.contains(error)) {
@@ -101,8 +103,9 @@ pub(super) fn circumstances(run: &FinishedRun, requirements: &Requirements) -> V
         })
         .collect();
 
-    // An address may keep nodes apart, but does not explain a state that they share. Backends have no
-    // final reads, so several of them are never known to share one.
+    // Excuse a wrong final state only if the nodes may disagree. An unreachable address can keep
+    // nodes apart, but does not explain a wrong state that they all share. Backends have no final
+    // reads, so we never know whether several of them agree.
     let has_hidden_replicas = run.nodes.len() - run.frontends.len() > 1;
     if let Some(first) = circumstances.first()
         && (has_hidden_replicas || !final_state::is_unanimous(&run.history, &*run.workload))
@@ -119,7 +122,8 @@ pub(super) fn circumstances(run: &FinishedRun, requirements: &Requirements) -> V
 fn advice(run: &FinishedRun, requirements: &Requirements) -> &'static str {
     let mut attempts = run.sockets.failed_attempts();
     if attempts.any(|attempt| matches!(attempt.destination, Destination::Local(..))) {
-        // A server that has rejected its configuration looks just like one that is on the host.
+        // Give both kinds of advice. We cannot tell a server that failed to start from one that
+        // runs on the host.
         "if the node starts that server itself, see the node's log for why it did not listen on \
          that port. If the server runs on the host, run without --sim, because a simulated node \
          has its own localhost"

@@ -1,4 +1,5 @@
-//! Lists the faults around the time at which a node stopped replying, and the input that it left.
+//! Adds evidence to the anomaly of a node that stopped replying: the faults around that time, and
+//! the input that the node left unread.
 //!
 //! The list does not blame a fault. A node can stall long after the fault that confused it, or
 //! during one that has nothing to do with it.
@@ -45,7 +46,8 @@ pub(super) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun)
         .filter_map(|fault| Some((fault.start?, fault)));
     let (first_start, first) = started.min_by_key(|&(start, _)| start)?;
     if until < first_start && is_hang(anomaly) {
-        // A request that was still pending may have been waiting for a message that the fault dropped.
+        // Rule faults out only if the request ended before the first one. A request that was still
+        // pending may have been waiting for a message that the fault dropped.
         let request = history.operation(*anomaly.operations.first()?);
         return Some(if request.end_time() < first_start.nanos() {
             format!("No fault was involved: the first one began at {first_start}")
@@ -72,8 +74,9 @@ pub(super) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun)
     ))
 }
 
-/// Says that the node of `anomaly` has stopped reading its `input`, if that holds for most of its
-/// silence until the `end` of the run. Otherwise it may only be slow, or its input may be recent.
+/// Returns a sentence saying that the node of `anomaly` stopped reading its `input`. Returns `None`
+/// unless the input was unread for at least half of the time from the anomaly to the `end` of the
+/// run. Otherwise, the node may only be slow, or the input may be recent.
 pub(super) fn describe_unread_input(
     anomaly: &Anomaly,
     input: &UnreadInput,

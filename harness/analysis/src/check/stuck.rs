@@ -75,7 +75,7 @@ fn describe(run: &FinishedRun, stuck: &StuckMember) -> String {
 
     let last_answered = history.operation(stuck.last_answer.operation);
     let request = stuck.probe.request(last_answered, workload);
-    // One type of request can be of several kinds, as a transaction that writes or only reads is.
+    // Say whether the requests read or write if their type can do either, as a transaction can.
     let mut probes = workload.probes(history).into_iter();
     let has_sibling = probes
         .any(|other| other.f == stuck.probe.f && other.kind.writes() != stuck.probe.kind.writes());

@@ -97,7 +97,8 @@ fn interruption(run: &FinishedRun) -> Anomaly {
     )
 }
 
-/// Tells the user who has interrupted a run which anomalies do not count for that reason.
+/// Returns a clause for an interrupted run, which lists the anomalies that were ignored because of
+/// the interruption.
 pub(super) fn describe_premature(excused: &[Assessment]) -> Option<String> {
     let premature: Vec<Anomaly> = excused
         .iter()

@@ -13,12 +13,12 @@ use super::{Requirements, circumstances, sockets, stderr};
 /// The protocol violations that make a run invalid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Strictness {
-    /// Those that end their node.
+    /// Only the violations that end their node, such as a crash.
     #[default]
     Fatal,
     /// [Partial failures](ViolationKind::is_partial_failure) too.
     PartialFailures,
-    /// All for which the node is to blame.
+    /// All violations for which the node is to blame.
     All,
 }
 
@@ -60,7 +60,7 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> Verdict {
 }
 
 fn scope(run: &FinishedRun, violation: &Violation) -> Scope {
-    // Other violations happen in an instant, but this one lasts.
+    // `NotServing` lasts until the end of the run. All other violations happen in an instant.
     let end = match violation.kind {
         ViolationKind::NotServing => run.milestones.end,
         _ => violation.first_time,
@@ -68,8 +68,9 @@ fn scope(run: &FinishedRun, violation: &Violation) -> Scope {
     Scope::of_node(violation.node, circumstances::until(run, end))
 }
 
-/// Returns the violations to list, whether or not they fail the run: all but the lack of liveness
-/// that the table of excuses expects. An error that a node has raised is always worth showing.
+/// Returns the violations to list in the report, whether or not they fail the run. Only violations
+/// of liveness that the table of excuses expects are left out. An error that a node has raised is
+/// always listed.
 fn listed<'a>(
     run: &'a FinishedRun,
     circumstances: &'a [Circumstance],
@@ -82,7 +83,8 @@ fn listed<'a>(
     })
 }
 
-/// Returns `true` if nodes have stayed behind, and a listed violation says so for each of them.
+/// Returns `true` if some nodes lag behind the others, and each of them already has a listed
+/// `NotServing` violation.
 pub(super) fn blames_all_lagging_nodes(run: &FinishedRun, circumstances: &[Circumstance]) -> bool {
     let is_blamed = |node| {
         let mut violations = listed(run, circumstances);

@@ -20,7 +20,8 @@ use super::{Requirements, majorities};
 
 /// The maximum number of stalls of the harness that are listed.
 const MAX_STALLS: usize = 3;
-/// Late deliveries distort the simulated latency if they exceed the latency divided by this number.
+/// The harness warns about late deliveries if their lateness exceeds the configured latency divided
+/// by this number.
 const LATENESS_DIVISOR: u64 = 10;
 
 /// The reason why `disk-error` faults may make no call fail.
@@ -33,7 +34,7 @@ pub(super) fn of_run(
     requirements: &Requirements,
     verdict: &Verdict,
 ) -> Vec<Warning> {
-    // Faults that never fired have their own explanation.
+    // Leave out the faults that never fired, which are reported separately.
     let unfired: FxHashSet<usize> = run.unfired.iter().map(|fault| fault.index).collect();
     let faults: Vec<&FaultRecord> = run
         .faults
@@ -42,7 +43,7 @@ pub(super) fn of_run(
         .collect();
 
     let mut warnings = Vec::new();
-    // A run that stopped at a violation did not need its other faults.
+    // Do not warn about unused faults if the run stopped early at a violation.
     if run.end_reason != EndReason::SafetyViolated {
         warnings.extend(ineffective_link_faults(run, &faults, requirements));
         warnings.extend(ineffective_disk_errors(&faults));
@@ -56,8 +57,8 @@ pub(super) fn of_run(
     warnings.extend(truncated_journal(run));
     warnings.extend(pending_operations(run));
 
-    // A run that ended early had no chance to test recovery, and an invalid run has found a bug
-    // regardless.
+    // Warn about untested recovery only in a complete run that is not invalid. A run that ended
+    // early had no chance to test it, and an invalid run has found a bug anyway.
     let has_load = run.workload.schema().is_checked() || !run.history.operations.is_empty();
     if has_load && run.end_reason == EndReason::Complete && verdict.validity != Validity::Invalid {
         warnings.extend(untested_recoveries(run, requirements.operation_source));
@@ -183,8 +184,8 @@ fn found_no_victim(fault: &FaultRecord) -> bool {
     fault.start.is_none() && notes.any(|note| matches!(note, FaultNote::Undamaged { .. }))
 }
 
-/// Warns if no request for an action of the schedule is known to have had an effect, or else if no
-/// request of random faults is.
+/// Warns if the nodes accepted no `operator` request for some action that the schedule requires, or
+/// if they accepted none of the random requests.
 fn ineffective_requests(run: &FinishedRun) -> Option<Warning> {
     let requests: Vec<_> = run
         .faults
@@ -204,7 +205,7 @@ fn ineffective_requests(run: &FinishedRun) -> Option<Warning> {
             return accepted.is_empty().then_some(text);
         }
 
-        // A required fault that never fired has made the run unknown.
+        // Skip a required fault that never fired, because it has already made the run unknown.
         let is_unfired = run.unfired.iter().any(|other| other.index == fault.index);
         let action = fault.scope.request.as_ref()?.name();
         (!fault.optional && !is_unfired && !accepted.contains(action))

@@ -33,7 +33,8 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     if run.end_reason == EndReason::SafetyViolated {
         counted.anomalies.clear();
     } else if !run.has_skipped_progress {
-        // The probes may be the first operations of their kind to succeed.
+        // Check coverage only if the progress phase was not skipped. Its probes may be the first
+        // operations of their kind to succeed.
         counted = counted.merge(check_coverage(run, requirements.operation_source));
     }
     end_with_recovery(run, &mut counted);
@@ -51,18 +52,20 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     }
     verdict.metrics.0.extend(stats::metrics(&run.history).0);
 
-    // Reads that end before the faults do would show only the start of a delay.
+    // If the schedule ends the operations early, discard the latencies. Reads that end before the
+    // faults do would show only the start of a delay.
     if run.operations_until.is_some() {
         set_full::discard_latencies(run.workload.name(), &mut verdict.metrics);
     }
     WorkloadCheck { verdict, own_count }
 }
 
-/// Removes from the checker's `verdict` what the part of the run that did not happen might refute.
+/// Adjusts the checker's `verdict` for a run that ended early. Anomalies that the rest of the run
+/// might have refuted are removed, or get a class that can be excused.
 fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     if run.end_reason == EndReason::SafetyViolated {
-        // A search needs the losses of a shortened run, in order to confirm them with a full one.
-        // The early end must therefore not excuse them.
+        // Keep the losses of a shortened trial, by treating them as violations of safety. A hunt
+        // needs to see them, so that it can confirm them with a full run.
         for anomaly in &mut verdict.anomalies {
             if run.was_shortened && anomaly.kind.is_loss() {
                 anomaly.class = Class::Safety;
@@ -73,7 +76,8 @@ fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
         });
     }
 
-    // Whatever else has ended the run, the table of excuses deals with values that may be late.
+    // If the run ended early for another reason, class the values that may only be late as failures
+    // to converge. The table of excuses then deals with them.
     if ended_before_recovery(run) {
         for anomaly in &mut verdict.anomalies {
             if anomaly.kind.is_provisional() {
@@ -82,7 +86,8 @@ fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
         }
     }
 
-    // Unless its final reads are needed, a silent node has until the end of the progress phase.
+    // Drop the anomalies about silent nodes if the progress phase was skipped, because they had
+    // until the end of that phase to answer. Keep them if the workload needs final reads.
     if run.has_skipped_progress && run.workload.properties().final_state.is_none() {
         verdict
             .anomalies
@@ -91,8 +96,9 @@ fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     verdict
 }
 
-/// Confines the anomalies of a checker to the operations and the recovery. Whatever happened in the
-/// progress phase came too late to cause them, except for the silence of a node in that phase.
+/// Limits the period of each anomaly in `verdict` to the main phase and the recovery, so that later
+/// circumstances cannot excuse it. The exception is a node that stayed silent in the progress
+/// phase, whose anomaly lasts until the end of the run.
 fn end_with_recovery(run: &FinishedRun, verdict: &mut Verdict) {
     for anomaly in &mut verdict.anomalies {
         let is_absent = |node| run.history.absentees.contains(&node);

@@ -103,7 +103,8 @@ impl<'a> Event<'a> {
         Cause {
             kind: kind.into(),
             text: name(text).unwrap_or_default().into_owned(),
-            // A history cannot rule out a fault, so no node is blamed for being unresponsive.
+            // Assume that a fault affected the operation. A recorded history cannot rule that out,
+            // so no node is blamed for being unresponsive.
             affected: true,
         }
     }

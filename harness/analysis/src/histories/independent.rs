@@ -67,7 +67,8 @@ impl Router<'_> {
         let kind = name(event.kind);
         let key = event.take_key();
         let index = match (self.pending.remove(&process), key) {
-            // The value of an error need not be that of its invocation.
+            // Route a failure by its process alone, because its value need not repeat the key of
+            // its invocation.
             (Some(index), _) if kind.as_deref() != Some("ok") => index,
             (Some(index), Some(key)) if key != self.readers[index].0 => {
                 return Err(EventError::WrongKey {
@@ -127,7 +128,8 @@ pub(super) fn check(
         combined.metrics.0.extend(stats::metrics(&all).0);
     }
 
-    // The last keys of a test are cut short, which casts no doubt on the others.
+    // Keys with too few operations only cause a warning, unless all keys are like that. The last
+    // keys of a test are usually cut short, which casts no doubt on the others.
     let (untested, mut tested): (Vec<_>, Vec<_>) = verdicts
         .into_iter()
         .partition(|(_, verdict)| is_untested(verdict));

@@ -1,4 +1,5 @@
-//! The histories of a user's model, whose operations may have any names and values.
+//! Reads and checks histories for a user's model (`--model`). Their operations may have any names
+//! and values.
 
 use std::io::Read;
 

@@ -62,7 +62,8 @@ pub(super) struct Recording {
     pub clock: Clock,
 }
 
-/// The times of the events. They never decrease, because the order of the events wins.
+/// Assigns a time to each event. These times never decrease: if the timestamps contradict the order
+/// of the events, the order is kept.
 #[derive(Default)]
 pub(super) struct Clock {
     now: Nanos,
@@ -82,7 +83,8 @@ impl Clock {
             self.last_timestamp = timestamp;
             self.now = self.now.max(timestamp);
         } else if text == "null" || text.parse::<f64>().is_ok() {
-            // Jepsen writes -1 for no time, and a fraction is not in nanoseconds.
+            // Make up a time. Jepsen writes -1 if it has none, and a timestamp with a fraction is
+            // not in nanoseconds.
             self.now += TICK;
             self.missing = true;
         } else {
@@ -179,8 +181,8 @@ pub(super) struct Reader<'a> {
     workload: &'a dyn Workload,
     /// The names of the workload's operations. A workload without any accepts every name.
     functions: Vec<&'static str>,
-    /// `true` for the transactional workloads. Elle's histories of those may omit `f`, and its
-    /// sequential ones `process` too.
+    /// `true` for the transactional workloads. Elle's histories of transactions may omit `f`, and
+    /// its sequential histories may also omit `process`.
     is_transactional: bool,
     decoder: Decoder,
     /// The pending operation of each process.
@@ -238,7 +240,8 @@ impl<'a> Reader<'a> {
         self.lacks_invocations |= is_first && self.is_transactional;
         if self.lacks_invocations {
             if self.has_processes == Some(false) {
-                // The order of the lines says nothing, so no two transactions share a process.
+                // Give each transaction a process of its own, because the order of the lines means
+                // nothing here.
                 process = self.recording.history.operations.len() as u64;
             }
             self.invoke_implicitly(process, f, event)?;
@@ -273,7 +276,8 @@ impl<'a> Reader<'a> {
 
     /// Handles an event whose process is not a number.
     fn on_nemesis_event(&mut self, event: &Event) -> Result<(), EventError> {
-        // Some tests give their nemesis another name.
+        // Some tests give their nemesis another name, so also accept any `info` event that is not
+        // an operation of the workload.
         let is_operation = !self.functions.is_empty() && self.function(event).is_ok();
         let is_nemesis = name(event.process).as_deref() == Some("nemesis")
             || (name(event.kind).as_deref() == Some("info") && !is_operation);
@@ -315,7 +319,8 @@ impl<'a> Reader<'a> {
             f => f,
         };
         if self.functions.is_empty() {
-            // The names become part of the names of metrics, which are displayed unescaped.
+            // Accept only plain ASCII, because the name becomes part of the names of metrics, which
+            // are displayed unescaped.
             let is_plain =
                 |f: &&str| !f.is_empty() && f.bytes().all(|byte| byte.is_ascii_graphic());
             let plain = f.filter(is_plain).map(intern_name);

@@ -129,7 +129,8 @@ impl<'a> Source<'a> {
     }
 
     fn json_error(&self, error: &serde_json::Error) -> Error {
-        // The parser's position is relative to the event, so it would mislead.
+        // Remove the position from the parser's message. It is relative to the event, and not to
+        // the file.
         let text = error.to_string();
         let reason = text
             .rsplit_once(" at line ")

@@ -1,16 +1,19 @@
-//! Checks foreign histories in which events of different processes have the same timestamp.
+//! Checks histories from other tools in which events of different processes have the same
+//! timestamp.
 //!
-//! Such a *tie* shows no order, as in logs that were rounded to milliseconds and then merged. Each
-//! process still keeps its own order. If two processes each complete an operation and invoke the
-//! next one in a tie, no sequence of events expresses just that, and checkers need a sequence:
+//! Such a *tie* does not show which event came first. Ties occur in logs that were rounded to
+//! milliseconds and then merged, for example. The events of each process are still in order.
+//! Checkers need one sequence of all events, but any sequence may claim more than the timestamps
+//! do. That happens if two processes each complete an operation and invoke the next one in a tie:
 //!
 //! ```text
 //!   process 0   |-- a --|-- b --|      a precedes b, and c precedes d,
 //!   process 1   |-- c --|-- d --|      but any sequence also puts a before d, or c before b
 //! ```
 //!
-//! A history is therefore valid if some order of its ties is found to be, and invalid if it fails
-//! although all operations that meet in a tie overlap. Otherwise, the verdict is unknown.
+//! A history is therefore valid if we find an order of its ties that passes the check. It is
+//! invalid if it fails even when all operations that meet in a tie are treated as concurrent.
+//! Otherwise, the verdict is unknown.
 //!
 //! A tie excuses only the operations in it, and never takes a read out of the check. In every order,
 //! a final read that ties with the last writes therefore stays final: see [`TieRule`]. If it lacks
@@ -87,7 +90,8 @@ pub(super) fn check(
     has_final_state: bool,
     mut check_text: impl FnMut(&[u8], Order) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
-    // Without final reads, no order of a tie checks less than another.
+    // Accept the order of the file if it passes, unless the workload has final reads. Only with
+    // final reads can one order of a tie check less than another.
     let as_written = check_text(bytes, Order::Exact)?;
     if as_written.validity != Validity::Invalid && !has_final_state {
         return Ok(as_written);
@@ -107,7 +111,8 @@ pub(super) fn check(
         return Ok(as_written);
     }
 
-    // Only probes move, so the evidence numbers the operations before them as the file does.
+    // Move only the probes within each tie. The operations before them then keep the numbers that
+    // they have in the file.
     lines.sort_by_key(|line| (line.time, line.is_probe));
     let text = join(&lines);
     if has_final_state {
@@ -134,7 +139,8 @@ fn search_orders(
     let mut rng = Seed(0).rng();
     let ambiguous = reorder(&mut lines, ties, &mut rng);
 
-    // A violation may depend only on the order within a process, which the other ties now keep.
+    // Check again, and relax only the ambiguous ties. The others now keep the order within each
+    // process, which may be all that a violation depends on.
     let mut verdict = check_text(&join(&lines), Order::Overlapping(&ambiguous))?;
     if verdict.validity == Validity::Invalid {
         verdict.warn(
@@ -178,8 +184,9 @@ fn search_orders(
     Ok(Verdict::unknown(AnomalyKind::Undecided, text))
 }
 
-/// Splits a well-formed history into events. Returns `None` if the order of its lines counts: Swelkie
-/// has recorded it, or its timestamps are missing, out of order or all equal.
+/// Splits a well-formed history into events. Returns `None` if the order of its lines must be
+/// trusted, because Swelkie recorded it, or because its timestamps are missing, out of order or all
+/// equal.
 fn read_lines(bytes: &[u8]) -> Option<Vec<Line<'_>>> {
     let mut source = Source::new(bytes).ok()?;
     let mut lines: Vec<Line> = Vec::new();
@@ -208,7 +215,8 @@ fn read_lines(bytes: &[u8]) -> Option<Vec<Line<'_>>> {
         });
     }
 
-    // `--availability majority` also probes earlier. Moving those lines would reorder a process.
+    // Count as probes only those at the end of their process. `--availability majority` also sends
+    // probes earlier, and moving those lines would reorder the events of a process.
     let mut continuing = BTreeSet::new();
     for line in lines.iter_mut().rev() {
         if !line.is_probe {
@@ -228,7 +236,7 @@ fn join(lines: &[Line]) -> Vec<u8> {
 }
 
 /// Orders each of the `ties` so that as many operations overlap as the order within each process
-/// allows. Returns the ties with several such orders, of which one was drawn.
+/// allows. If a tie has several such orders, one is chosen at random. Returns those ambiguous ties.
 fn reorder(lines: &mut [Line], ties: &Ties, rng: &mut Rng) -> Ties {
     let mut ambiguous = Ties::default();
     let groups = lines.chunk_by_mut(|a, b| a.time == b.time && a.is_probe == b.is_probe);
@@ -266,7 +274,8 @@ fn reorder(lines: &mut [Line], ties: &Ties, rng: &mut Rng) -> Ties {
 
 /// Returns the times of the anomalies in `verdict`, and of the events of their operations.
 ///
-/// Independent keys number their own operations. That misleads the search, but not its result.
+/// With independent keys, operations are numbered per key, so these times may be wrong. That makes
+/// the search less efficient, but cannot make its verdict wrong.
 fn cited_times(verdict: &Verdict, lines: &[Line]) -> BTreeSet<Nanos> {
     let mut times = BTreeSet::new();
     let mut cited = BTreeSet::<usize>::new();

@@ -51,13 +51,14 @@ fn check_text(
     workload: &dyn Workload,
     initial: Option<&InitialValue>,
 ) -> Result<Verdict, Error> {
-    // A value such as `[1, 2]` has a key only if the history makes no sense otherwise.
+    // First read the history without independent keys. A value such as `[1, 2]` is taken for
+    // `[key, value]` only if that fails.
     let error = match Recording::parse(bytes, workload, initial, &[]) {
         Ok(mut recording) => {
             order.apply(&mut recording.history);
             return Ok(check_recording(recording, workload, initial));
         }
-        // Registers have keys of their own.
+        // Do not try independent keys for registers, whose values already include a key.
         Err(error) if matches!(workload.schema(), Schema::Registers) => error,
         Err(error) => match independent::read(bytes, workload, initial) {
             Ok(mut recordings) => {
@@ -66,7 +67,8 @@ fn check_text(
                 }
                 return Ok(independent::check(recordings, workload, initial));
             }
-            // The reading that got further is the intended one.
+            // Report the error of the attempt that got further, which is probably the intended
+            // format.
             Err(keyed) if keyed.line() > error.line() => keyed,
             Err(_) => error,
         },
@@ -248,7 +250,8 @@ impl Check<'_> {
         coverage::check_written_and_read(history, |operation| self.workload.role(operation))
     }
 
-    /// Gives two operations the same incarnation only if one node served both without a restart.
+    /// Assigns incarnations, so that two operations have the same one only if one node is known to
+    /// have served both without a restart.
     fn assign_incarnations(&mut self) {
         let recording = &mut self.recording;
         for (rank, &index) in recording.history.completions.iter().enumerate() {

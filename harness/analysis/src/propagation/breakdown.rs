@@ -41,8 +41,9 @@ impl Propagation {
 
     /// Returns a sentence about why the value had not reached the node of a `stale` read.
     ///
-    /// The sentence has shares instead of durations. The path ends later than the read began, so its
-    /// duration would be a second figure for the same question.
+    /// The sentence gives the waiting time as a share, and not as a duration. The value arrived
+    /// after the read began, so the duration of its path would differ from the reported latency,
+    /// and confuse the reader.
     pub(crate) fn describe_delay(&self, history: &History, stale: &StaleRead) -> Option<String> {
         let read = &history.operations[stale.read];
         let arrival = self.first_arrival(stale.value, read.node)?;

@@ -39,7 +39,7 @@ struct ValueMessage {
     dest: u32,
     sent: Nanos,
     values: Box<[ValueId]>,
-    /// One leg for each value that is traced.
+    /// One [`Leg`] for each traced value in the message.
     legs: Vec<Leg>,
 }
 
@@ -219,7 +219,8 @@ impl<'a> PropagationReader<'a> {
     /// malformed.
     fn parse_peer_message(&mut self, src: u32, dest: u32, body: &[u8]) -> bool {
         self.endpoints.record_link(src, dest);
-        // Nodes often send one body to many peers in a row, and its values are still parsed.
+        // Nodes often send the same body to many peers in a row. In that case, reuse the values
+        // that were parsed last time.
         if self.last_builtin_body == body {
             return true;
         }
@@ -258,7 +259,8 @@ impl<'a> PropagationReader<'a> {
         legs
     }
 
-    /// Returns `true` if the paths explain a verdict. Metrics are then useful even without paths.
+    /// Returns `true` if the analysis serves a verdict, and not a query for particular values. Its
+    /// metrics are then useful even if there are no paths.
     fn explains_verdict(&self) -> bool {
         matches!(self.query.selection, Selection::Missing(_))
     }
@@ -338,8 +340,8 @@ impl<'a> PropagationReader<'a> {
     }
 
     /// Discards the trace of each value that a node returned although the trace never reaches that
-    /// node. Such a value travels in a form that was not recognized, so its trace cannot show that
-    /// it was never sent. Returns the number of discarded traces.
+    /// node. Such a value must have traveled in a form that we did not recognize, so its trace is
+    /// incomplete and proves nothing. Returns the number of discarded traces.
     fn discard_contradicted_traces(&mut self) -> u64 {
         if self.traces.is_empty() {
             return 0;

@@ -105,7 +105,7 @@ struct Read {
     incarnation: u32,
 }
 
-/// The endpoints that were up but lack a value, as far as they are connected to one node.
+/// A connected set of endpoints that were up but lack a value. See the module's documentation.
 struct Gap {
     members: BTreeSet<usize>,
     /// The endpoints that could have sent the value into the gap, or that stayed down.

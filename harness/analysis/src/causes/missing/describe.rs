@@ -147,7 +147,8 @@ impl<'a> Group<'a> {
             _ => "never reached",
         };
 
-        // In a large cluster, almost every node would have a clause of its own.
+        // If there are many groups, merge them into one clause. In a large cluster, almost every
+        // node would otherwise have a clause of its own.
         let groups = self.nodes_by_losses();
         if groups.len() > MAX_NAMES {
             let names: Vec<&str> = groups.into_iter().flat_map(|(_, names)| names).collect();

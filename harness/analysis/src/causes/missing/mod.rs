@@ -77,7 +77,8 @@ pub(crate) fn explain_values(
     faults: &[FaultRecord],
 ) -> Vec<Vec<String>> {
     let mut explanations = vec![Vec::new(); missing.len()];
-    // The explanations assume that a node reads what it has stored.
+    // Explain nothing if a fault has damaged files, because the explanations assume that a node
+    // reads back what it has stored.
     if faults.iter().any(|fault| fault.damage().next().is_some()) {
         return explanations;
     }
@@ -98,7 +99,8 @@ pub(crate) fn explain_values(
             )
         });
 
-        // Each node that lost the value has restarts of its own.
+        // Nodes with the same cause share a paragraph. Nodes that lost the value in a restart do
+        // not, because each has its own restarts to describe.
         for same in nodes.chunk_by(|a, b| a.cause == b.cause && a.cause != LossCause::LostOnRestart)
         {
             let case = Case {
@@ -131,7 +133,8 @@ fn group_by_cause<'a>(
             continue;
         };
 
-        // If the nodes have different causes, the least wins: the others may follow from it.
+        // If the nodes have different causes, use the one that `LossCause` declares first. The
+        // others may be its consequences.
         let mut nodes = classifier.classify(&path, &value.nodes);
         if let Some(cause) = nodes.iter().map(|evidence| evidence.cause).min() {
             nodes.retain(|evidence| evidence.cause == cause);
@@ -142,9 +145,9 @@ fn group_by_cause<'a>(
     groups
 }
 
-/// Moves each [`LossCause::NotResumed`] case to the group of values that went missing in the same
-/// way without a restart of their sender, if there is such a group. The restart was then
-/// incidental.
+/// Reclassifies values whose sender restarted ([`LossCause::NotResumed`]), if other values went
+/// missing in the same way without a restart. The restart was then incidental, so these values join
+/// the group of those others.
 fn merge_incidental_restarts(groups: &mut Groups) {
     let (not_resumed, others): (Groups, Groups) = std::mem::take(groups)
         .into_iter()
@@ -182,8 +185,8 @@ fn cause_without_restart(evidence: &Evidence) -> LossCause {
     }
 }
 
-/// Leaves a value unexplained if all nodes that tried to send it have `failed`. They might have retried
-/// it otherwise.
+/// Removes the `NotRetried` cause of a value if all nodes that tried to send it have `failed`.
+/// Those nodes might have retried if they had kept working.
 fn discard_retries_of_failed_nodes(groups: &mut Groups, failed: &BTreeSet<usize>) {
     groups.retain(|(cause, _), cases| {
         if *cause == LossCause::NotRetried {
@@ -207,8 +210,8 @@ fn has_working_sender(case: &Case, failed: &BTreeSet<usize>) -> bool {
         })
 }
 
-/// Leaves values unexplained if a restart only may have lost them, and other values show a bug that
-/// needs no restart of the recipient.
+/// Removes the `LostOnRestart` cause if no read confirms any such loss, and other values show a bug
+/// that needs no restart of the recipient. The affected values are left unexplained.
 fn discard_unconfirmed_restarts(groups: &mut Groups) {
     let mut has_confirmed_loss = false;
     let mut has_other_bug = false;
@@ -217,7 +220,8 @@ fn discard_unconfirmed_restarts(groups: &mut Groups) {
             if evidence.cause == LossCause::LostOnRestart {
                 has_confirmed_loss |= !evidence.is_unconfirmed;
             } else {
-                // A second arrival at the node would mean that the node had restarted.
+                // Count this as another bug only if the value arrived at most once. A second
+                // arrival would mean that the node had restarted.
                 has_other_bug |= case.path.first_arrival(evidence.node) == evidence.arrival;
             }
         }

@@ -126,7 +126,8 @@ fn stayed_down(history: &History, endpoint: usize) -> bool {
 }
 
 /// Returns the faults that took `node` down later than `after`, and no later than `until`, earliest
-/// first. Without latency, a fault has the same time as the restart that follows it.
+/// first. `until` is inclusive because, without latency, a fault has the same time as the restart
+/// that follows it.
 fn kills_between<'a>(
     faults: &'a [FaultRecord],
     node: &str,

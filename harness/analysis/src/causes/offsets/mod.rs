@@ -18,7 +18,8 @@ use swelkie_store::report::{Cause, OffsetMistake, Reason};
 use super::{count_anomalies, positions};
 use records::LogRecords;
 
-/// The number of cases that a claim about every message or every poll needs. Fewer could be chance.
+/// The minimum number of cases for a claim about every message or every poll. Fewer cases could fit
+/// the pattern by chance.
 const MIN_CASES: usize = 3;
 
 /// The anomalies that result if offsets do not identify messages.
@@ -69,7 +70,8 @@ impl Diagnosis {
 
     fn is_involved_in(&self, anomaly: &Anomaly) -> bool {
         match (&anomaly.kind, anomaly.operations.as_slice()) {
-            // The poll only shows that a client got past the lost message.
+            // Only the send must show the mistake. The poll merely proves that a client got past
+            // the lost message.
             (AnomalyKind::LostWrite, [send, _poll]) => self.operations.contains(send),
             (_, involved) => involved.iter().any(|index| self.operations.contains(index)),
         }
@@ -134,7 +136,8 @@ pub(super) fn find(anomalies: &[Anomaly], history: &History) -> Vec<Cause> {
 /// Returns the mistakes that the records prove, the most specific first.
 fn diagnose(records: &LogRecords) -> Vec<Diagnosis> {
     let mut diagnoses = numbering::diagnose(records);
-    // The range of a poll means something only if sends and polls agree on the offsets.
+    // Examine the ranges of polls only if sends and polls agree on the offsets. Otherwise, the
+    // ranges mean nothing.
     if diagnoses.is_empty() && numbering::is_consistent(records) {
         diagnoses = ranges::diagnose(records);
     }

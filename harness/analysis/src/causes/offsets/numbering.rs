@@ -84,7 +84,7 @@ fn swapped_pairs(records: &LogRecords) -> Option<Diagnosis> {
         }
     }
 
-    // The order makes no difference if a message equals its offset.
+    // Ignore a message that equals its offset, because it looks the same in either order.
     swapped.retain(|sighting| sighting.shift() != 0);
     if count_messages(&swapped) < MIN_CASES {
         return None;

@@ -1,4 +1,4 @@
-//! The successful sends and polls of a history, and how they are quoted.
+//! Collects the successful sends and polls of a `kafka` history, and formats them for explanations.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -38,7 +38,8 @@ enum Fate {
 pub(super) struct WaitTracker {
     /// Unanswered requests by sender and `msg_id`. Cleared when the sender replies to a client.
     pending: BTreeMap<String, BTreeMap<i64, PendingRequest>>,
-    /// The unanswered requests after which their sender served a client, with their types.
+    /// The unanswered requests whose sender has since replied to a client, with their types. Those
+    /// requests evidently did not block the sender.
     outlived: BTreeMap<RequestId, String>,
 }
 
@@ -64,7 +65,8 @@ impl WaitTracker {
         if let Some(pending) = self.pending.get_mut(&id.sender)
             && let Some(answered) = pending.remove(&id.msg_id)
         {
-            // A retry, or the next round of gossip, shows that the node no longer waits.
+            // Also forget the earlier requests of this type to this recipient. The answered one was
+            // a retry or a later round of gossip, so the node no longer waits for them.
             pending.retain(|_, request| {
                 request.sent >= answered.sent
                     || request.recipient != answered.recipient
@@ -95,8 +97,8 @@ impl WaitTracker {
 
     /// Returns the earliest request that each node may be waiting for.
     pub(super) fn finish(self) -> BTreeMap<String, PendingRequest> {
-        // A `msg_id` alone does not prove that the sender waits for a reply. If any node has served
-        // clients without ever getting one, the lack of such a reply does not stop the program.
+        // A `msg_id` alone does not prove that the sender waits for a reply. Ignore a type of
+        // request if any node went on serving clients while such a request was unanswered.
         let not_awaited: BTreeSet<String> = self.outlived.into_values().collect();
 
         let mut blocked = BTreeMap::new();
@@ -158,10 +160,12 @@ pub(super) fn causes(
         .collect()
 }
 
-/// Returns `true` if a request that `node` sent at `time` can have begun its silence.
+/// Returns `true` if the request that `node` sent at `time` can be the reason why it stopped
+/// answering clients.
 ///
-/// A client must not have given up on the node before, or the request comes from a thread that has
-/// outlived the hang. A request that no client's follows may be a retry from just before the end.
+/// That requires two things. First, no client's request may have timed out in the silence before
+/// `time`, or the node was already hanging. Second, some client must have sent a request afterward,
+/// or this may be just a retry from shortly before the end of the run.
 fn began_silence(history: &History, node: &str, time: Nanos) -> bool {
     let mut operations = history
         .operations

@@ -85,7 +85,8 @@ impl RpcMessage {
     }
 }
 
-/// Services compare keys and values regardless of their formatting.
+/// Returns `json` in canonical form, because services compare keys and values regardless of their
+/// formatting.
 fn canonical_text(json: &RawValue) -> String {
     canonical(json.get()).unwrap_or_else(|_| json.to_string())
 }

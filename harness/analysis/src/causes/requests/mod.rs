@@ -1,7 +1,8 @@
 //! Analyzes requests between nodes and to services.
 //!
 //! One pass over the journal feeds three trackers. `blocked` finds nodes that wait for a reply,
-//! `services` follows the contents of the services, and `links` the messages between nodes.
+//! `services` follows the contents of the services, and `links` records which messages between
+//! nodes were dropped.
 
 mod blocked;
 pub(super) mod links;
@@ -147,7 +148,8 @@ impl Observer for RequestReader<'_> {
                 message.service = services.on_send(at.time, rpc);
             }
         }
-        // TCP resends a segment on its own.
+        // Ignore socket data. TCP resends a dropped segment by itself, so such a drop loses
+        // nothing.
         if let Some(links) = &mut self.links
             && !sent.is_segment
             && (self.is_node)(&sent.src)
@@ -159,7 +161,8 @@ impl Observer for RequestReader<'_> {
     }
 
     fn on_deliver(&mut self, at: Stamp, message: &mut Self::Message) {
-        // Once a copy has arrived, the drop of another one does not matter.
+        // Take the records out of the message. Once one copy has arrived, the drop of a duplicate
+        // must not count.
         if let Some(rpc) = message.rpc.take()
             && rpc.is_reply
         {

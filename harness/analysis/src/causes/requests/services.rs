@@ -137,7 +137,8 @@ pub(super) struct ServiceTracker {
 }
 
 impl ServiceTracker {
-    /// Records a message to or from a service. Returns what its deliveries need.
+    /// Records a message to or from a service. Returns the state to pass to `on_deliver` when the
+    /// message arrives.
     pub(super) fn on_send(&mut self, time: Nanos, message: &RpcMessage) -> Option<ServiceMessage> {
         let node = &message.request.sender;
         if !message.is_reply {
@@ -277,8 +278,9 @@ fn sum(json: Option<&str>) -> i128 {
         .sum()
 }
 
-/// Counts the integers in `value`, which is in the field with the hash `path`. The logs of different
-/// keys contain the same small integers, so only their fields tell them apart.
+/// Counts the occurrences of each integer in `value`. `path` is a hash of the names of the fields
+/// that lead to `value`. Integers are counted per path, because the logs of different keys contain
+/// the same small integers.
 fn count_elements(value: &Value, path: u64, counts: &mut BTreeMap<Element, usize>) {
     match value {
         Value::Number(number) => {

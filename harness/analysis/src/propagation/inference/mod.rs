@@ -49,7 +49,7 @@ use scanner::{Candidates, Scalar, scan};
 const SCALARS_PER_NON_VALUE: u64 = 20;
 /// The lowest mean rank of the values in a carrier, relative to the number of values (rule 3).
 const MIN_MEAN_RANK: f64 = 0.25;
-/// The number of values from which the rank test applies.
+/// Rule 3 applies only once this many values have arrived.
 const MIN_VALUES_FOR_RANK_TEST: u32 = 8;
 
 /// Reads a journal to find the fields that contain values. Returns `None` if the journal has more
@@ -252,7 +252,8 @@ impl Learner {
         }
     }
 
-    /// Returns `true` unless causality alone has told the carriers from the other fields.
+    /// Returns `true` if the choice of carriers has relied on the heuristic rules 2 and 3, and not
+    /// only on causality.
     fn is_ambiguous(&self) -> bool {
         let fields = self.counts.values();
         let candidates: Vec<&FieldCounts> = fields.filter(|counts| counts.is_causal()).collect();

@@ -136,7 +136,8 @@ impl<'de> Scanner<'_, 'de> {
 
     /// Adds a scalar that is not a small non-negative integer.
     fn push_json(&mut self, scalar: &(impl Serialize + ?Sized)) {
-        // Most runs add only small integers, which saves serializing the scalar.
+        // Most runs add only small integers. This scalar then cannot be a value, and need not be
+        // serialized.
         if !self.added.has_others() {
             self.push(None);
             return;
