@@ -1,4 +1,4 @@
-//! The effect of a fault together with its resolved targets.
+//! Defines [`Action`], which says what a fault does and which nodes or links it strikes.
 
 use swelkie_network::{LinkFault, Links};
 

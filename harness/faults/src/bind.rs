@@ -19,8 +19,9 @@ pub struct Binding {
     pub summary: String,
     /// A machine-readable form of `summary`.
     pub scope: Scope,
-    /// The first set of a dynamic selector, which other faults can target by this fault's name.
-    /// Every fault that is targeted in this way has a dynamic selector.
+    /// The endpoints that another fault selects if it uses this fault's name as a target. They are
+    /// the first set of this fault's dynamic selector. A fault that is used in this way always has
+    /// a dynamic selector.
     pub targets: EndpointSet,
 }
 
@@ -92,7 +93,8 @@ fn set_targets(
     let mut sets = resolve_sets(selector, cluster, |reference| {
         let found = lookup(reference);
         if kind.targets_processes() {
-            // The other end of a message may be a client or a service, which has no process.
+            // Keep only the nodes. The sender or receiver of a message may be a client or a
+            // service, which has no process.
             cluster.node_set(&cluster.nodes_in(&found))
         } else {
             found

@@ -131,7 +131,8 @@ impl Participants {
         self.sides(&[targets, others])
     }
 
-    /// Returns the links between disjoint sets. Clients count only if there are two sets.
+    /// Returns the links between disjoint sets. Clients are included only if there are exactly two
+    /// sets, and are ignored otherwise.
     pub(crate) fn sides(&self, sides: &[EndpointSet]) -> Links {
         // `Links::Sides` can express neither clients nor an empty side.
         if let [left, right] = sides

@@ -34,7 +34,7 @@ pub(crate) fn fault(action: &Action, reactive: &Reactive, cluster: &Participants
         text += &format!(" after {after}");
     }
     for (key, trigger) in [("on", &reactive.on), ("until", &reactive.until)] {
-        // A trigger with `within` only adjusts the start time.
+        // Leave out a trigger with `within`, because it only adjusts the start time.
         if let Some(trigger) = trigger
             && trigger.within.is_none()
         {

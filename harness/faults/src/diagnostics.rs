@@ -1,5 +1,5 @@
-//! Diagnostics with a span but without a file. [`ScheduleSpec`](crate::ScheduleSpec) attaches the
-//! file, if there is one.
+//! Helpers that create errors and warnings for a position in a schedule.
+//! [`ScheduleSpec`](crate::ScheduleSpec) later attaches the file, if there is one.
 
 use std::time::Duration;
 

@@ -14,8 +14,9 @@ pub enum Reference {
     Receiver,
     /// The node that recently sent the most messages to other nodes.
     Busiest,
-    /// The node that all random corruptions of a run strike. No restart undoes their damage, and a
-    /// single node remains a minority whatever an operator does to the membership.
+    /// The node that all random corruptions of a run strike. They share one node because no restart
+    /// undoes their damage, and a single node stays a minority however an operator changes the
+    /// membership.
     ///
     /// The first corruption with this target that can damage something chooses the node. See
     /// [`victim_rank`].

@@ -121,7 +121,7 @@ impl FaultEntry {
         self.has_end() || self.count().is_some() || self.kind.get_ref().is_instantaneous()
     }
 
-    /// Returns `true` for a hold that its first message ends, and that therefore delays nothing.
+    /// Returns `true` for a hold that ends with its first message, and therefore delays nothing.
     pub(crate) fn is_instant_hold(&self) -> bool {
         *self.kind.get_ref() == FaultKind::Hold && self.count() == Some(1) && !self.has_end()
     }

@@ -1,8 +1,8 @@
 //! The kinds of fault, with their keys and defaults.
 //!
-//! A new kind needs a variant in this module and an element in [`FaultKind::ALL`]. The compiler then
-//! points out the matches to extend, so decide by kind with an exhaustive `match`, or with one of
-//! the predicates here.
+//! To add a kind, add a variant in this module and an element in [`FaultKind::ALL`]. Code that
+//! depends on the kind should use an exhaustive `match` or one of the predicates here, so that the
+//! compiler points out what a new kind must extend.
 
 use std::fmt;
 use std::time::Duration;
@@ -152,8 +152,9 @@ impl ProcessFault {
         }
     }
 
-    /// Returns `true` if the fault ends processes, and may also delete their data or keep them down.
-    /// Either would hide the damage of a corruption.
+    /// Returns `true` if the fault accepts `wipe` and `forever`, which delete the nodes' data or
+    /// keep the nodes down. Every fault that ends processes does, except for a corruption, whose
+    /// damage either key would hide.
     #[must_use]
     pub fn can_wipe(&self) -> bool {
         self.termination().is_some() && !matches!(self, ProcessFault::Corrupt(_))
@@ -300,7 +301,8 @@ const DEFAULT_DISK_ERRORS: ProcessFault = ProcessFault::DiskError(DiskErrors {
     call: None,
     probability: DEFAULT_PROBABILITY,
 });
-/// A correct node may take any other damage for a torn write, and drop it.
+/// Random corruptions prefer to flip a bit in synced data. A correct node may mistake any other
+/// damage for a torn write, and discard the data.
 const DEFAULT_CORRUPTION: ProcessFault = ProcessFault::Corrupt(Corruption {
     mode: DamageMode::Flip,
     file: None,

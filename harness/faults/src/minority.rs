@@ -13,9 +13,9 @@ use crate::plan::{Fault, Origin};
 use crate::reactive::Reactive;
 
 impl Fault {
-    /// Draws a fault that pauses the nodes of `minority`, cuts them off from the other nodes in one
-    /// or both directions or, if `may_kill` is set, kills them. It lasts until the next heal.
-    /// `round` is the number in its name.
+    /// Creates a random fault that impairs the nodes of `minority` until the next heal. It pauses
+    /// them, cuts them off from the other nodes in one or both directions or, if `may_kill` is set,
+    /// kills them. `round` is the number in the fault's name.
     pub fn on_minority(
         round: usize,
         minority: &[usize],
@@ -54,7 +54,8 @@ fn on_processes(nodes: &[usize], fault: ProcessFault) -> Action {
         nodes: nodes.to_vec(),
         fault,
         forever: false,
-        // `--wipe` would leave no node with its data after the last round.
+        // Keep the data even with `--wipe`. Each round strikes other nodes, so no node would have
+        // its data after the last round.
         wipe: Some(false),
     }
 }

@@ -187,8 +187,8 @@ pub enum Origin {
     Random,
     /// `--availability majority`. The engine adds this fault, and a saved schedule lacks it.
     MajorityPhase,
-    /// A change of membership whose outcome was unknown at the final heal. The engine adds this fault
-    /// too.
+    /// The repetition of a change of membership whose outcome was still unknown at the final heal.
+    /// The engine adds this fault, and a saved schedule lacks it.
     Retry,
 }
 
@@ -226,7 +226,8 @@ impl Fault {
     ) -> Fault {
         let mut scope = Scope::of_action(&action, cluster);
 
-        // The action of a fault with dynamic targets has no links yet, and so no direction.
+        // Recognize a one-way partition by its selector. If the targets are dynamic, the action has
+        // no links yet from which to tell the direction.
         let is_directed = matches!(reactive.targets, Some(DynamicTargets::FromTo(..)));
         if scope.action == FaultKind::Partition && is_directed {
             scope.action = FaultKind::OneWay;

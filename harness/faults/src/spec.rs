@@ -142,7 +142,8 @@ impl PartialEq for ScheduleSpec {
 
 impl Serialize for ScheduleSpec {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // A TOML table omits unset keys, which other formats would write as nulls.
+        // Convert to a TOML table first, because that omits unset keys. Other formats would write
+        // them as nulls.
         let table = toml::Table::try_from(&self.document).map_err(ser::Error::custom)?;
         table.serialize(serializer)
     }
@@ -150,7 +151,8 @@ impl Serialize for ScheduleSpec {
 
 impl<'de> Deserialize<'de> for ScheduleSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // The fields of a document record their locations, which only the TOML parser provides.
+        // Go through TOML text, because the fields of a document record their locations, which only
+        // the TOML parser provides.
         let text = toml::Table::deserialize(deserializer)?.to_string();
         let document = toml::from_str(&text).map_err(|error| de::Error::custom(error.message()))?;
         ScheduleSpec::new(document).map_err(|error| de::Error::custom(error.to_line()))

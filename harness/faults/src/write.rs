@@ -77,7 +77,8 @@ fn push_comment(text: &mut String, lines: &str) {
     }
 }
 
-/// Appends the end of the operations, or their list. In TOML, such a key must precede all tables.
+/// Appends `operations-until`, or the list of operations. These must be written first, because in
+/// TOML a top-level key must precede all tables.
 fn push_operations(text: &mut String, schedule: &Schedule, cluster: &Participants) {
     if let Some(until) = schedule.operations_until {
         let document = Document {
@@ -278,14 +279,15 @@ fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
                 fault: effect,
             },
         ) => link_selection(links, effect, cluster),
-        // This selection has no keys.
+        // `AllLinks` writes no selector keys, which is what a request without targets needs.
         (None, Action::Operator { nodes, .. }) if nodes.is_empty() => Selection::AllLinks,
         (None, Action::Process { nodes, .. } | Action::Operator { nodes, .. }) => {
             Selection::targets(cluster.names_of(nodes))
         }
     };
 
-    // Only `one-way` accepts `from` and `to`, even if they happen to be the same set.
+    // Write a partition with `from` and `to` as `one-way`, even if both are the same set. The kind
+    // `partition` does not accept those keys.
     let mut kind = fault.action.effect().kind();
     if kind == FaultKind::Partition && matches!(selection, Selection::FromTo(..)) {
         kind = FaultKind::OneWay;
@@ -441,7 +443,8 @@ fn link_selection(links: &Links, fault: &LinkFault, cluster: &Participants) -> S
         return Selection::AllLinks;
     }
 
-    // For a partition or a hold, `targets` would exclude the links among the targets.
+    // Do not use `targets` for a partition or a hold, where that key would exclude the links among
+    // the targets.
     let is_partitioning = FaultEffect::Link(fault.clone()).kind().is_partitioning();
     match links {
         Links::Between { from, to } => {

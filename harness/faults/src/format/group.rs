@@ -28,7 +28,8 @@ pub enum GroupValue {
     Dynamic(DynamicGroupTable),
 }
 
-// Deriving this for an untagged enum would lose the locations and the errors of the elements.
+// Implemented by hand, because the derived code for an untagged enum would lose the locations of
+// the elements and their error messages.
 impl<'de> Deserialize<'de> for GroupValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(GroupVisitor)

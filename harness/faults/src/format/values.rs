@@ -146,7 +146,8 @@ impl<T: Clone> Spanned<OneOrMany<T>> {
     }
 }
 
-// Deriving this for an untagged enum would lose the locations and the errors of the elements.
+// Implemented by hand, because the derived code for an untagged enum would lose the locations of
+// the elements and their error messages.
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for OneOrMany<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(OneOrManyVisitor(PhantomData))

@@ -44,7 +44,7 @@ pub(super) fn read(mut table: FaultTable) -> Result<FaultEntry, Diagnostic> {
 
     let at = match &table.at {
         Some(at) => Spanned::new(at.span(), at.get_ref().0),
-        // Diagnostics about the start time then point at the kind.
+        // Without `at`, use the location of `kind` for diagnostics about the start time.
         None => Spanned::new(table.kind.span(), Duration::ZERO),
     };
     Ok(FaultEntry {

@@ -1,4 +1,5 @@
-//! Diagnoses keys that do not belong where they are.
+//! Reports keys of a schedule that are misspelled or not valid for their kind of fault, and
+//! suggests the right ones.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,8 @@ pub(super) fn suggest_synonym(error: Diagnostic, source: &Source) -> Diagnostic 
     let Some(key) = synonym(written) else {
         return error;
     };
-    // serde exposes the keys of the enclosing table only through its message.
+    // Suggest the key only if the enclosing table accepts it. The list of valid keys is available
+    // only in the text of serde's error.
     let quoted = format!("`{key}`");
     if error.label().is_some_and(|label| label.contains(&quoted)) {
         error.with_help(format!("did you mean {quoted}?"))
@@ -78,7 +80,8 @@ struct FaultKeys {
 
 /// Rejects the keys of a file's faults that are valid only for other kinds of fault.
 pub(super) fn check_file(document: &Document, source: &Source) -> Result<(), Diagnostic> {
-    // A document has the locations of values, but not those of keys.
+    // Parse the file again, because a `Document` has the locations of values, but not those of
+    // keys.
     let keys: FaultKeys = source.parse_toml()?;
     for (table, keys) in document.fault.iter().zip(&keys.fault) {
         for key in keys.keys() {

@@ -107,7 +107,7 @@ fn check_no_cycle(
     let mut path = vec![name];
     let mut current = after.get_ref().as_str();
 
-    // The bound ends the walk in a cycle that `name` is not part of.
+    // Bound the walk, because it could enter a cycle that `name` is not part of.
     for _ in 0..by_name.len() {
         path.push(current);
         if current == name {

@@ -40,13 +40,14 @@ impl Resolver<'_> {
         // The first occurrence is resolved even if it never starts, to validate the table.
         let first = self.resolve_occurrence(entry, name, dependencies, seed, 0)?;
 
-        // A reactive or awaited fault stays, so that the run reports that it never fired.
+        // Keep a fault that cannot start in time if it is reactive or another fault waits for it.
+        // The run then reports that it never fired.
         let must_stay = !first.reactive.is_static() || dependencies.awaited.contains(name);
         if count == 0 && !must_stay {
             return Ok(());
         }
 
-        // The later occurrences would only repeat the warnings of the first.
+        // Discard the warnings of the later occurrences, which only repeat those of the first.
         let mut occurrences = vec![first];
         let warning_count = self.warnings.len();
         for index in 1..count {
@@ -80,7 +81,8 @@ impl Resolver<'_> {
         let mut reactive = self.resolve_reactive(entry, name, dependencies, &mut rng)?;
         let action = self.resolve_action(entry, &reactive, &mut rng)?;
 
-        // The time limit may leave a later occurrence no time to fire.
+        // Make the later occurrences optional if they may not fire, because the time limit may
+        // leave them no time to do so.
         let may_not_fire = !reactive.is_static() || matches!(action, Action::Operator { .. });
         if index > 0 && may_not_fire {
             reactive.optional = true;

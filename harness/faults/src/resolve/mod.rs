@@ -183,7 +183,8 @@ impl<'a> Resolver<'a> {
 
     /// Defines the names in `[groups]`, and then the built-in dynamic names.
     fn define_groups(&mut self, groups: &[Group]) -> Result<(), Diagnostic> {
-        // Groups cannot contain groups, so `self.groups` has only the roles until all are resolved.
+        // Add the groups to `self.groups` only when all are resolved, so that a group can contain
+        // roles, but not other groups.
         let mut resolved = BTreeMap::new();
         for group in groups {
             let name = group.name.get_ref();
@@ -247,7 +248,8 @@ impl<'a> Resolver<'a> {
 
     /// Returns the name of each `[[fault]]` table, and lets other faults refer to it by that name.
     fn define_faults(&mut self, entries: &[FaultEntry]) -> Vec<String> {
-        // A generated name must not take one that a later table uses.
+        // Reserve the explicit names first, so that a generated name cannot take one that a later
+        // table uses.
         for name in entries.iter().filter_map(|entry| entry.name.as_ref()) {
             self.fault_names.insert(name.get_ref().clone());
         }

@@ -16,7 +16,8 @@ use crate::format::{NameList, Spanned};
 use crate::keyword::{Keyword, SET_KEYWORDS, choose, choose_side};
 use crate::kinds::FaultKind;
 
-/// The maximum number of nodes that an error lists. Of more nodes, it shows the first and the last.
+/// The maximum number of nodes that an error lists. For a larger cluster, the error shows only the
+/// first and the last node.
 const MAX_LISTED_NODES: usize = 8;
 
 impl Resolver<'_> {

@@ -86,7 +86,7 @@ impl Resolver<'_> {
         let name_prefix = format!("{}-{kind}-", section.prefix);
         let mut last_number = 0;
         for (index, slot) in slots.iter().enumerate() {
-            // The caller reports that the schedule is too long.
+            // Stop generating faults. The caller reports that the schedule has too many.
             if self.faults.len() > MAX_FAULTS {
                 return;
             }
@@ -110,15 +110,18 @@ impl Resolver<'_> {
     ) -> Fault {
         let mut reactive = Reactive::default();
         if options.prefer_crash_points {
-            // A late start also delays the end, which must stay well ahead of the next start.
+            // Wait for at most half of the following gap. A late start also delays the end, which
+            // must stay well ahead of the next start.
             reactive.on = draw_crash_point(&action, slot.gap_after / 2, self.cluster, rng);
         }
-        // The membership may leave an operator nothing to ask for, and the nodes may have no files.
+        // Mark the faults that may never fire as optional. The membership may leave an operator
+        // nothing to ask for, and the nodes may have no files to corrupt.
         let kind = action.kind();
         reactive.optional =
             reactive.on.is_some() || matches!(kind, FaultKind::Operator | FaultKind::Corrupt);
 
-        // A keyword limits only the number of targets, and every usable one allows a single node.
+        // Replace the drawn targets of a corruption with the run's single victim. That respects the
+        // keyword, which only limits the number of targets and always allows one node.
         if let (FaultKind::Corrupt, Action::Process { nodes, .. }) = (kind, &mut action) {
             nodes.clear();
             reactive.targets = Some(DynamicTargets::Targets(Members {
@@ -384,7 +387,8 @@ impl Timing {
         let margin = operation_gap.clamp(tenth, tenth * 4);
         let middle = self.window.start + margin..self.window.end - margin;
 
-        // The time to leave for an operation. A shorter interval is what the user asked for.
+        // The time to leave for one operation. It is at most the interval, because the user may
+        // have asked for faults in quicker succession.
         let room = operation_gap.min(margin).min(self.interval);
         if self.has_full_cycle(spans, &middle, room) {
             return;

@@ -68,7 +68,8 @@ impl Resolver<'_> {
         })
     }
 
-    /// Checks that the fault `name` uses each dynamic name only once that name has a value.
+    /// Checks that the fault `name` does not use a dynamic name, such as `sender`, before that name
+    /// has a value.
     ///
     /// `on` is evaluated before the fault starts, the selector at its start, and `until`
     /// afterwards.
