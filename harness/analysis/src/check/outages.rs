@@ -58,8 +58,8 @@ struct Stuck<'a> {
 impl<'a> Stuck<'a> {
     /// Returns what was stuck at the end of the run, given the probes that never succeeded.
     fn at_end(unfinished: &[Probe], workload: &'a dyn Workload) -> Stuck<'a> {
-        // If writes fail on any key, treat no particular key as stuck. The failures on those keys
-        // may well belong to an earlier outage.
+        // If even the probe that may write anywhere has failed, treat no particular key as stuck.
+        // The failures on those keys may well belong to an earlier outage.
         let are_writes_stuck = unfinished
             .iter()
             .any(|probe| probe.kind == ProbeKind::Write);
