@@ -48,12 +48,14 @@ pub enum LinkFault {
     Reset,
 }
 
-/// A caller's decision on which messages a fault applies to.
+/// Decides which of the messages on a fault's links the fault applies to. The network's caller
+/// implements this.
 pub trait Filter<P> {
     /// Returns `true` if `fault` applies to `packet`, which is on one of the fault's links.
     ///
-    /// A partition or a hold asks when the message is due, and any other fault when it is sent. The
-    /// question is repeated for a duplicated or held message, and the answer must not change.
+    /// The network calls this when the message is due for a partition or a hold, and when it is
+    /// sent for any other fault. It calls this again for a duplicated or held message, and must get
+    /// the same answer.
     fn applies(&mut self, fault: FaultId, packet: &Packet<P>) -> bool;
 }
 

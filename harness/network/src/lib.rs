@@ -298,7 +298,8 @@ impl<P: Clone, F: Filter<P>> Network<P, F> {
         loop {
             let (due, message) = self.queue.pop(now)?;
 
-            // A message that stays in the network meets the partitions only when it is released.
+            // Apply the holds first. A held message is checked against the partitions only when it
+            // is released.
             if self.delivery_faults.apply_holds(&message, &mut self.filter) {
                 self.held.push((due, message));
                 continue;

@@ -1,9 +1,9 @@
 //! In-order delivery on each link, as in TCP.
 //!
-//! Messages still draw their own latencies. One that is due before an earlier message on its link
-//! has arrived waits for that message, like a segment in TCP's reassembly queue (head-of-line
-//! blocking). Postponing the due time at the send would not be enough, because a hold can stop the
-//! earlier message afterward.
+//! Messages still draw their own latencies. A message that is due before an earlier message on its
+//! link has arrived waits for that message, like a segment in TCP's reassembly queue (head-of-line
+//! blocking). It would not be enough to postpone the due time when a message is sent, because a
+//! hold can stop the earlier message afterward.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, VecDeque};

@@ -79,7 +79,8 @@ impl<T> Queue<T> {
         let next = head_due(&self.first)
             .min(head_due(&self.fifo))
             .min(self.wheel.next);
-        // `u64::MAX` marks an empty lane, but is also a valid due time.
+        // `u64::MAX` means that all three parts of the queue are empty, but is also a valid due
+        // time.
         (next < u64::MAX || !self.is_empty()).then_some(Time(next))
     }
 
@@ -99,7 +100,7 @@ impl<T> Queue<T> {
             return None;
         }
 
-        // On a tie, `first` precedes `fifo`, and `fifo` precedes `wheel`. An empty lane reports
+        // On a tie, `first` precedes `fifo`, and `fifo` precedes `wheel`. An empty part reports
         // `u64::MAX`, so it can tie with an item that is really due then.
         let entry = if first <= fifo.min(wheel) && !self.first.is_empty() {
             self.first.pop_front()
