@@ -1,4 +1,5 @@
-//! The value of each option that has a default.
+//! Accessors for the options of a [`RunSpec`], which return an option's default value if it is not
+//! set.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -303,8 +304,8 @@ impl RunSpec {
     /// Returns the time that nodes have to exit at the end of the run.
     ///
     /// Many nodes never exit by themselves, and use up the whole timeout. The default is therefore
-    /// shorter in simulations, which are not profiled, and in runs whose files are discarded, such
-    /// as those of a hunt.
+    /// shorter when no node needs time to write a profile: in simulations, which do not support
+    /// `--trace`, and in runs whose files are discarded, such as those of a hunt.
     #[must_use]
     pub fn shutdown_timeout(&self) -> Duration {
         match self.shutdown_timeout {
@@ -317,7 +318,8 @@ impl RunSpec {
     /// Returns the settings of the recovery phase. Planning raises the timeout on a slow network.
     #[must_use]
     pub fn recovery(&self) -> Recovery {
-        // Without clients, nothing shows when the nodes have converged, and virtual time is cheap.
+        // Always wait for the whole recovery time in a simulation without clients. No read can show
+        // when the nodes have converged, and virtual time is cheap.
         let must_wait = self.sim() && !self.has_workload() && self.client.is_none();
         Recovery {
             timeout: self.recovery.unwrap_or(Duration::from_secs(10)),
@@ -358,8 +360,8 @@ impl RunSpec {
         self.checker_timeout.unwrap_or(Duration::from_secs(60))
     }
 
-    /// Returns `true` if the run continues after a violation of safety. The user's checker examines
-    /// only complete runs.
+    /// Returns `true` if the run continues after a violation of safety. `--checker` implies this,
+    /// because the user's checker examines only complete runs.
     #[must_use]
     pub fn run_to_end(&self) -> bool {
         self.run_to_end == Some(true) || self.checker.is_some()

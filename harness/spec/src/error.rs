@@ -1,4 +1,4 @@
-//! The errors in a specification.
+//! Defines [`UsageError`], which reports a mistake in the options of a run.
 
 use std::error::Error;
 use std::io;

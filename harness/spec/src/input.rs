@@ -9,8 +9,8 @@ const STDIN: &str = "/dev/stdin";
 
 /// A text file that is read on first use.
 ///
-/// An input may be a pipe, or may change during a sweep, so clones share the contents. Two inputs
-/// are equal if their paths are.
+/// Clones share the contents, so the file is read only once. A pipe cannot be read twice, and a
+/// regular file may change between the runs of a sweep. Two inputs are equal if their paths are.
 #[derive(Clone, Debug)]
 pub struct InputFile {
     path: PathBuf,

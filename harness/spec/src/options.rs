@@ -53,7 +53,8 @@ macro_rules! options {
         #[derive(Clone, Debug, Default, PartialEq)]
         pub struct RunSpec {
             $(
-                // The help is plain text. As Markdown, `--sim` would be rendered with an en dash.
+                // Wrap the help in HTML tags so that rustdoc treats it as plain text. As Markdown,
+                // `--sim` would be rendered with an en dash.
                 #[doc = "<p>"]
                 $(#[doc = $doc])+
                 $(#[doc = concat!("</p><p>Default: ", $default)])?

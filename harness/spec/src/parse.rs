@@ -32,8 +32,8 @@ type Result<T> = std::result::Result<T, ValueError>;
 const MAX_NODES: usize = 100_000;
 /// The maximum number of clients. A larger number is almost certainly a typo.
 const MAX_CLIENTS: usize = 1_000_000;
-/// The years 1971 to 2199, in seconds since 1970. They leave room for clock faults in a signed
-/// 64-bit count of nanoseconds.
+/// The valid start dates, which are the years 1971 to 2199, in seconds since 1970. This range
+/// leaves room for clock faults in a signed 64-bit count of nanoseconds.
 const DATES: Range<u64> = 31_536_000..7_258_118_400;
 
 /// Parses a duration. A bare number means seconds.

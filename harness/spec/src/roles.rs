@@ -1,4 +1,5 @@
-//! The roles of nodes: the options that differ from node to node.
+//! Answers questions about the options that can differ from node to node, such as a node's program,
+//! or whether it serves clients.
 //!
 //! Wherever an option names nodes, it can also name a [`Role`].
 
@@ -45,7 +46,7 @@ impl RunSpec {
         })
     }
 
-    /// Returns the one of `paths` that names `node`, or else the one for all nodes.
+    /// Returns the entry of `paths` that names `node`, or else the entry for all nodes.
     #[must_use]
     pub fn path_for<'a>(&self, paths: &'a [NodePath], node: &str) -> Option<&'a Path> {
         let own = paths.iter().find(|each| self.selects(&each.nodes, node));
@@ -97,8 +98,8 @@ impl RunSpec {
         nodes.iter().map(configure).collect()
     }
 
-    /// Returns the quorum of all `nodes` that `--availability majority` would require, whether or not
-    /// it is set. A search for failures must try what a cluster may survive, not only what it must.
+    /// Returns the quorum of `nodes` that `--availability majority` would require, even if that
+    /// option is not set. A hunt uses it to choose faults that the cluster might survive.
     #[must_use]
     pub fn quorum(&self, nodes: &[String]) -> Quorum {
         let configs = self.node_configs(nodes);
@@ -123,7 +124,8 @@ impl RunSpec {
         tiers.into_values().collect()
     }
 
-    /// Returns `true` if an option names single nodes, and so may fit only one set of nodes.
+    /// Returns `true` if an option refers to particular nodes, so that the specification may not
+    /// work with another number of nodes.
     #[must_use]
     pub fn names_nodes(&self) -> bool {
         let mut paths = self

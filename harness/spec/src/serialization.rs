@@ -63,8 +63,9 @@ impl<'de> DeserializeSeed<'de> for Form {
     type Value = RawValue;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<RawValue, D::Error> {
-        // The visitors come from functions that are not generic. Closures in this one would compile
-        // the parser of schedules again in each crate that reads a specification.
+        // Build the visitors in separate functions that are not generic. With closures in this
+        // generic function, each crate that reads a specification would compile the parser of
+        // schedules again.
         match self {
             Form::Switch => bool::deserialize(deserializer).map(RawValue::single),
             Form::Single | Form::Choice(_) => {

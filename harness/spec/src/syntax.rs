@@ -379,7 +379,7 @@ fn write_variable(Variable { name, value }: &Variable) -> Written {
 }
 
 fn write_command(words: &[OsString]) -> Written {
-    // Only NUL cannot be quoted, and a program cannot be started with it.
+    // Quoting fails only for a NUL byte, with which no program could be started anyway.
     let joined = shlex::bytes::try_join(words.iter().map(|word| word.as_bytes()));
     Written::Text(OsString::from_vec(joined.unwrap_or_default()))
 }

@@ -1,4 +1,4 @@
-//! The options that have no effect in combination with the others.
+//! Finds the options that are set, but that have no effect because of the other options.
 
 use swelkie_network::LatencyShape;
 use swelkie_protocol::Sensitivity;
@@ -26,8 +26,9 @@ impl RunSpec {
             .collect()
     }
 
-    /// Unsets the [unused](RunSpec::unused_options) options that `is_default` selects. A default is
-    /// meant for many runs, and need not apply to each.
+    /// Unsets the [unused](RunSpec::unused_options) options for which `is_default` returns `true`.
+    /// A default, such as that of a suite, is meant for many runs, so it is no mistake if it does
+    /// not apply to this one.
     pub fn drop_unused(&mut self, is_default: impl Fn(Key) -> bool) {
         for (key, _) in self.unused_options() {
             if is_default(key) {
@@ -36,8 +37,9 @@ impl RunSpec {
         }
     }
 
-    /// Returns `false` if no sensitivity names a unit at `level` of the hierarchy or above it.
-    /// Without any sensitivities the result is `true`, because planning rejects a hierarchy then.
+    /// Returns `true` if some sensitivity restricts values to a unit at `level` of the hierarchy or
+    /// above it. Also returns `true` if there are no sensitivities, because planning reports that
+    /// mistake as an error.
     fn restricts_audience_from_level(&self, level: u8) -> bool {
         let sensitivities = self.sensitivities.as_deref().unwrap_or_default();
         let restricted = level..Sensitivity::Everyone.level();

@@ -73,7 +73,8 @@ impl fmt::Display for Role {
 pub struct Variable {
     /// The name.
     pub name: OsString,
-    /// The value, or `None` to pass on that of the harness. Such a value is never stored.
+    /// The value, or `None` to pass on the value that the variable has in Swelkie's own
+    /// environment. That value is never stored.
     pub value: Option<OsString>,
 }
 
