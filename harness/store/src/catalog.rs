@@ -16,7 +16,8 @@ pub const BYTES_PER_OPERATION: &str = "net.servers.bytes-per-op";
 /// The name of the metric for the nodes that got several requests of one type, and answered none.
 pub const NEVER_ANSWERING: &str = "nodes.never-answering";
 
-/// A metric that reports name in words, and whose value they can explain.
+/// A metric that reports describe in words, such as `median latency`, and for which they can
+/// explain a measured value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyMetric {
     /// [`MESSAGES_PER_OPERATION`].
@@ -25,7 +26,8 @@ pub enum KeyMetric {
     BytesPerOperation,
     /// One of the [`Metrics::QUANTILES`] of the time for which reads lacked a known value.
     StableLatency(&'static str),
-    /// One of the [`Metrics::QUANTILES`] of the time in which messages took a value to all nodes.
+    /// One of the [`Metrics::QUANTILES`] of the time that a value took to be delivered to all
+    /// nodes.
     TimeToAll(&'static str),
 }
 

@@ -46,7 +46,7 @@ pub enum Reason {
     NotStored,
     /// The messages with a value or an add were dropped, and their sender stopped sending it.
     NotRetried,
-    /// The sender restarted before it got a value through, and did not send it afterwards.
+    /// The sender restarted before the value had been delivered, and did not send it afterward.
     NotResumed,
     /// Every node that received a value stayed down.
     NotReplicated,
@@ -74,7 +74,8 @@ pub enum Reason {
     Overwritten,
     /// All nodes return the same wrong sum, and none was restarted.
     ConvergedWrong,
-    /// A service returned an overwritten value during a final read, which was otherwise right.
+    /// A service returned a stale value for a final read. With the current value, the sum would
+    /// have been right.
     StaleRead,
     /// An operation never succeeded, because the replies to it had the wrong format.
     MalformedReply,

@@ -32,7 +32,8 @@ pub enum CheckerEnd {
     },
     /// The program could not be run, for this reason.
     NotRun(String),
-    /// The program was killed for a line that breaks its protocol. The text is an escaped predicate.
+    /// The program was killed because it wrote a line that breaks its protocol. The text is
+    /// escaped, and says what the program did, such as `wrote a line of over 16 MiB`.
     Malformed(String),
 }
 
@@ -59,7 +60,7 @@ pub enum ModelOutput {
         /// The verdict on the history.
         verdict: Verdict,
     },
-    /// The program left the history unchecked.
+    /// The program failed before the history was fully checked.
     Failed {
         /// The program's name, end and stderr.
         output: CheckerOutput,

@@ -1,7 +1,8 @@
 //! Stores a [`Report`] within another record as the text of its `results.json`, for `#[serde(with)]`.
 //!
-//! Unlike the derived code, [`Report::from_json`] restores the units of metrics. It also keeps that
-//! code, which is large, from being compiled a second time.
+//! This goes through [`Report::from_json`] instead of the derived `Deserialize`, because that
+//! function restores the units of metrics. It also avoids compiling the large derived code a second
+//! time.
 
 use serde::{Deserialize as _, Deserializer, Serializer, de, ser};
 

@@ -18,13 +18,14 @@ use crate::tree::remove_tree;
 /// # Errors
 /// Returns an error if the file cannot be opened or is not a regular file.
 pub fn open_with(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
-    // Merely opening a device can have side effects.
+    // Check the type before opening the file, because merely opening a device can have side
+    // effects.
     if path.symlink_metadata().is_ok_and(|entry| !entry.is_file()) {
         return Err(not_regular());
     }
 
-    // The file may be replaced right now, so the open must not block either. `O_NONBLOCK` has no
-    // effect on a regular file.
+    // The file may have been replaced since that check, so open it without blocking, and check
+    // again. `O_NONBLOCK` has no effect on a regular file.
     let flags = OFlags::NONBLOCK | OFlags::NOFOLLOW | OFlags::NOCTTY;
     let file = options.custom_flags(flags.bits() as i32).open(path)?;
     if !file.metadata()?.is_file() {

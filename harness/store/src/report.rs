@@ -178,7 +178,8 @@ pub struct ViolationReport {
     /// The end of the node's stderr, if it may explain the violation.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub stderr_tail: String,
-    /// `true` if an anomaly quotes the description, as the reason for a startup timeout.
+    /// `true` if an anomaly already quotes the description, for example as the reason for a startup
+    /// timeout.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub quoted: bool,
     /// `true` if Maelstrom could run this test, and may fail it because of the violation.
@@ -267,7 +268,8 @@ pub struct VirtualTime {
     pub determinism: Determinism,
     /// The number of processors reported to the programs.
     pub processors: u32,
-    /// The directories that each node should have had to itself, such as `/run`, but did not.
+    /// The directories, such as `/run`, that should have been private to each node, but were
+    /// shared.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shared_directories: Vec<PathBuf>,
     /// The path at which the programs saw the files of the run.
@@ -340,11 +342,13 @@ pub struct RunInfo {
     /// The cost of the run in events. It is not stored.
     #[serde(skip)]
     pub events: EventCount,
-    /// See [`swelkie_engine::FinishedRun::was_shortened`]. A search stores no such run.
+    /// See [`swelkie_engine::FinishedRun::was_shortened`]. The field is not stored, because a
+    /// search never stores a shortened run.
     #[serde(skip)]
     pub was_shortened: bool,
-    /// `true` if the run was stopped early, because it had violated safety. If a search has stopped
-    /// it after the load, the reproduce command repeats the run up to there, and continues.
+    /// `true` if the run was stopped early, because it had violated safety. A search also stops
+    /// such runs during their recovery. The reproduce command then repeats the run up to that
+    /// point, but continues to the end.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ended_at_violation: bool,
     /// The run's directory, or `None` if the run was not stored.
@@ -380,7 +384,8 @@ pub struct RunInfo {
 }
 
 impl Report {
-    /// Returns a `quantile`, such as `p50`, of the time in which messages took a value to all nodes.
+    /// Returns a `quantile`, such as `p50`, of the time that a value took to be delivered to all
+    /// nodes.
     ///
     /// The contents of a program's messages are only inferred. The result is therefore `None` unless
     /// the messages and the reads agree on the number of values that reached all nodes.
@@ -403,7 +408,8 @@ impl Report {
     #[must_use]
     #[doc(hidden)]
     pub fn only_lost_values(&self) -> bool {
-        // Other workloads also report `lost`, but there it means that a database lost a write.
+        // Require a metric that only the workloads of sets have. Other workloads also report
+        // `lost`, but there it means that a database lost a write.
         let count = format!("{}.{ACKNOWLEDGED_LOST}", self.spec.workload());
         let mut kinds = self.anomalies.iter().map(|anomaly| &anomaly.kind);
         self.validity == Validity::Invalid
@@ -463,7 +469,8 @@ impl Report {
         let mut report: Report = match serde_json::from_str(json) {
             Ok(report) => report,
             Err(error) => {
-                // A report of another version may not parse, but its version is the better error.
+                // A report of another version may fail to parse. Check the version first, because
+                // that gives the more helpful error.
                 if let Ok(Versioned { version }) = serde_json::from_str(json) {
                     check_version(version)?;
                 }
@@ -477,7 +484,8 @@ impl Report {
 
     /// Marks the metrics that are durations, which JSON does not distinguish from other numbers.
     fn restore_metric_kinds(&mut self) {
-        // Of all options, only the priorities add durations.
+        // Build the workload with only the run's priorities, because no other option adds metrics
+        // that are durations.
         let labels = self.spec.priorities.clone().map(|priorities| Labels {
             priorities,
             sensitivities: Vec::new(),
@@ -543,7 +551,8 @@ impl Report {
                 .anomalies
                 .iter()
                 .filter_map(|&index| self.anomalies.get(index));
-            // A cause without listed anomalies explains missing values beyond the first few.
+            // A report lists only the first few missing values as anomalies. A cause without listed
+            // anomalies explains some of the others, so it counts too.
             let is_conclusive =
                 cause.anomalies.is_empty() || listed.any(|anomaly| !anomaly.inconclusive);
             self.exit_status == ExitStatus::Failure && is_conclusive
@@ -557,8 +566,8 @@ impl Report {
         !self.in_progress
     }
 
-    /// Returns `false` if only the records can tell how far the run got: it has not finished, or an
-    /// interrupt has left it without milestones.
+    /// Returns `true` if the report says when the run ended. Otherwise, only the records can tell:
+    /// the run has not finished, or was interrupted before its milestones were recorded.
     #[must_use]
     #[doc(hidden)]
     pub fn has_known_end(&self) -> bool {

@@ -1,4 +1,5 @@
-//! What the caller of a run receives apart from the report: progress, or an error.
+//! The types with which the caller of a run observes its progress ([`Watcher`]) and learns of its
+//! failure ([`RunError`]).
 
 use std::io;
 

@@ -39,7 +39,8 @@ pub fn for_each_block(
     let mut buffer = vec![0; BLOCK_LEN];
     let mut start = 0;
     while start < len {
-        // Reading the holes of a large memory-mapped database could take hours.
+        // Skip to the next data. Reading the holes of a large memory-mapped database could take
+        // hours.
         match rustix::fs::seek(file, SeekFrom::Data(start)) {
             Ok(data) => start = data - data % BLOCK_LEN as u64,
             Err(Errno::NXIO) => break,
@@ -75,7 +76,7 @@ pub(crate) fn compact_tree(root: &Path) {
             let entries = path.read_dir().into_iter().flatten().flatten();
             pending.extend(entries.map(|entry| entry.path()));
         } else if metadata.is_file() && metadata.blocks() >= MIN_BLOCKS {
-            // A file that keeps its space has the same contents.
+            // Ignore errors. The file then keeps its disk space, but its contents are unchanged.
             _ = punch_holes(&path);
         }
     }

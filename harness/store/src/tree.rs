@@ -40,7 +40,7 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // A node may have made files undeletable. That should not fail its run.
+        // Ignore errors. A node may have made files undeletable, and that should not fail its run.
         let _ = remove_tree(&self.0);
     }
 }

@@ -26,7 +26,7 @@ pub enum WarningKind {
     Schedule,
     /// An option is valid, but probably has another effect than was intended.
     Option,
-    /// The faults on links affected no message.
+    /// Some faults had no effect, such as faults on links that affected no message.
     IneffectiveFaults,
     /// An option had no effect, because it needs a fault that the run did not have.
     MissingFault,

@@ -127,7 +127,7 @@ impl MessageReader {
     }
 
     fn complete(&mut self, at: Stamp, rows: &mut Vec<u32>, outcome: MessageOutcome) {
-        // The journal does not tell copies apart, so they complete in the order of their rows.
+        // The journal does not say which copy of a message arrived, so complete the oldest row.
         let row = &mut self.messages.rows[rows.remove(0) as usize];
         row.completed = Some(at.time);
         row.outcome = outcome;
@@ -208,7 +208,7 @@ impl Observer for MessageReader {
     }
 
     fn on_omit(&mut self, time: Nanos, omitted: Omitted) {
-        // Each row shows whether it has a body.
+        // Omitted bodies need no entry here, because each row shows whether it has a body.
         if omitted != Omitted::Bodies {
             self.messages.omissions.messages = Some((time, omitted));
         }

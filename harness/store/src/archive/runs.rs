@@ -104,7 +104,8 @@ impl StoredRun {
 /// Returns an error if a directory cannot be listed.
 pub fn names(store: &Path) -> io::Result<Vec<String>> {
     let mut runs = directories_with(store, RESULTS)?;
-    // An archiver may have replaced the link with a copy.
+    // Skip a directory called `latest`. An archiver may have replaced that link with a copy of a
+    // run.
     runs.retain(|[_, run]| run != "latest");
 
     // Run names start with a timestamp. A suffix distinguishes runs of the same second.

@@ -1,4 +1,4 @@
-//! Joins the records of each message while a journal is read.
+//! Reads a journal, and connects each delivery, drop and duplicate with the send of its message.
 
 use std::collections::hash_map::Entry;
 use std::io::{self, BufRead};
@@ -48,8 +48,9 @@ pub trait Observer {
     /// Observes that the journal omits some or all data from `time` on.
     fn on_omit(&mut self, time: Nanos, omitted: Omitted) {}
 
-    /// Observes what a delivery or a drop adds to a send that the journal has abridged or omitted.
-    /// For that delivery or drop, the result replaces the `known` state of the message.
+    /// Observes the details that a delivery or a drop carries when the journal, at its size limit,
+    /// has abridged or omitted the send. `known` is the state from that send, if there is one. A
+    /// result other than `None` is used instead of `known` for this delivery or drop.
     fn on_description(
         &mut self,
         at: Stamp,

@@ -22,7 +22,7 @@ pub fn ensure_writable(directory: &Path) -> io::Result<()> {
     create_dirs(directory)?;
     match tempfile::tempfile_in(directory) {
         Ok(_) => Ok(()),
-        // The error's own message would name the temporary file.
+        // Keep only the kind of the error, because its own message would name the temporary file.
         Err(error) => Err(store_error("write to", directory, &error.kind().into())),
     }
 }

@@ -61,7 +61,8 @@ enum Files {
     Disabled,
     Buffered(Buffered),
     Streams(Streams),
-    /// A directory whose history, journal and node files were discarded, or are not this writer's.
+    /// A directory for which this writer has no history, journal or node files, because they were
+    /// discarded or the run was only reopened.
     Bare(PathBuf),
 }
 
@@ -220,7 +221,8 @@ impl Store {
         for entry in fs::read_dir(source).map_err(|error| path_error("read", source, &error))? {
             let name = entry?.file_name();
             let target = directory.join(&name);
-            // A checker may have put something else in the place of a file that this store has created.
+            // Skip an entry that a checker has replaced with a link, or with a directory where this
+            // store has a file.
             let entry = source.join(&name);
             let is_replaced = entry.is_symlink() || (entry.is_dir() && target.is_file());
             if name != RESULTS && !is_replaced {

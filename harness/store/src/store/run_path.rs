@@ -97,7 +97,8 @@ fn create_unique_dir(parent: &Path, name: &str) -> io::Result<PathBuf> {
 pub(super) fn replace_symlink(link: &Path, target: &Path) -> io::Result<()> {
     static COUNT: AtomicU64 = AtomicU64::new(0);
 
-    // An archiver that follows links has left a copy of a run here, which is not ours to delete.
+    // Leave the path alone if it is a copy of a run instead of a link. An archiver that follows
+    // links creates such a copy, and we must not delete it.
     if !link.is_symlink() && link.join(RESULTS).is_file() {
         return Ok(());
     }

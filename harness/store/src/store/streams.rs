@@ -86,7 +86,7 @@ impl Streams {
 
     /// Frees disk space by replacing the end of the journal with an `omit` record.
     pub(super) fn truncate_journal(&self, now: Time) -> io::Result<()> {
-        // The nodes' logs may be what has filled the disk.
+        // Truncate the event log too, because the nodes' log lines may be what has filled the disk.
         truncate(&self.open_for_editing(EVENTS)?)?;
         let file = self.open_for_editing(MESSAGES)?;
         let end = truncate(&file)?;

@@ -1,4 +1,4 @@
-//! Merges the three files of a journal.
+//! Merges a run's history, message journal and event log into one ordered stream of events.
 
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
