@@ -11,7 +11,7 @@ use crate::text::{excerpt, list};
 /// The number of characters that are shown of a path, which the node controls.
 const MAX_PATH: usize = 120;
 
-/// The parameters of a `corrupt` fault. Whatever they leave open is drawn for each node.
+/// The parameters of a `corrupt` fault. Those that are not set are chosen at random for each node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Corruption {
     /// The kind of damage.
@@ -22,12 +22,12 @@ pub struct Corruption {
     pub offset: Option<i64>,
     /// The bits that [`DamageMode::Flip`] inverts.
     pub bits: Option<NonZeroU8>,
-    /// The limit on the position that follows from the writes and syncs of its file.
+    /// The rule that keeps the position away from the latest writes to the file.
     pub synced: Synced,
 }
 
-/// A rule that keeps damage away from the latest writes to a file. A correct node may take damage
-/// there for a torn write, and drop it.
+/// A rule that keeps damage away from the latest writes to a file. A correct node may mistake
+/// damage there for a torn write, and discard the data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Synced {
     /// Any position qualifies.
@@ -35,12 +35,12 @@ pub enum Synced {
     Ignored,
     /// The position must have been synced before the last synced write to its file.
     Required,
-    /// Like [`Synced::Required`]. If no file has such a position, one qualifies that precedes the
-    /// last write to a file that was never synced.
+    /// Like [`Synced::Required`], but with a fallback if no file has such a position: in a file
+    /// that was never synced, any position before the last write qualifies.
     Preferred,
 }
 
-/// The degree to which the files of a node suit a [`Corruption`]. The better one is less.
+/// How well the files of a node suit a [`Corruption`]. The variants are ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Suitability {
     /// A position meets all of its conditions.
@@ -137,7 +137,8 @@ pub enum FileChange {
     },
 }
 
-/// The reason why a [`Corruption`] has damaged no file. A greater one came closer to doing so.
+/// The reason why a [`Corruption`] has damaged no file. The variants are ordered by how close the
+/// corruption came to finding something to damage.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Intact {
@@ -186,7 +187,7 @@ impl fmt::Display for Corruption {
 impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let file = excerpt(&self.file, MAX_PATH);
-        // Without separators, the number can be copied into a schedule.
+        // Print the offset without thousands separators, so that it can be copied into a schedule.
         let offset = self.offset;
         match self.change {
             FileChange::Flip { from, to } => write!(

@@ -1,4 +1,4 @@
-//! The parameter of a power failure.
+//! Says what happens to a node's unsynced changes in a simulated power failure.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

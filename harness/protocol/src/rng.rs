@@ -16,7 +16,8 @@ impl Seed {
     /// Derives the seed of the component `name`. Different names give unrelated seeds.
     #[must_use]
     pub fn child(self, name: &str) -> Seed {
-        // FNV-1a alone would give related results for similar names and seeds.
+        // Mix the hash with SplitMix64, because FNV-1a alone would give related results for similar
+        // names and seeds.
         Seed(split_mix(fnv1a(self.0, name)))
     }
 

@@ -155,7 +155,8 @@ pub enum Command {
         /// The listener.
         to: Address,
     },
-    /// Appends data to the stream, which uses up as much credit. See [`WINDOW`].
+    /// Appends data to the stream, and uses up one byte of credit for each byte of data. See
+    /// [`WINDOW`].
     ///
     /// The tracer makes a writer block by taking no more data than it has credit for. The engine
     /// accepts any amount, so the rest can be flushed when the socket is closed or the node exits.
@@ -190,8 +191,9 @@ pub enum Command {
         /// The connection.
         id: ConnectionId,
     },
-    /// Replaces the timeouts of a connection, which starts with [`Timeouts::default`]. Options that
-    /// were set earlier, or on the listener, follow [`Command::Connect`] or [`Event::Incoming`].
+    /// Replaces the timeouts of a connection, which starts with [`Timeouts::default`]. If the
+    /// options were set before the connection existed, or on the listener, this command follows
+    /// [`Command::Connect`] or [`Event::Incoming`].
     SetTimeouts {
         /// The connection.
         id: ConnectionId,
@@ -215,7 +217,8 @@ pub enum Command {
         /// The address that the node asked for.
         address: SocketAddrV4,
     },
-    /// A process of the node has failed in the background while another one tried in vain to connect.
+    /// A background process of the node, probably its server, has failed while another of its
+    /// processes was trying in vain to connect.
     ServerFailed,
     /// The node looked up a name outside the cluster, which failed. This only informs the user.
     UnknownHost {

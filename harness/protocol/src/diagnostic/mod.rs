@@ -189,8 +189,8 @@ pub enum Severity {
 
 /// An error or a warning, optionally located in a file.
 ///
-/// `Display` renders it in the style of rustc, starting with `error:` or `warning:`. Characters that
-/// a terminal or a CI log would interpret are escaped.
+/// `Display` renders it in the style of rustc, but without the leading `error:` or `warning:`,
+/// which the caller adds. Characters that a terminal or a CI log would interpret are escaped.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[must_use]
 pub struct Diagnostic {
@@ -351,8 +351,9 @@ impl fmt::Display for Diagnostic {
             group = group.element(Level::HELP.message(escape(help)));
         }
 
-        // The renderer replaces ASCII control characters in source lines, but neither C1 control
-        // characters nor the markers that CI systems interpret as commands.
+        // Escape the rendered text again. The renderer replaces ASCII control characters in source
+        // lines, but neither C1 control characters nor the markers that CI systems interpret as
+        // commands.
         let rendered = Renderer::plain().render(&[group]);
         f.write_str(&printable(&rendered))
     }

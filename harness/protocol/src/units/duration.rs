@@ -196,7 +196,8 @@ fn missing_unit(text: &str) -> UnitError {
 fn unknown_unit(term: &Term, text: &str, is_only_term: bool) -> UnitError {
     let Term { number, symbol } = term;
     let suggestion = match Unit::guess(symbol) {
-        // A suggestion replaces the whole text.
+        // Suggest a unit only if this is the only term, because a suggestion replaces the whole
+        // text.
         Some(unit) if is_only_term => Some(format!("\"{number}{}\"", unit.symbol())),
         _ => None,
     };
