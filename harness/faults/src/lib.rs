@@ -18,9 +18,8 @@
 //! A fault can also depend on the course of the run: see [`Reactive`]. A plan keeps those parts
 //! unresolved, and the engine evaluates them.
 //!
-//! Time zero is when operations start. The *final heal* is the moment at the time limit when the
-//! engine ends the faults that are still active. Faults compose: ending one leaves the others
-//! active.
+//! Time zero is when operations start. After the time limit, the *final heal* ends the faults that
+//! are still active. Faults compose: ending one leaves the others active.
 //!
 //! # Example
 //! ```

@@ -117,7 +117,7 @@ pub(super) struct SearchBudget {
 }
 
 impl SearchBudget {
-    /// Returns the time limit of the search. With `needs_shrinking`, a third of the user's budget
+    /// Returns the time limit of the search. With `needs_shrinking`, a third of the available time
     /// is set aside for shrinking.
     pub(super) fn search_limit(self, needs_shrinking: bool) -> Limit {
         let Some(mut time) = self.available else {

@@ -4,7 +4,11 @@
 //!   profile the node ─► search: draw and execute runs ─► group by cause ─► shrink each ─► findings
 //! ```
 //!
-//! The search has stages: a few simple runs, and then one run per seed until the budget is exhausted.
+//! The search has stages: a few simple runs, and then one run per seed until the budget is
+//! exhausted.
+//!
+//! A failure that may only be due to a lack of time is *confirmed* by repeating its run with longer
+//! waits. A *storm* is a run whose nodes send far more messages than they do without faults.
 
 mod budget;
 mod dispatcher;
@@ -52,7 +56,8 @@ pub use optional_fault::OptionalFault;
 /// The seed of the runs that profile the node. It is fixed, so that all hunts agree on the profile.
 const PROFILE_SEED: u64 = 0;
 
-/// The minimum number of runs that a hunt must complete before it may pass.
+/// The minimum number of runs that a hunt must complete before it may pass, unless the user has
+/// asked for fewer.
 const MIN_RUNS: u64 = 10;
 
 /// The seeds of each stage of a hunt. Stages are identified by their index in [`Hunt::stages`].

@@ -102,7 +102,7 @@ pub(super) enum Goal {
     Fail,
     /// Fail, and also [exercise the workload](exercises_workload).
     FailAndExercise,
-    /// Fail before the faults are healed at the time limit. Without this goal, shrinking a run
+    /// Fail before the final heal, which ends the faults. Without this goal, shrinking a run
     /// without clients could move the failure into the recovery phase. Faults on single messages
     /// end before that phase, so they could not replace the network's random behavior.
     FailBeforeHeal,

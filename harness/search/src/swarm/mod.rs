@@ -379,9 +379,9 @@ impl<'a> Swarm<'a> {
         self.draw_simple(&extent, Faults::default(), "simple", seed)
     }
 
-    /// Draws a run in which all nodes lose power at once, about halfway through. Only this fault
-    /// exposes a write that is acknowledged before it is synced, because another node would
-    /// otherwise still have the write.
+    /// Draws a run in which all nodes lose power at once, about halfway through. This exposes a
+    /// write that is acknowledged before it is synced. Such a write survives any smaller failure,
+    /// because another node still has it.
     fn draw_blackout(self, seed: Seed) -> Draw {
         let extent = self.simple_extent(20.0 * self.pace(), 200.0);
         let at = round_time(0.6 * extent.time_limit);

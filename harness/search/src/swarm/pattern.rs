@@ -198,7 +198,8 @@ pub(super) enum Span {
 /// The last three variants make a series *follow* another one, namely the nearest earlier series
 /// that is not a follower itself. The follower adds one fault for each fault of that series.
 pub(super) enum Period {
-    /// One fault for the whole run, or for a [`Target::Stream`] one for every other stream.
+    /// One fault for the whole run. With [`Target::Stream`], there are half as many such faults as
+    /// there are streams.
     Throughout,
     /// One fault that is armed as early as possible.
     Once,
