@@ -4,6 +4,9 @@
 //! of its threads are blocked on input or on a timeout. [`Tracer::next_wakeup`] returns the time of
 //! the node's earliest timeout, so that the caller can advance the clock without sleeping.
 //!
+//! A node that is killed and restarted is attached again, and gets a new index. Each of its lives
+//! is called an *incarnation*. The incarnations of a node share its data directory.
+//!
 //! Only one thread runs at a time. The tracer intercepts the system calls that block, read a clock
 //! or return random bytes (see `linux/calls/table.rs`). Harmless calls run natively. Only Linux on
 //! x86-64 and aarch64 is supported; on other platforms, [`Tracer::new`] returns an error.
@@ -16,12 +19,12 @@
 //! # Contract
 //! - A tracer must be used on the thread that created it, and that thread must not wait for other
 //!   child processes. When the thread exits for any reason, the kernel kills all tracees.
-//! - That thread must not spawn processes after [`Tracer::run`], unless [`Tracer::poll_tick`] has
-//!   returned `true` since. They would inherit a setting that makes reading the clock fault.
+//! - After [`Tracer::run`], that thread must not spawn a process until [`Tracer::poll_tick`] has
+//!   returned `true`. The process would inherit a CPU setting that makes reading the clock fault.
 //! - Other threads may spawn processes at any time. The tracer waits for such a child to call `execve`,
 //!   for up to about ten seconds, because the child could otherwise keep a node's file open.
-//! - On x86-64, the first tracer installs a SIGSEGV handler, which passes real faults to its
-//!   predecessor.
+//! - On x86-64, the first tracer installs a SIGSEGV handler, which passes real faults to the
+//!   previous handler.
 //! - Computation takes no virtual time. Reading the clock, writing output and changing the data
 //!   directory take a small amount.
 //! - Timeouts end 50 µs late, as on Linux. In a long-lived thread that never reads or writes, a series
@@ -86,7 +89,8 @@ pub const IS_SUPPORTED: bool = system::IS_SUPPORTED;
 /// A random number generator that fills a buffer with bytes.
 pub type RandomSource = Box<dyn FnMut(&mut [u8])>;
 
-/// The main process of a node, which is blocked before `execve` by [`spawn`].
+/// The main process of a node, as started by [`spawn`]. It waits before `execve` until the tracer
+/// attaches to it.
 pub struct Tracee {
     /// A pidfd for the process.
     pub pidfd: OwnedFd,
@@ -114,7 +118,7 @@ pub struct Tracee {
     /// [send](is_send) to another node, before the program executes another instruction. The caller
     /// should then take the output.
     pub halt_after_output: bool,
-    /// The output, other than stdout, whose time the caller needs to know.
+    /// The output, other than stdout, for which the caller needs to know when it was written.
     pub watch: Option<Watch>,
 }
 
@@ -138,7 +142,7 @@ pub struct OutputChunk {
     pub bytes: Vec<u8>,
 }
 
-/// A disk call, with its place among the output of its node.
+/// A call that changed or synced the data directory, with its position in the node's output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderedDiskCall {
     /// The time at which the call took effect, in nanoseconds since the start of the run.
@@ -149,7 +153,8 @@ pub struct OrderedDiskCall {
     pub call: DiskCall,
 }
 
-/// Output after which [`Tracer::run`] returns before it advances the time.
+/// Output that the caller wants to see as soon as it is written. After such output, [`Tracer::run`]
+/// returns instead of skipping ahead to the node's next wakeup.
 #[derive(Clone, Copy, Debug)]
 pub struct Watch {
     /// Texts that the node may write to stderr.
@@ -189,11 +194,11 @@ pub struct DiskSettings {
     pub directory: PathBuf,
     /// The directory with all files of the run, as the node sees it.
     pub run_directory: PathBuf,
-    /// The directories that the node should have to itself, but shares with other nodes.
+    /// The directories that should be private to the node, but that all nodes share on this host.
     pub shared_directories: Vec<PathBuf>,
     /// The mean duration of a sync in nanoseconds. Other changes take a tenth as long.
     pub sync_latency_ns: u64,
-    /// The source of the duration of each call.
+    /// The random number generator that chooses the duration of each call.
     pub rng: Rng,
     /// `true` to track unsynced changes, for [`Tracer::lose_power`], [`Tracer::has_unsynced`],
     /// [`Tracer::corrupt`] and [`Tracer::discard_failed_writes`]. Must be the same for all incarnations of a node.
@@ -207,7 +212,8 @@ pub struct DiskSettings {
 pub struct HostFile {
     /// The canonical path.
     pub path: PathBuf,
-    /// The [data directory](DiskSettings::directory) of the first such node.
+    /// The [data directory](DiskSettings::directory) of the node that created the file or first
+    /// tried to write it.
     pub writer: PathBuf,
     /// `true` if the file did not exist before.
     pub is_created: bool,
@@ -220,8 +226,8 @@ pub struct HostFile {
 /// The place of a node on the simulated network.
 #[derive(Clone, Debug)]
 pub struct NetworkSettings {
-    /// The index that determines the node's [address](swelkie_protocol::socket::node_ip). If it is
-    /// beyond `nodes`, the program can reach only itself.
+    /// The index that determines the node's [address](swelkie_protocol::socket::node_ip). If the
+    /// index is not a valid index of `nodes`, the program can reach only itself.
     pub index: usize,
     /// The node's host name.
     pub name: NodeId,
@@ -229,8 +235,9 @@ pub struct NetworkSettings {
     pub nodes: Arc<[NodeId]>,
     /// A random number that selects the first ephemeral port.
     pub port_seed: u64,
-    /// The number of [unread bytes](Tracer::unread_socket_bytes) above which [`Tracer::run`] returns
-    /// with a thread blocked for good. The caller must then end the run.
+    /// The maximum number of [unread bytes](Tracer::unread_socket_bytes) in the node's sockets. A
+    /// thread that exceeds the limit is blocked forever, and [`Tracer::run`] returns. The caller
+    /// must then end the run.
     pub unread_limit: u64,
 }
 
@@ -267,7 +274,8 @@ pub enum DiskEvent {
 pub struct DiskFailure {
     /// The way in which the call fails.
     pub error: DiskError,
-    /// Any number, with which the tracer reports the consequences.
+    /// A number that the caller chooses to identify the request. The tracer includes it when it
+    /// reports the failed call and any lost writes.
     pub tag: usize,
 }
 
@@ -280,7 +288,8 @@ pub struct LostWrites {
     pub description: String,
 }
 
-/// A use of a data directory whose durability the tracer cannot determine.
+/// Something that a node did in its data directory, after which the tracer cannot determine what
+/// would survive a power failure.
 ///
 /// It is displayed as a clause about the node, such as `its data directory cannot be read`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -317,7 +326,8 @@ impl fmt::Display for UnmodeledStorage {
     }
 }
 
-/// The system calls of one incarnation that the tracer has failed as on a system without them.
+/// The system calls that the tracer has refused to one incarnation of a node. A refused call fails
+/// as it would on a system that lacks the feature.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Refusals {
     /// The number of refused calls.
@@ -325,7 +335,7 @@ pub struct Refusals {
     /// The number of refused calls after which the node has shown that it can continue, for example
     /// by sending a message.
     pub tolerated: u64,
-    /// The last refused call after which the node has not shown that.
+    /// The last refused call, if the node has not yet shown that it can continue without that call.
     pub unresolved: Option<RefusedCall>,
     /// Like `unresolved`, but only for a refusal that can explain why a running node is silent:
     /// the thread that made the call has exited, or keeps repeating the call.
@@ -335,7 +345,8 @@ pub struct Refusals {
 /// A system call that the tracer has refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RefusedCall {
-    /// The name of the call, with the argument that was refused if others are not.
+    /// The name of the call. If only some arguments are refused, the name includes the argument, as
+    /// in `socket(AF_INET6)`.
     pub name: &'static str,
     /// The error with which the call failed.
     pub errno: i32,
@@ -346,13 +357,13 @@ pub struct RefusedCall {
 pub enum Load {
     /// No more than most programs need for their input.
     Normal,
-    /// More than that. Each system call takes about as long as it would natively.
+    /// More than most programs need. Each system call takes about as long as it would natively.
     Busy,
     /// So much that the work may be endless. Each system call takes up to a millisecond.
     Throttled,
 }
 
-/// The standard streams of a node whose other end no process has open anymore.
+/// The standard streams that all processes of a node have closed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClosedStreams {
     /// `true` if a write has found stdin closed.
@@ -437,11 +448,12 @@ pub struct ForeignProgram {
 /// It is displayed as a clause about the machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CpuLimit {
-    /// The x86-64 CPU or its hypervisor cannot make `cpuid` fault.
+    /// The x86-64 CPU or its hypervisor cannot make the `cpuid` instruction fault.
     NoCpuidFaulting,
     /// The x86-64 CPU lacks a feature of the emulated one.
     MissingFeatures,
-    /// The CPU is an aarch64 one, whose ID registers the kernel emulates without the tracer.
+    /// The CPU is an aarch64 one. The kernel answers reads of its ID registers, so the tracer
+    /// cannot intercept them.
     IdRegisters,
     /// The aarch64 kernel cannot make reads of the counter fault. Runs are then
     /// [not certain to be reproducible](Nondeterminism::RealCounter).

@@ -1,8 +1,9 @@
 //! The tracer for Linux: its state and public API.
 //!
-//! [`calls`] decodes the system calls of a program, and decides what each one does. The state that
-//! they act on belongs to one module per subject: [`time`], [`stdio`], [`disk`], [`network`] and
-//! [`machine`]. The [`scheduler`] runs the threads, through the tools in [`kernel`].
+//! [`calls`] decodes the system calls of a program, and decides what each call does. The state that
+//! the calls act on is divided among [`time`], [`stdio`], [`disk`], [`network`] and [`machine`].
+//! The [`scheduler`] decides which thread runs. [`kernel`] wraps ptrace, procfs and the other
+//! interfaces of the real kernel.
 
 mod arch;
 mod calls;
@@ -58,8 +59,8 @@ pub use program::spawn::spawn;
 
 pub(crate) const IS_SUPPORTED: bool = true;
 
-/// Returns the reasons why programs can observe this machine's CPU. Without any, programs see the
-/// same CPU on every host.
+/// Returns the reasons why programs can observe this machine's CPU. If the list is empty, programs
+/// see the same CPU on every host.
 #[must_use]
 pub fn cpu_limits() -> Vec<CpuLimit> {
     arch::cpu::limits()
@@ -68,7 +69,7 @@ pub fn cpu_limits() -> Vec<CpuLimit> {
 /// A traced process.
 struct Process {
     pidfd: Rc<OwnedFd>,
-    /// The process that has created this one, for as long as that is running.
+    /// The process that created this process, or `None` once that parent has exited.
     parent: Option<Tid>,
     /// The POSIX timers by id.
     timers: FxHashMap<i32, PosixTimer>,
@@ -76,7 +77,8 @@ struct Process {
     segv_handler: Option<SignalAction>,
     standard_fds: StandardFds,
     limits: Limits,
-    /// `true` if the process has the [filter for queries](calls::filter::query_program).
+    /// `true` if the process has the [second seccomp filter](calls::filter::query_program), which
+    /// intercepts the calls that read file metadata, such as `stat`.
     stops_at_queries: bool,
 }
 
@@ -97,7 +99,8 @@ pub struct Tracer {
     nodes: Vec<VirtualHost>,
     threads: Threads,
     processes: BTreeMap<Tid, Process>,
-    /// The clock page of each address space.
+    /// The clock page of each address space, which is the shared memory from which programs read
+    /// the virtual time.
     spaces: FxHashMap<u64, Rc<SharedPage>>,
     futexes: Futexes<ThreadId>,
     /// The simulated disks by data directory. They persist across the incarnations of a node.
@@ -209,8 +212,8 @@ impl Tracer {
         }
     }
 
-    /// Starts to track the unsynced changes to a data directory, unless an earlier incarnation's
-    /// changes still apply.
+    /// Starts to track the unsynced changes to a data directory. If an earlier incarnation used the
+    /// directory and it has not been wiped since, the existing record is kept.
     fn track_disk(&mut self, settings: &DiskSettings) -> io::Result<()> {
         let directory = &settings.directory;
         if settings.tracks_unsynced && (settings.is_wiped || !self.disks.contains_key(directory)) {
@@ -220,7 +223,8 @@ impl Tracer {
         Ok(())
     }
 
-    /// Gives the data directory of an incarnation the virtual time `start_ns`, if it is new.
+    /// Sets the timestamps that programs see for a new or wiped data directory to the run time
+    /// `start_ns`.
     fn record_new_directory(&mut self, host: &VirtualHost, start_ns: u64) {
         let Some(data_dir) = &host.data_dir else {
             return;
@@ -235,7 +239,8 @@ impl Tracer {
         }
     }
 
-    /// Finds out from a new `process` which of the tracer's controls the system denies.
+    /// Uses a new `process` to find out which features the host denies to the tracer, such as
+    /// `pidfd_getfd` or a PID namespace. Records those that make the run irreproducible.
     fn probe_environment(&mut self, process: Tid) {
         let pidfd = &self.processes[&process].pidfd;
         self.pidfd_getfd_denied = Duplicate::of(pidfd, libc::STDIN_FILENO).is_none();
@@ -253,9 +258,9 @@ impl Tracer {
         }
     }
 
-    /// Returns `true` once per [tick](crate#ticks). The caller should then do its periodic work,
-    /// because reading the clock between two calls of [`Tracer::run`] is slow. Until the next such
-    /// call, the thread may also spawn processes.
+    /// Returns `true` once per [tick](crate#ticks). The caller should use this to time its periodic
+    /// work, because reading the real clock between two calls of [`Tracer::run`] is slow. After a
+    /// result of `true`, the thread may also spawn processes, until it next runs a node.
     ///
     /// A tick that [`Tracer::run`] has already passed to its callback may not be reported again.
     pub fn poll_tick(&mut self) -> bool {
@@ -263,7 +268,8 @@ impl Tracer {
         if has_ticked {
             self.faulting.set(false);
 
-            // The scheduler waits only for the running thread, but the host can kill any other.
+            // Collect the exits of any threads that the host has killed. The scheduler can miss
+            // them, because it waits only for the running thread.
             while let Some((tid, event)) = sys::try_wait() {
                 self.handle_background_stop(tid, event);
             }
@@ -276,14 +282,15 @@ impl Tracer {
         self.nodes[node].pipes.queue_stdin(bytes);
     }
 
-    /// Returns the number of bytes that a node has yet to read from its stdin, unless that is closed.
+    /// Returns the number of bytes that a node has yet to read from its stdin, or `None` if stdin
+    /// is closed.
     #[must_use]
     pub fn unread_input(&self, node: usize) -> Option<u64> {
         self.nodes[node].pipes.unread_input()
     }
 
     /// Records a client request of `bytes` bytes. The request may cause work on any node, so all
-    /// nodes may do more work before they are throttled.
+    /// nodes may do more work before the tracer charges virtual time for it.
     pub fn record_request(&mut self, bytes: usize) {
         for node in &mut self.nodes {
             node.clock.credit_request(bytes);
@@ -380,7 +387,8 @@ impl Tracer {
 
     /// Kills all processes of a node, and waits until they have exited.
     pub fn kill(&mut self, node: usize) {
-        // A faster machine might have finished the computation before it was preempted.
+        // If a thread is killed in the middle of a preempted computation, the run may not be
+        // reproducible. A faster machine might have finished that computation in time.
         if self
             .threads
             .of_node(node)
@@ -407,7 +415,8 @@ impl Tracer {
             network.close_all();
         }
 
-        // The caller may now empty the data directory, for a wipe or a power failure.
+        // Save the virtual inode numbers and timestamps, because the caller may now empty the data
+        // directory for a wipe or a power failure.
         self.inodes.finish_creation();
         if let Some(directory) = host.tracked_directory() {
             self.inodes
@@ -451,8 +460,8 @@ impl Tracer {
         host.next_deadline.take();
     }
 
-    /// Sets the `phases` of the calls that change or sync a node's data directory at which
-    /// [`Tracer::run`] returns.
+    /// Makes [`Tracer::run`] return whenever a call that changes or syncs the node's data directory
+    /// reaches one of these `phases`.
     pub fn halt_at_disk_calls(&mut self, node: usize, phases: &'static [CallPhase]) {
         self.nodes[node].disk_watch.phases = phases;
     }
@@ -470,23 +479,25 @@ impl Tracer {
         self.disks.get(directory).is_some_and(Disk::has_unsynced)
     }
 
-    /// Returns the reason why [`Tracer::lose_power`] could undo changes to a data directory that a
-    /// real power failure would keep, if there is one.
+    /// Returns the reason, if there is one, why the tracer cannot simulate a power failure for a
+    /// data directory. In that case, [`Tracer::lose_power`] might undo changes that a real disk
+    /// would keep.
     #[must_use]
     pub fn unmodeled_storage(&self, directory: &Path) -> Option<UnmodeledStorage> {
         self.disks.get(directory)?.unmodeled()
     }
 
-    /// Returns a file that the owner of a [tracked](DiskSettings::tracks_unsynced) data directory
-    /// has written or created elsewhere, escaped for display. Power failures do not affect it.
+    /// Returns the path of a file that the node with this [tracked](DiskSettings::tracks_unsynced)
+    /// data directory has written or created outside the directory. Power failures do not affect
+    /// such a file. The path is escaped for display.
     #[must_use]
     pub fn file_outside(&self, directory: &Path) -> Option<String> {
         self.disks.get(directory)?.outside_file()
     }
 
-    /// Lets the writes to a [tracked](DiskSettings::tracks_unsynced) data directory vanish whose
-    /// sync has [failed](Tracer::fail_disk_call), and which have not been repeated since. `rng`
-    /// decides for each file, and the writes that remain are durable. The node must be down.
+    /// Undoes writes to a [tracked](DiskSettings::tracks_unsynced) data directory whose sync has
+    /// [failed](Tracer::fail_disk_call), unless the node has repeated them since. For each file,
+    /// `rng` decides whether such writes are undone or become durable. The node must be down.
     ///
     /// # Errors
     /// Returns an error if a file cannot be read or written.
@@ -630,7 +641,8 @@ fn run_to_exec(process: Tid, pipes: &mut Pipes) -> io::Result<()> {
 impl Drop for Tracer {
     fn drop(&mut self) {
         for node in 0..self.nodes.len() {
-            // No power failure can follow, so there is nothing to save.
+            // Forget the data directory, so that `kill` does not save its metadata. No power
+            // failure can follow that would need it.
             self.nodes[node].data_dir = None;
             self.kill(node);
         }

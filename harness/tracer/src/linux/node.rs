@@ -32,8 +32,9 @@ pub(crate) struct VirtualHost {
 
     /// The run queue.
     pub(crate) ready: VecDeque<ThreadId>,
-    /// The run time of the earliest timeout or timer. A driver asks every node for it at every step,
-    /// so it is kept until the node runs, its clock is set or one of its threads exits.
+    /// The cached run time of the earliest timeout or timer. A driver asks every node for this time
+    /// at every step. The cache is cleared when the node runs, its clock is set or one of its
+    /// threads exits.
     pub(crate) next_deadline: OnceCell<Option<u64>>,
     /// `true` if no thread may overtake the first one in the run queue.
     pub(crate) is_next_fixed: bool,
@@ -43,9 +44,11 @@ pub(crate) struct VirtualHost {
     pub(crate) checked_loops: BTreeSet<u64>,
     /// Stopped processes, each with the threads that can run once it is continued.
     pub(crate) stopped: BTreeMap<Tid, Vec<ThreadId>>,
-    /// The number of consecutive system calls that have achieved nothing.
+    /// The number of consecutive system calls that have achieved nothing, such as reads that fail
+    /// with `EAGAIN`.
     pub(crate) idle_count: u64,
-    /// The virtual nanoseconds that have passed in spin loops and in series of such calls.
+    /// The virtual nanoseconds that have passed in spin loops and in series of calls that achieve
+    /// nothing.
     pub(crate) busy_wait_time: u64,
     pub(crate) streak: Option<Streak>,
     /// `true` if a blocked thread may have a pending signal.
@@ -157,8 +160,9 @@ impl VirtualHost {
         self.charge_fruitless_call();
     }
 
-    /// Charges time for a call that achieves nothing, such as a read that fails with `EAGAIN`. A node
-    /// that does nothing else is waiting for time to pass, so the cost grows quadratically.
+    /// Charges time for a call that achieves nothing, such as a read that fails with `EAGAIN`. A
+    /// node that makes only such calls is polling until some time has passed. The cost therefore
+    /// grows quadratically with the number of consecutive calls, up to a millisecond per call.
     pub(crate) fn charge_fruitless_call(&mut self) {
         const CALLS_PER_STEP: u64 = 128;
 
@@ -174,7 +178,8 @@ impl VirtualHost {
                 self.clock.mark_started();
                 self.stdout_meter.record(bytes, newlines)
             }
-            // A stack trace that is written at once counts as one line.
+            // Count each write to stderr as at most one line, so that a stack trace is not
+            // expensive.
             Stream::Stderr => self.stderr_meter.record(bytes, newlines.min(1)),
         };
         self.clock.advance(amount.nanos(stream));

@@ -32,11 +32,11 @@ pub(crate) struct Call {
     pub(crate) registers: Registers,
     /// A pidfd for `process`.
     pub(crate) pidfd: Rc<OwnedFd>,
-    /// The effect on the data directory, which is expensive to determine.
+    /// The cached effect of the call on the data directory, which is expensive to determine.
     pub(crate) disk_handling: OnceCell<Option<Handling>>,
     /// The result of [`Call::pollfds`].
     pub(crate) pollfds: OnceCell<Option<Rc<[pollfd]>>>,
-    /// The simulated socket in the arguments, which takes a system call to determine.
+    /// The cached simulated socket that the call refers to. Finding it takes a system call.
     pub(crate) socket: OnceCell<Option<OpenSocket>>,
     /// The result of [`Call::first_file`].
     pub(crate) first_file: OnceCell<Option<Metadata>>,
@@ -147,7 +147,8 @@ impl Call {
     /// Returns the metadata of an open file.
     pub(crate) fn fd_metadata(&self, fd: i32) -> Option<Metadata> {
         match proc::fd_path(self.tid, fd).metadata() {
-            // procfs may hide the files of a process that is not dumpable.
+            // Use a duplicate instead, because procfs may hide the files of a process that is not
+            // dumpable.
             Err(error) if error.kind() == ErrorKind::PermissionDenied => {
                 Duplicate::of(&self.pidfd, fd)?.into_metadata().ok()
             }

@@ -70,7 +70,8 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
         return CallAction::Native;
     }
 
-    // Most waits are those of a `read` on a pipe, which has no further way to be invalid.
+    // Try the call once before waiting, in case it fails at once. Skip that for a `read` on a pipe,
+    // which is the common case, and whose descriptor has already been checked.
     let reads_pipe = call.number() == libc::SYS_read
         && (is_stdin
             || call
@@ -152,9 +153,12 @@ fn write_output(tracer: &mut Tracer, call: &Call, stream: Stream, buffers: &Buff
     CallAction::Native
 }
 
-/// Emulates or hides the files that describe the host, protects those that configure it, and notes
-/// the files whose later use needs special handling. Except for the protection, paths are compared as
-/// the program spells them.
+/// Handles the variants of `open`. Files that describe the host are emulated or hidden, and files
+/// that configure the host cannot be opened for writing. The tracer also notes files whose later
+/// use needs special handling, such as `/dev/urandom`.
+///
+/// Emulated, hidden and noted files are recognized by the path as the program spells it, without
+/// resolving links.
 pub(super) fn open(tracer: &mut Tracer, call: &Call) -> CallAction {
     let Some(FileAccess::Open {
         path: opened,
@@ -182,7 +186,8 @@ pub(super) fn open(tracer: &mut Tracer, call: &Call) -> CallAction {
     if mode != libc::O_RDONLY && opens_part_of_host(call, opened, flags) {
         return CallAction::fail(libc::EPERM);
     }
-    // What the node does with another node's data could look like any kind of bug.
+    // Halt if the node is about to read a file that another node has written. Whatever it did with
+    // the other node's data could look like a bug of any kind.
     if mode != libc::O_WRONLY
         && let Some(path) = tracer.file_of_other_node(call.node, || opened.resolve(call))
     {
@@ -226,7 +231,8 @@ fn opens_part_of_host(call: &Call, path: PathArgument, flags: i32) -> bool {
         injector.syscall(libc::SYS_openat, &[directory, address, lookup_flags])
     };
 
-    // Without a result, the call fails too, or creates a regular file.
+    // If the lookup fails, the real call either fails too or creates a regular file. Both are
+    // harmless.
     let mut is_part_of_host = false;
     if let Ok(fd) = lookup {
         is_part_of_host = machine::is_part_of_host(&proc::fd_path(call.tid, fd as i32));

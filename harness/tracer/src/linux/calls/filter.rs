@@ -1,10 +1,12 @@
-//! The seccomp filter that sends system calls to the tracer, as their [rows](row) say. All
-//! other calls run at full speed. Calls of another ABI, such as i386 or x32, raise SIGSYS instead of
-//! executing. Their numbers have other meanings, so the tracer must not take them for native calls.
+//! The seccomp filter that decides which system calls stop for the tracer, according to their
+//! [rows](row) in the table of system calls. All other calls run at full speed.
+//!
+//! Calls of another ABI, such as i386 or x32, raise SIGSYS instead of executing. Their numbers have
+//! other meanings, so the tracer must not take them for native calls.
 //!
 //! The filter is a binary search over the call number. Whenever a process installs a filter, the
 //! kernel compiles it, and evaluates it for every number to find the calls that are always allowed.
-//! With a list of comparisons, this takes longer than loading a small program.
+//! With a linear list of comparisons, that would take longer than loading a small program.
 
 use std::mem::offset_of;
 use std::sync::LazyLock;
@@ -19,13 +21,14 @@ use crate::system::kernel::sys::{self, Tid};
 const ALLOW: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_ALLOW);
 const TRACE: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_TRACE);
 const TRAP: sock_filter = instruction(BPF_RET, libc::SECCOMP_RET_TRAP | TRAP_DATA as u32);
-/// An arbitrary `si_errno` that tells the filter's SIGSYS from that of a program's own filter.
+/// An arbitrary `si_errno` that distinguishes a SIGSYS of this filter from one that a program's own
+/// filter raises.
 const TRAP_DATA: u16 = 0x5357;
 
 /// The treatment of a call number.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Rule {
-    /// The thread stops at these uses.
+    /// The thread stops if the arguments of the call match this selection.
     Trace(Uses),
     /// Every use raises SIGSYS.
     Trap,
@@ -105,7 +108,7 @@ fn compile_search(intervals: &[Interval]) -> Vec<sock_filter> {
     let mut code = if lower_code.len() <= u8::MAX.into() {
         vec![skip_if(BPF_JGE, boundary, lower_code.len())]
     } else {
-        // Only an unconditional jump reaches further.
+        // A conditional jump can skip at most 255 instructions, so add an unconditional one.
         let skip_if_lower = sock_filter {
             jf: 1,
             ..instruction(BPF_JMP | BPF_JGE, boundary)

@@ -93,7 +93,8 @@ pub(super) fn futex(tracer: &mut Tracer, call: &Call) -> CallAction {
         libc::FUTEX_WAKE_OP => wake_op(tracer, &futex),
         libc::FUTEX_LOCK_PI | libc::FUTEX_LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => lock(tracer, &futex),
         libc::FUTEX_UNLOCK_PI => unlock(tracer, &futex),
-        // Only old versions of glibc use the other operations, and they have fallbacks.
+        // Refuse the other operations. Only old versions of glibc use them, and those have
+        // fallbacks.
         _ => refused::refuse(tracer, call),
     }
 }

@@ -28,7 +28,8 @@ pub(super) fn semop(tracer: &mut Tracer, call: &Call) -> CallAction {
     let no_time = injector.stage(&TimeFormat::Timespec.encode(0));
     let result = injector.syscall(libc::SYS_semtimedop, &[id, operations, count, no_time]);
 
-    // Linux goes by the flags of the operation that cannot proceed, which it does not report.
+    // Decide whether the call would have blocked. Linux uses the flags of the operation that cannot
+    // proceed, but does not tell us which one that is. Wait if any operation lacks `IPC_NOWAIT`.
     let must_wait = result == Err(Errno::AGAIN)
         && (0..count as u32).any(|index| {
             let offset = index as usize * size_of::<sembuf>() + offset_of!(sembuf, sem_flg);
@@ -69,7 +70,8 @@ pub(super) fn control(tracer: &mut Tracer, call: &Call) -> CallAction {
     CallAction::Native
 }
 
-/// Returns the `result` of an attempt, or waits for up to `timeout` nanoseconds in total.
+/// Returns `result` to the program, or blocks the thread if `must_wait` is set. `timeout` is in
+/// nanoseconds, and covers all attempts of the call.
 fn conclude(
     tracer: &mut Tracer,
     call: &Call,

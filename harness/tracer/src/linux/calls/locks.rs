@@ -42,10 +42,11 @@ impl Tracer {
         false
     }
 
-    /// Returns `true` if `wait` is the latest in a cycle of waits, which is the one that Linux fails.
+    /// Returns `true` if `wait` completes a cycle of waits. Linux fails only the wait that started
+    /// last.
     fn closes_cycle(&self, wait: LockWait) -> bool {
-        // A lock may have been released since a thread's last attempt. Only a wait that has been
-        // confirmed after the start of this one counts.
+        // Consider only the waits that started before `wait` and have been retried since. For any
+        // other wait, the lock may have been released since the thread's last attempt.
         let mut others: Vec<LockWait> = self
             .threads
             .values()

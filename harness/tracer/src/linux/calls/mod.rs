@@ -1,5 +1,5 @@
-//! The system calls that the tracer emulates or inspects. The [`table`] decides about each call, for
-//! both the seccomp filter and the dispatcher.
+//! Handles the system calls that the tracer emulates or inspects. The [`table`] says how each call
+//! is treated. Both the seccomp filter and the choice of a handler are derived from it.
 //!
 //! A handler may change the state of the node, but never the state of the calling thread. It
 //! returns a [`CallAction`], which determines how the thread continues.
@@ -80,14 +80,15 @@ impl Tracer {
         }
     }
 
-    /// Blocks a call for good, and returns `halt` to the tracer's caller.
+    /// Blocks the calling thread forever, and makes the tracer return `halt` to its caller.
     fn halt_in_call(&mut self, call: &Call, halt: Halt) -> CallAction {
         self.nodes[call.node].pending_halt = Some(halt);
         CallAction::Wait(Wait::Time, NEVER)
     }
 
-    /// Blocks a call that has transferred `done` units, until its handler can continue it. The first
-    /// wait of a call starts its `timeout`, which is in nanoseconds.
+    /// Blocks a call that has so far transferred `done` bytes or messages. Its handler runs again
+    /// when `wait` is over. `timeout` returns the call's timeout in nanoseconds, and is evaluated
+    /// only at the first wait of the call.
     fn suspend_transfer(
         &self,
         call: &Call,

@@ -1,4 +1,5 @@
-//! Transfers that can block on a pipe, a terminal or a real socket, and have no flag that prevents it.
+//! Handles reads, writes and splices that can block on a pipe, a terminal or a real socket. These
+//! calls have no flag such as `MSG_DONTWAIT` that would keep them from blocking.
 //!
 //! The tracer makes the files nonblocking for the duration of one attempt, which no other thread can
 //! notice. Between attempts, the thread waits in virtual time.
@@ -99,7 +100,8 @@ pub(super) fn tee(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 pub(super) fn vmsplice(tracer: &mut Tracer, call: &Call) -> CallAction {
-    // The direction depends on the end of the pipe, which can only have one of these events.
+    // Wait for both directions, because we do not know which end of the pipe this is. Each end can
+    // report only one of the two events.
     let interest = Interest {
         fd: call.int_argument(0),
         events: libc::POLLIN | libc::POLLOUT,
@@ -117,7 +119,8 @@ fn move_between(
     interests: &[Interest],
     flags: u64,
 ) -> CallAction {
-    // Linux applies the flag, and the mode of a nonblocking pipe, to both ends.
+    // Linux treats both files as nonblocking if the call has `SPLICE_F_NONBLOCK`, or if either file
+    // is a nonblocking pipe.
     let is_nonblocking = flags as u32 & libc::SPLICE_F_NONBLOCK != 0
         || interests.iter().any(|interest| {
             let file = call.fd_metadata(interest.fd);
@@ -139,7 +142,8 @@ fn wait_for_any(tracer: &mut Tracer, call: &Call, interests: &[Interest]) -> Opt
     for &interest in interests {
         let files = tracer.polled_files(call, vec![interest], ReadinessBuffers::None);
         if !tracer.is_ready(call, &files) && can_block(call, interest.fd) {
-            // Without the flag, the call could wait for its other file.
+            // Try the call once, with `SPLICE_F_NONBLOCK` so that it cannot block on its other
+            // file.
             let mut arguments = call.registers.arguments();
             let flags = if call.number() == libc::SYS_splice {
                 5

@@ -41,7 +41,7 @@ pub(super) fn select(tracer: &mut Tracer, call: &Call) -> CallAction {
         return CallAction::fail(libc::EFAULT);
     };
 
-    // Unlike other calls, this one accepts a million microseconds or more.
+    // Check only the signs. Unlike other calls, `select` accepts a million microseconds or more.
     if [0, 8]
         .iter()
         .any(|&offset| i64::from_le_bytes(field(&bytes, offset)) < 0)
@@ -102,8 +102,11 @@ fn poll_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -> 
     wait_until_ready(tracer, call, interests, results, timeout)
 }
 
-/// Stores the result of a `poll` whose entries are all simulated sockets, if any is ready, and
-/// returns the number of ready ones. Placeholders cannot show every combination of events.
+/// Answers a `poll` whose entries are all simulated sockets, and returns the number of ready ones.
+/// Returns `None` if no socket is ready, or if an entry is another kind of file.
+///
+/// The kernel could poll the sockets' placeholders instead, but those cannot show every combination
+/// of events.
 fn complete_socket_poll(tracer: &mut Tracer, call: &Call, interests: &[Interest]) -> Option<i64> {
     tracer.collect_closed_sockets(call.node);
     let network = tracer.nodes[call.node].network.as_ref()?;
@@ -137,7 +140,8 @@ fn select_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -
     let Ok(mut count) = usize::try_from(call.int_argument(0)) else {
         return CallAction::fail(libc::EINVAL);
     };
-    // The kernel reads no more than its table of file descriptors holds, so the sets may be shorter.
+    // Limit a large count to the size of the descriptor table, as the kernel does. The program's
+    // sets may be shorter than its count implies.
     if count > libc::FD_SETSIZE {
         count = count.min(proc::fd_table_len(call.tid));
     }
@@ -226,8 +230,11 @@ fn wait_until_ready(
     }
 }
 
-/// Stores the result of a `ppoll` on one file descriptor that is ready, and returns `true`. The
-/// kernel would overwrite the timeout, and restoring the timeout would take another ptrace stop.
+/// Answers a `ppoll` on a single file descriptor that is ready, without the kernel. Returns `false`
+/// for any other call.
+///
+/// This is an optimization. The kernel would overwrite the timeout, and restoring it would take
+/// another ptrace stop.
 fn complete_single_poll(tracer: &Tracer, call: &Call, files: &PolledFiles) -> bool {
     let ReadinessBuffers::Poll { address, count: 1 } = files.results else {
         return false;
@@ -280,8 +287,9 @@ impl Tracer {
     fn poll_events(&self, call: &Call, files: &PolledFiles) -> Option<Vec<u16>> {
         match &files.probe {
             Probe::Stdin { node } => Some(vec![self.nodes[*node].pipes.stdin_events().bits()]),
-            // A signalfd shows the signals of the thread that polls it. If the tracer polled an
-            // epoll instance that contains one, the event would even be lost.
+            // Leave the polling to the thread, because a signalfd shows the signals of whichever
+            // thread polls it. If the tracer polled an epoll instance that contains a signalfd, the
+            // event would even be lost.
             _ if self.nodes[call.node].has_signalfd && sys::has_queued_signal(call.tid) => None,
             Probe::Duplicates(duplicates) => {
                 let events = files.interests.iter().map(|interest| interest.events);
@@ -311,7 +319,7 @@ impl Tracer {
             let Some(id) = network.socket_at(call.tid, interest.fd) else {
                 return true;
             };
-            // To `select`, a hangup is no exception.
+            // Leave out the set for exceptions, in which `select` does not report a hangup.
             if !is_select || interest.events != libc::POLLPRI {
                 sockets.push((id, interest.reported_events()));
             }
@@ -335,7 +343,7 @@ impl Tracer {
 
         let events = match self.poll_events(call, files) {
             Some(results) => results.into_iter().fold(0, BitOr::bitor),
-            // A file descriptor is invalid.
+            // Duplicating failed although `pidfd_getfd` works, so a file descriptor is invalid.
             None if matches!(files.probe, Probe::Unavailable) && !self.pidfd_getfd_denied => {
                 return Readiness::Ready;
             }
@@ -354,7 +362,7 @@ impl Tracer {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Readiness {
     None,
-    /// The only event is the end of a pipe.
+    /// The only event is a hangup, as when the other end of a pipe has been closed.
     HungUp,
     Ready,
 }
@@ -367,7 +375,7 @@ fn inject_poll(call: &Call, interests: &[Interest]) -> bool {
     const NO_RETURNED_EVENTS: i16 = 0;
     const BATCH_LEN: usize = (SCRATCH_LEN as usize - NO_WAIT.len()) / size_of::<pollfd>();
 
-    // The kernel would skip these.
+    // A negative descriptor is invalid, but `ppoll` would ignore it instead of reporting that.
     if interests.iter().any(|interest| interest.fd < 0) {
         return true;
     }

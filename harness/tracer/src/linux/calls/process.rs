@@ -86,7 +86,7 @@ pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 /// Keeps address space layout randomization off for the programs that the process starts.
 pub(super) fn personality(_: &mut Tracer, call: &Call) -> CallAction {
-    // A query has all bits set, so it remains one.
+    // A query, which passes 0xffffffff, is not changed by setting another bit.
     let persona = call.argument(0) | libc::ADDR_NO_RANDOMIZE as u64;
     replace_argument(call, 0, persona, Continuation::RestoreArguments)
 }
@@ -101,8 +101,8 @@ pub(super) fn set_ids(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 /// Returns the `result` that a call would have outside of the node's user namespace.
 ///
-/// The namespace of an unprivileged user has no other users, so the kernel rejects their IDs as
-/// invalid. Programs expect to be denied.
+/// If an unprivileged user runs Swelkie, that namespace maps no other users, so the kernel rejects
+/// their IDs with `EINVAL`. Programs expect `EPERM` instead.
 pub(crate) fn deny_unmapped_id(call: &Call, result: i64) -> i64 {
     let is_invalid_id = call.row().takes_ids && result == -i64::from(libc::EINVAL);
     if is_invalid_id && !rustix::process::geteuid().is_root() {
@@ -115,7 +115,8 @@ pub(crate) fn deny_unmapped_id(call: &Call, result: i64) -> i64 {
 /// The arguments of `wait4` or `waitid`.
 struct ChildWait {
     options_index: usize,
-    /// The address of the `siginfo_t` of `waitid`. Only that shows whether a child was found.
+    /// The address of the `siginfo_t` of `waitid`, which is the only place where that call reports
+    /// whether it found a child.
     info: Option<u64>,
     usage: u64,
 }
@@ -187,7 +188,7 @@ pub(super) fn flock(_: &mut Tracer, call: &Call) -> CallAction {
 pub(super) fn fcntl(tracer: &mut Tracer, call: &Call) -> CallAction {
     const F_SETOWN_EX: i32 = 15;
 
-    // A file sends `SIGIO` to its owner.
+    // Once a file has an owner, the kernel may send `SIGIO` without the tracer noticing.
     let sets_owner = matches!(call.int_argument(1), libc::F_SETOWN | F_SETOWN_EX);
     tracer.nodes[call.node].has_unannounced_signals |= sets_owner;
 

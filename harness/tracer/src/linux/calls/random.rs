@@ -44,14 +44,15 @@ pub(super) fn readv(tracer: &mut Tracer, call: &Call) -> CallAction {
         .into()
 }
 
-/// Fails a copy within the kernel, as Linux 5.10 does. Programs then fall back on `read`.
+/// Fails a `sendfile` or `splice` from a random device, as Linux 5.10 does. Programs then fall back
+/// on `read`.
 pub(super) fn refuse_copy(_: &mut Tracer, _: &Call) -> CallAction {
     CallAction::fail(libc::EINVAL)
 }
 
 /// Stores the node's next random bytes in `buffers`, and returns their number.
 fn fill(tracer: &mut Tracer, call: &Call, buffers: &Buffers) -> Result<i64> {
-    /// Programs must expect a short read of a larger buffer.
+    /// The maximum number of bytes per call. Programs must be prepared for a short read.
     const MAX_LEN: usize = 1 << 20;
 
     let mut bytes = vec![0; buffers.len().min(MAX_LEN)];

@@ -1,8 +1,10 @@
-//! System calls that the tracer refuses, mostly with `ENOSYS`, and whether the node copes.
+//! Tracks the system calls that the tracer has refused, mostly with `ENOSYS`, and whether the node
+//! copes without them.
 //!
-//! Many runtimes probe for such a call at startup and fall back on another one. A refusal explains
-//! a later exit only until the node shows that it has moved on. Logging an error or running a
-//! helper program does not show that, because a failing program does so too.
+//! Many runtimes probe for such a call at startup and fall back on another one. A refusal is
+//! *unresolved* until the node shows that it has moved on, and only an unresolved refusal can
+//! explain why the node exits. Logging an error or running a helper program does not resolve a
+//! refusal, because a failing program does those things too.
 
 use std::collections::BTreeSet;
 
@@ -89,13 +91,13 @@ impl RefusalLog {
         });
     }
 
-    /// Resolves the refusals after which a failing program would not make `call`.
+    /// Resolves the refusals from which `call` shows that the node has recovered.
     pub(crate) fn observe_call(&mut self, call: &Call, pipes: &Pipes) {
         if !self.has_unresolved() {
             return;
         }
 
-        // Other threads work regardless of whether the refused thread is failing.
+        // Only the refused thread can show this. Other threads keep working even if it is failing.
         if resumes_work(call) {
             self.resolve(|refusal| refusal.thread == call.thread);
         }
@@ -104,7 +106,8 @@ impl RefusalLog {
             refusal.has_slept |= refusal.thread == call.thread && may_sleep(call);
         }
 
-        // Another program may take over. A helper that reads a pipe of its own does not.
+        // If a later program reads the node's stdin, it has taken over from the refused one. A
+        // helper that reads some other pipe has not.
         if is_stdin_read(call)
             && let Some(file) = call.fd_metadata(libc::STDIN_FILENO)
             && pipes.identify(&file) == Some(StandardPipe::Input)
@@ -131,7 +134,8 @@ impl RefusalLog {
 
     /// Records that `process` has been created or has called `execve`.
     pub(crate) fn observe_start(&mut self, process: Tid) {
-        // A new program is not affected by what its predecessor was refused.
+        // Resolve the refusals of a process that has called `execve`, because they do not affect
+        // its new program.
         self.resolve(|refusal| refusal.process == process);
         for refusal in &mut self.unresolved {
             refusal.successors.insert(process);
@@ -147,7 +151,8 @@ impl RefusalLog {
     /// Records the exit of a process.
     pub(crate) fn observe_exit(&mut self, process: Tid, exit: Exit) {
         if exit != Exit::Code(0) {
-            // A program that succeeded earlier does not explain this failure.
+            // Resolve the refusals of the processes that exited successfully, because they do not
+            // explain this failure.
             return self.resolve(|refusal| refusal.has_succeeded);
         }
         for refusal in &mut self.unresolved {

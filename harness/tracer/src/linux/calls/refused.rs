@@ -31,8 +31,8 @@ pub(super) fn rseq(tracer: &mut Tracer, call: &Call) -> CallAction {
     }
 }
 
-/// Refuses `io_submit` or `io_uring_enter`. A program that submits requests has ignored that it
-/// could not create their queue, so its data would silently be lost.
+/// Handles `io_submit` and `io_uring_enter`. The tracer has refused to create the queue for these
+/// calls. A program that submits requests anyway would silently lose its data, so the node halts.
 pub(super) fn submit(tracer: &mut Tracer, call: &Call) -> CallAction {
     let request_count = call.int_argument(1);
     if request_count > 0 {

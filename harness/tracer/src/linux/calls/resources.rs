@@ -10,7 +10,7 @@ use crate::system::kernel::proc;
 use crate::system::machine::limits::Limit;
 use crate::system::scheduler::thread::{ALL_CPUS, CallAction};
 
-/// The arguments of `prlimit`, of which `getrlimit` and `setrlimit` have a part.
+/// The arguments of `prlimit`. `getrlimit` and `setrlimit` each take a subset of them.
 struct LimitRequest {
     /// The process as the program knows it, or 0 for the caller.
     pid: i32,
@@ -58,7 +58,8 @@ fn exchange_limit(tracer: &mut Tracer, call: &Call, request: &LimitRequest) -> R
         let new = Limit::from_bytes(call.read(address).ok_or(Errno::FAULT)?);
         let real = limits.set(request.resource, new)?;
 
-        // The tracer may not change the limits of a process that has switched to another user.
+        // Make the thread set the real limit itself. The tracer is not allowed to change the limits
+        // of a process that has switched to another user.
         let mut injector = Injector::new(call);
         let real_address = injector.stage(&real.to_bytes());
         let arguments = [request.pid as u64, request.resource as u64, real_address];

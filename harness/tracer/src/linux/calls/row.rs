@@ -1,4 +1,5 @@
-//! The columns of the [table of system calls](super::table), and the lookup of a call's row.
+//! Defines what a row in the [table of system calls](super::table) can say about a call, and finds
+//! the row for a call number.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -12,25 +13,27 @@ use crate::system::Tracer;
 use crate::system::calls::call::Call;
 use crate::system::kernel::{proc, sys};
 
-/// A system call of either architecture. x86-64 has all calls of aarch64, but under other numbers,
-/// so only [`identify`] may relate a call to a number.
+/// A system call of either architecture. The x86-64 enum serves for both, because it includes all
+/// calls of aarch64. The numbers differ, though, so only [`identify`] may convert a number to a
+/// call.
 pub(crate) use syscalls::x86_64::Sysno as Syscall;
 
 /// The treatment of one system call.
 #[derive(Clone, Copy)]
 pub(crate) struct Row {
     pub(crate) support: Support,
-    /// The uses at which a thread stops. All others run natively.
+    /// The arguments with which the call stops for the tracer. With any others, it runs natively.
     pub(crate) uses: Uses,
     /// The effect on disks and on the times of files.
     pub(crate) file: Option<FileAccess>,
-    /// The arguments that may be a simulated socket, and the emulation if one is.
+    /// The positions of the arguments that may be a simulated socket, and the function that
+    /// emulates the call in that case.
     pub(super) socket: Option<(&'static [usize], Emulation)>,
-    /// The argument that may be a random device, and the handler if it is.
+    /// The position of the argument that may be a random device, and the handler for that case.
     pub(super) random_device: Option<(usize, Handler)>,
     /// `true` if the arguments include user or group IDs.
     pub(crate) takes_ids: bool,
-    /// A function that returns a handler for the uses to which `support` does not apply.
+    /// A function that can override `support` for a particular call, by returning a handler.
     pub(super) exception: Option<Exception>,
 }
 
@@ -44,13 +47,14 @@ pub(crate) enum Support {
     Native,
     /// The handler decides.
     Emulated(Handler),
-    /// The call fails with this error. If the node fails right afterward, the run is unknown.
+    /// The call fails with this error. If the node fails right afterward, the verdict is UNKNOWN.
     Refused(Errno),
-    /// The call shows that the node relies on a refused feature, which ends the run as unknown.
+    /// The call shows that the node relies on a refused feature, which ends the run with the
+    /// verdict UNKNOWN.
     Limit,
 }
 
-/// A selection of the uses of a system call.
+/// A condition on the arguments of a system call.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Uses {
     None,
@@ -137,8 +141,8 @@ impl Row {
     }
 }
 
-/// What a call does with a file. Without a path or a position, the first argument is the file
-/// descriptor.
+/// The operation that a call performs on a file. If a variant names neither a path nor the position
+/// of a descriptor, the file descriptor is the first argument.
 #[derive(Clone, Copy)]
 pub(crate) enum FileAccess {
     Open {
@@ -176,7 +180,7 @@ pub(crate) enum FileAccess {
 #[derive(Clone, Copy)]
 pub(crate) enum PathArgument {
     Plain(usize),
-    /// A directory file descriptor, which the path follows.
+    /// The position of a directory file descriptor. The path is the next argument.
     At(usize),
 }
 
@@ -270,7 +274,7 @@ pub(crate) fn lookup(number: c_long) -> &'static Row {
     entry(number).map_or(&table::MISSING, |(_, row)| row)
 }
 
-/// Returns the numbers up to the first one from which the table knows no call.
+/// Returns the call numbers from 0 up to and including the first number beyond the table.
 pub(crate) fn numbers() -> std::ops::RangeInclusive<c_long> {
     0..=ROWS.len() as c_long
 }

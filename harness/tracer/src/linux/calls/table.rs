@@ -1,5 +1,5 @@
-//! The decision about each system call of x86-64 and aarch64. A call without a row fails with
-//! `ENOSYS`.
+//! The table that says how the tracer treats each system call of x86-64 and aarch64. A call without
+//! a row fails with `ENOSYS`.
 //!
 //! A call may only be [native](NATIVE) if it cannot block, wake or signal another thread, read a
 //! clock, return random bytes, change a file or change the host. Numbers in a row are positions of
@@ -23,7 +23,7 @@ use crate::system::stdio::standard_fds;
 /// The row of a call that fails as on a kernel that was built without it.
 pub(super) const MISSING: Row = refused(Errno::NOSYS);
 
-/// Returns the row of a system call, or `None` if nobody has decided about the call.
+/// Returns the row of a system call, or `None` if the table does not list the call.
 pub(super) fn row(call: S) -> Option<Row> {
     time_row(call)
         .or_else(|| wait_row(call))
@@ -145,7 +145,8 @@ fn transfer_row(call: S) -> Option<Row> {
     })
 }
 
-/// Sockets. A handler applies to real sockets, and an emulation to simulated ones.
+/// Sockets. In each pair, the row applies to real sockets, and the function emulates the call on
+/// simulated ones.
 fn socket_row(call: S) -> Option<Row> {
     let (row, emulation): (Row, super::sockets::Emulation) = match call {
         S::socket => return Some(OBSERVED.unless(super::sockets::creation_handler)),
@@ -233,7 +234,8 @@ fn file_row(call: S) -> Option<Row> {
         S::statx => OBSERVED.on_file(Query(Report::Statx)),
         S::getdents64 => OBSERVED.on_file(Query(Report::Entries)),
         S::statfs | S::fstatfs => emulated(files::statfs),
-        // Only glibc before 2.28 lists directories with this call, and gets the host's order.
+        // This call is left alone, so it returns the entries in the host's order. Only glibc before
+        // 2.28 lists directories with it.
         S::getdents => NATIVE,
         S::access | S::faccessat | S::faccessat2 | S::readlink | S::readlinkat => NATIVE,
         S::getxattr | S::lgetxattr | S::fgetxattr | S::getxattrat => NATIVE,
@@ -259,7 +261,8 @@ fn process_row(call: S) -> Option<Row> {
         S::personality => emulated(process::personality),
         // A process can have only one tracer.
         S::ptrace => refused(Errno::PERM),
-        // The kernel would abort a critical section, and report a CPU, as the host schedules.
+        // With `rseq`, the kernel would abort critical sections and report CPU numbers according to
+        // the host's real scheduling.
         S::rseq => emulated(refused::rseq),
 
         S::kill | S::tkill | S::tgkill | S::pidfd_send_signal => emulated(signals::send),
@@ -281,7 +284,8 @@ fn process_row(call: S) -> Option<Row> {
         S::getcpu => emulated(resources::getcpu),
         S::sched_getaffinity => emulated(resources::sched_getaffinity),
         S::sched_setaffinity => emulated(resources::sched_setaffinity),
-        // Policies have no effect while one thread runs at a time, and real-time ones are denied.
+        // Policies have no effect while one thread runs at a time, and the kernel denies real-time
+        // policies.
         S::sched_getscheduler | S::sched_getparam | S::sched_getattr | S::ioprio_get => NATIVE,
         S::sched_setscheduler | S::sched_setparam | S::sched_setattr | S::ioprio_set => NATIVE,
         S::sched_get_priority_min | S::sched_get_priority_max | S::sched_rr_get_interval => NATIVE,
@@ -324,7 +328,8 @@ fn memory_row(call: S) -> Option<Row> {
         S::migrate_pages | S::move_pages => NATIVE,
         S::process_vm_readv | S::process_vm_writev => NATIVE,
         S::process_madvise | S::process_mrelease => NATIVE,
-        // A thread would block in a page fault, and the tracer could not read secret memory.
+        // With `userfaultfd`, a thread could block in a page fault. With `memfd_secret`, it would
+        // have memory that the tracer cannot read.
         S::userfaultfd | S::memfd_secret => MISSING,
         _ => return None,
     })

@@ -14,7 +14,8 @@ use crate::system::time::clock::{ClockKind, SECOND};
 /// The size of the kernel's `struct rusage`. Some C libraries pad theirs.
 pub(super) const RUSAGE_SIZE: usize = 144;
 
-/// Reads a clock without the vDSO. A node that does nothing else is waiting for time to pass.
+/// Reads a clock for a program that bypasses the vDSO. The call is charged as polling, because a
+/// node that does nothing but read the clock is waiting for time to pass.
 fn read_clock(tracer: &mut Tracer, call: &Call, kind: ClockKind) -> u64 {
     let host = &mut tracer.nodes[call.node];
     host.charge_fruitless_call();
@@ -63,7 +64,8 @@ pub(super) fn clock_adjtime(tracer: &mut Tracer, call: &Call) -> CallAction {
 /// Fills the `struct timex` at `address` with the state of a clock that NTP keeps synchronized. A
 /// request to adjust the clock fails, as it does without `CAP_SYS_TIME`.
 fn read_clock_state(tracer: &mut Tracer, call: &Call, address: u64) -> Result<i64> {
-    /// The error bounds in microseconds. Like a real clock, a skewed one does not know better.
+    /// The error bounds in microseconds. They ignore any injected skew, because a real clock does
+    /// not know its true error either.
     const MAX_ERROR: u64 = 1_000;
     const ESTIMATED_ERROR: u64 = 100;
     /// The kernel's constant maximum frequency error: 500 ppm, with a 16-bit fraction.

@@ -35,7 +35,8 @@ impl Setting {
     }
 
     fn write(self, call: &Call, address: u64, format: TimeFormat) {
-        // An armed timer must not look disarmed.
+        // Round up to the resolution of the format, because 0 would mean that the timer is
+        // disarmed.
         let value = match self.value {
             0 => 0,
             value => value.max(format.resolution()),
@@ -125,7 +126,7 @@ pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
     let fd = call.int_argument(0);
     let file = match Duplicate::of(&call.pidfd, fd) {
         Some(file) => Rc::new(file),
-        // The kernel fails the call.
+        // The descriptor is not open, so let the kernel fail the call.
         None if !tracer.pidfd_getfd_denied => return CallAction::Native,
         None if proc::is_other_than(call.tid, fd, "timerfd") => return CallAction::Native,
         None => match courier::fetch(call, fd) {
@@ -142,7 +143,8 @@ pub(super) fn timerfd_settime(tracer: &mut Tracer, call: &Call) -> CallAction {
         Err(error) => return error.into(),
     };
 
-    // Only an absolute time depends on the clock, which is slow to look up.
+    // Looking up the timer's clock is slow, so do it only for an absolute time. A relative time is
+    // the same on every clock.
     let is_absolute = call.int_argument(1) & libc::TFD_TIMER_ABSTIME != 0;
     let is_wall =
         is_absolute && ClockKind::of(proc::timerfd_clock(call.process, fd)) == Ok(ClockKind::Wall);

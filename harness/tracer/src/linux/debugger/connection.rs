@@ -52,7 +52,7 @@ impl Connection {
         }
     }
 
-    /// Sends a packet that `gdbstub` has no means to send. If gdb is gone, the next read fails.
+    /// Sends a packet that `gdbstub` has no API for. If gdb is gone, the next read fails.
     pub(super) fn send_packet(&mut self, payload: &str) {
         let checksum = payload.bytes().fold(0, u8::wrapping_add);
         self.output

@@ -1,4 +1,5 @@
-//! Lets gdb read files: the memory map of the process, and libraries unless it has a `sysroot`.
+//! Lets gdb read files through the remote protocol. gdb reads the memory map of the process in this
+//! way, and also its libraries if no `sysroot` is set.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -22,7 +23,8 @@ pub(super) struct OpenFiles {
     last_descriptor: u32,
 }
 
-/// Translates a path in procfs, in which gdb uses the PID 1 that `gdbstub` has told it.
+/// Translates a path that gdb asks for. `gdbstub` tells gdb that the process has PID 1, so paths in
+/// `/proc/1` must be redirected to the real thread `tid`.
 fn real_path(path: &Path, tid: Tid) -> PathBuf {
     for prefix in ["/proc/1/task/1", "/proc/1"] {
         if let Ok(rest) = path.strip_prefix(prefix) {

@@ -42,8 +42,9 @@ use traps::{Trap, Traps};
 
 pub(crate) use traps::Watchpoint;
 
-/// Returns `true` for the system calls after which a thread may be gone, or blocked outside a ptrace
-/// stop. A step ends at their entry, while gdb can still inspect the thread.
+/// Returns `true` for the system calls after which a thread may be gone, or blocked outside a
+/// ptrace stop. A single step of gdb ends at the entry of such a call, while gdb can still inspect
+/// the thread.
 fn ends_step(number: libc::c_long) -> bool {
     match number {
         libc::SYS_exit | libc::SYS_exit_group => true,
@@ -61,7 +62,7 @@ pub(crate) struct Debugger {
     incarnation: Incarnation,
     /// The executable that gdb debugs, once it has been selected.
     program: Option<PathBuf>,
-    /// The way in which the program has ended, while none of its processes exists.
+    /// How the program ended, or `None` if it has not ended or has been restarted since.
     exit: Option<Exit>,
     /// The thread of the program that has run last.
     last_thread: Option<ThreadId>,
@@ -139,7 +140,8 @@ impl Debugger {
     /// Interrupts the running `thread` if the user has pressed Ctrl-C in gdb.
     pub(super) fn observe_tick(&mut self, thread: &Thread) {
         let is_requested = self.session.as_mut().is_some_and(Session::poll_interrupt);
-        // Interrupting a system call could change its result.
+        // Do not interrupt a thread that sleeps in a system call, because that could change the
+        // call's result.
         if is_requested && self.traps.covers(thread) && !proc::is_asleep(thread.tid) {
             self.has_sent_interrupt = true;
             sys::interrupt(thread.tid);
@@ -189,8 +191,9 @@ impl Debugger {
 
     /// Records that a thread has blocked or yielded.
     ///
-    /// gdb steps over a breakpoint with all other threads locked, and cannot see their breakpoints
-    /// meanwhile. Those threads run next, so the step must end here.
+    /// To step over a breakpoint, gdb removes it and assumes that all other threads stay stopped.
+    /// The scheduler is about to run those threads, so the step ends here. Otherwise they could
+    /// pass the breakpoint unnoticed.
     pub(super) fn observe_descheduling(&mut self, threads: &Threads, id: ThreadId) {
         let Some(session) = &self.session else {
             return;
@@ -239,7 +242,9 @@ impl Debugger {
         self.prepare(threads, id);
         self.until = until;
 
-        // The exit of a system call comes before the next instruction, so it needs no single step.
+        // Single-step if gdb has asked for that. If the scheduler wants to stop at the exit of a
+        // system call, that stop comes before the next instruction, so no single step is needed
+        // yet.
         let until = match &self.session {
             Some(session) if until == Until::Event && session.is_stepping(id) => Until::Step,
             _ => until,
@@ -266,7 +271,8 @@ impl Debugger {
         }
     }
 
-    /// Reports the stop that is due before a thread continues, and then inserts gdb's traps.
+    /// Prepares a thread to be resumed. Reports a completed step or a pending Ctrl-C to gdb, and
+    /// then inserts gdb's breakpoints and watchpoints.
     fn prepare(&mut self, threads: &Threads, id: ThreadId) {
         let thread = &threads[id];
         if !self.traps.covers(thread) {
@@ -342,7 +348,8 @@ impl Debugger {
         if session.is_stepping(id) && ends_step(registers.syscall_number()) {
             self.stop(threads, id, Cause::Step);
         }
-        // The scheduler may execute the instruction again, to find out whether the call would block.
+        // Lift any breakpoint on the system call instruction. The scheduler may execute that
+        // instruction again, to find out whether the call would block.
         self.traps.lift(thread, registers.syscall_address());
     }
 
@@ -356,7 +363,8 @@ impl Debugger {
         let mut candidates: Vec<ThreadId> = stopped.iter().map(|thread| thread.id).collect();
         candidates.retain(|&id| session.may_report(id, &stopped));
 
-        // The thread that has run last is the most interesting one, for example in a loop.
+        // Prefer the thread that ran last. If the node is stuck in a loop, that is the looping
+        // thread.
         let id = match (self.last_thread, candidates.first()) {
             (Some(last), _) if candidates.contains(&last) => last,
             (_, Some(&first)) => first,

@@ -1,4 +1,5 @@
-//! A connection to gdb, while the program runs.
+//! A session with gdb. It reports the program's stops, and answers gdb's requests until gdb lets
+//! the program continue.
 
 use std::io;
 use std::os::unix::net::UnixStream;
@@ -17,7 +18,8 @@ use crate::system::calls::call::ThreadId;
 use crate::system::kernel::sys::{self, StopReason, Tid};
 use crate::{DebugFrontend, Exit};
 
-/// The longest time for which the debugger waits for gdb without asking the frontend.
+/// The interval at which the debugger checks whether the frontend has canceled the session, while
+/// it waits for gdb.
 const CANCEL_INTERVAL: Duration = Duration::from_millis(50);
 /// The byte that gdb sends when the user presses Ctrl-C.
 const INTERRUPT: u8 = 0x03;
@@ -172,7 +174,8 @@ impl Session {
 
     /// Reads what gdb has sent, without blocking. Returns `true` if the program should stop.
     pub(super) fn poll_interrupt(&mut self) -> bool {
-        // If gdb is gone, the stop removes its traps and ends the session.
+        // Treat a closed connection like Ctrl-C. The resulting stop removes gdb's traps and ends
+        // the session.
         if let Ok(Some(INTERRUPT)) | Err(_) = self.stub.borrow_conn().read_byte(Duration::ZERO) {
             self.debuggee.is_interrupted = true;
         }
@@ -198,7 +201,8 @@ impl Session {
         if !self.is_locked() || resumed.contains(&thread) {
             return true;
         }
-        // If the resumed threads have exited, gdb would otherwise wait forever.
+        // If the resumed threads have all exited, report the stop anyway, or gdb would wait
+        // forever.
         !stopped.iter().any(|other| resumed.contains(&other.id))
     }
 
@@ -240,7 +244,8 @@ impl Session {
             }
             Trap::Watchpoint(watchpoint) => watchpoint.map(Cause::Watchpoint),
             Trap::Step if step.is_some() => Some(Cause::Step),
-            // A step that has started inside a system call continues with the next instruction.
+            // A step that started inside a system call is not complete when that call returns.
+            // Report it only once the thread has moved.
             Trap::SyscallStep if step.is_some_and(|step| step.has_moved(tid)) => Some(Cause::Step),
             Trap::Step | Trap::SyscallStep | Trap::Interrupt => None,
         }

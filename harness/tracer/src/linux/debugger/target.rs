@@ -1,4 +1,5 @@
-//! The stopped program as gdb sees it: the answers to its requests.
+//! Answers gdb's requests about the stopped program, by implementing the `Target` trait of
+//! `gdbstub`.
 
 use std::convert::Infallible;
 use std::num::NonZeroUsize;
@@ -27,7 +28,7 @@ use crate::system::calls::call::ThreadId;
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, MIN_PAGE_SIZE, Tid};
 
-/// The answer to a write, which would change the execution.
+/// The error for any request to write memory or registers, which would change the execution.
 const READ_ONLY: TargetError<Infallible> = TargetError::Errno(libc::EPERM as u8);
 
 #[derive(Clone, Copy)]
@@ -52,7 +53,8 @@ pub(super) struct Step {
     pub(super) thread: ThreadId,
     /// The address of the instruction.
     address: u64,
-    /// `true` if the thread has since stopped with no system call left to finish.
+    /// `true` if the thread has stopped since the request, at a point where it has no system call
+    /// left to finish.
     pub(super) has_left_kernel: bool,
 }
 
@@ -256,7 +258,7 @@ impl ThreadExtraInfo for Debuggee {
         let Some(thread) = self.find(id) else {
             return Ok(0);
         };
-        // The node chooses the name, and gdb prints it verbatim.
+        // Escape the name, because the node chooses it and gdb prints it verbatim.
         let name = proc::thread_name(thread.tid).escape_debug().to_string();
         Ok(copy_prefix(name.as_bytes(), buffer))
     }

@@ -1,4 +1,4 @@
-//! Breakpoints and watchpoints.
+//! Inserts and removes gdb's breakpoints and watchpoints, which are together called *traps*.
 //!
 //! They are inserted when a thread is resumed, and removed whenever gdb takes over. gdb thus reads
 //! unmodified code, and its traps reach new threads, forked processes and later incarnations.
@@ -148,7 +148,8 @@ impl Traps {
             return;
         }
 
-        // A new incarnation has not loaded its libraries yet, and may have data at their addresses.
+        // Patch only addresses that are mapped as code. A new incarnation may not have loaded its
+        // libraries yet, and may have data at their addresses.
         let mut code = proc::mappings(thread.tid);
         code.retain(|mapping| mapping.is_executable && !mapping.is_shared);
 
@@ -156,7 +157,8 @@ impl Traps {
             if !code.iter().any(|mapping| mapping.range.contains(&address)) {
                 continue;
             }
-            // The instruction is a breakpoint if it has been inserted, or is the program's own.
+            // Skip an address that already has a breakpoint, whether it is ours or the program's
+            // own.
             if let Some(original) = read_code(thread.tid, address)
                 && original != BREAKPOINT
             {
@@ -190,7 +192,8 @@ impl Traps {
     }
 
     /// Returns the trap that has raised the SIGTRAP at which a thread is stopped, or `None` if the
-    /// signal is the program's or the explorer's. Moves the thread back to a breakpoint.
+    /// signal is the program's or the explorer's. If the thread has hit a breakpoint, this moves it
+    /// back to the breakpoint's address.
     pub(super) fn identify(&self, id: ThreadId, thread: &Thread) -> Option<Trap> {
         let signal = sys::signal_info(thread.tid)?;
 

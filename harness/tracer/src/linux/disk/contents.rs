@@ -28,7 +28,8 @@ impl Contents {
     }
 
     /// Writes `bytes` at `offset`, and extends the file if necessary. Returns the range from the
-    /// first to the last byte that differs from before, if any does. Beyond the end were zeros.
+    /// first to the last byte that differs from before, if any does. The bytes beyond the old end
+    /// of the file count as zeros.
     pub(super) fn write(&mut self, mut offset: u64, mut bytes: &[u8]) -> Option<Range<u64>> {
         let mut changed: Option<Range<u64>> = None;
         while !bytes.is_empty() {

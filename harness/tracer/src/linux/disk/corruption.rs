@@ -31,17 +31,18 @@ use super::{Disk, Inode, tree};
 /// The size of the blocks that [`DamageMode::Zero`] erases.
 const BLOCK: u64 = 4096;
 
-/// The length from which a run of zeros is unused space, and not a part of a record. Programs also
-/// preallocate by writing zeros, so the writes alone would not tell.
+/// The minimum length of a run of zeros that counts as unused space instead of as part of a record.
+/// The recorded writes cannot identify unused space, because programs also preallocate by writing
+/// zeros.
 const MIN_PADDING: u64 = 32;
 
-/// The number of positions among which a digit is sought.
+/// The maximum number of random offsets that are tried in search of an ASCII digit.
 const DIGIT_ATTEMPTS: usize = 16;
 
 /// The parts of a file that the node has changed most recently.
 #[derive(Default)]
 pub(super) struct RecentWrites {
-    /// The changes of the latest sync that had any.
+    /// The changes that were made durable by the latest sync that had any changes.
     last_synced: RangeSet<u64>,
     unsynced: RangeSet<u64>,
     /// The part that the latest call has written.
@@ -83,7 +84,8 @@ impl RecentWrites {
 
     /// Returns the parts of `contents` that precede the last synced write.
     fn settled_data(&self, contents: &Contents) -> RangeSet<u64> {
-        // If that write has been removed again, an earlier record is now the end of the log.
+        // If the data of the last synced write has been removed again, offer nothing. An earlier
+        // record is now the end of the log, and we do not know where that record starts.
         let mut last_write = self.last_synced.iter();
         if last_write.all(|range| data_in(contents, range).is_empty()) {
             return RangeSet::new();
@@ -131,7 +133,8 @@ impl Disk {
             Err(reason) => return Ok(Err(reason)),
         };
 
-        // Each file is equally likely, or a small one with a vote would hardly ever be damaged.
+        // Give each file the same chance, regardless of its size. Otherwise a small file, such as
+        // one that holds a Raft vote, would hardly ever be damaged.
         files.shuffle(rng);
         let target = match self.find_target(corruption, files)? {
             Ok(target) => target,
@@ -142,8 +145,8 @@ impl Disk {
         let offset = draw_offset(&target.positions, &target.contents, rng);
         let change = damage(&file, &target.contents, corruption, offset, rng)?;
 
-        // The kernel may write a file back at any time. Here it has, so that no later power
-        // failure undoes the damage.
+        // Mark the file as synced, so that no later power failure undoes the damage. This is
+        // realistic, because the kernel may write a file back at any time.
         self.model.sync(target.id);
         tree::refresh_contents(&file, self.model.durable_mut(target.id))?;
         Ok(Ok(Damage {
@@ -186,7 +189,8 @@ impl Disk {
         corruption: &Corruption,
         mut files: Vec<(FileId, PathBuf)>,
     ) -> io::Result<Result<Target, Intact>> {
-        // A database may come with a thousand files that it never reads, so those are tried last.
+        // Try the files of the initial data that were never written last. A database may come with
+        // a thousand files that it never reads.
         files.sort_by_key(|(id, path)| self.is_untouched(*id, path));
 
         let mut fallback = None;
@@ -217,7 +221,8 @@ impl Disk {
                     continue;
                 };
 
-                // It is unknown which of the stores to a mapping was the last.
+                // Do not fall back on never-synced data if the file can change through a mapping,
+                // because we cannot tell which write to it was the last.
                 let is_tracked = !self.untracked.contains(&Inode::of(&file.metadata()?));
                 let mut allowed = recent.settled_data(&contents);
                 if allowed.is_empty() && corruption.synced == Synced::Preferred && is_tracked {
@@ -298,10 +303,11 @@ fn block_of(offset: u64, contents: &Contents) -> Range<u64> {
     start..contents.len().min(start + BLOCK)
 }
 
-/// Draws one of `positions`, of which there must be any.
+/// Chooses a random offset from `positions`, which must not be empty.
 ///
 /// A uniform choice would mostly hit records that nobody needs anymore, or syntax that any parser
-/// rejects. Half of the draws therefore favor the end of the file, and half favor digits.
+/// rejects. The choice is therefore limited to the last block of positions with probability 1/2.
+/// Independently, it favors digits with probability 1/2.
 fn draw_offset(positions: &RangeSet<u64>, contents: &Contents, rng: &mut Rng) -> u64 {
     let count: u64 = positions.iter().map(|range| range.end - range.start).sum();
     let window = if rng.random() {
@@ -335,7 +341,8 @@ fn damage(
 ) -> io::Result<FileChange> {
     match corruption.mode {
         DamageMode::Flip => {
-            // With its lowest bit flipped, a digit is still a digit, and a length still plausible.
+            // Flip the lowest bit half of the time. A digit then remains a digit, and a length
+            // remains plausible, so the damage is harder to detect.
             let bit = if rng.random() {
                 0
             } else {

@@ -1,4 +1,5 @@
-//! The data directory as one incarnation of a node uses it.
+//! Maps the paths and file descriptors of one incarnation of a node to the files in its data
+//! directory.
 
 use std::collections::BTreeMap;
 use std::fs::{File, Metadata};
@@ -13,7 +14,8 @@ use crate::DiskSettings;
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::Tid;
 
-/// Locates the files of one incarnation in its data directory, and draws the latency of its calls.
+/// Locates the files of one incarnation in its data directory, and chooses the latency of its
+/// calls.
 pub(crate) struct DataDir {
     pub(crate) settings: DiskSettings,
     /// The directory's path in the node's mount namespace, once it is known.
@@ -35,8 +37,9 @@ impl DataDir {
             root: root.and_then(|root| Some((Inode::of(&root.metadata().ok()?), root))),
             paths: BTreeMap::new(),
             mounted_at: None,
-            // These flags only save lookups. If a power failure depends on the outcome, no file
-            // descriptor may be missed, however the node obtained it.
+            // These flags exist only to skip lookups, so set them from the start if power failures
+            // are simulated. No write may be missed then, however the node obtained its file
+            // descriptor.
             has_writers: settings.tracks_unsynced,
             has_sync_writers: settings.tracks_unsynced,
             settings,
@@ -79,7 +82,8 @@ impl DataDir {
             return Some(PathBuf::new());
         }
 
-        // The inode of a removed file may be reused, and that of a linked file has several paths.
+        // Cache the path only if the file has exactly one name. The inode of a removed file may be
+        // reused, and a file with hard links has several paths.
         let is_cacheable = file.nlink() == 1;
         if is_cacheable && let Some(path) = self.paths.get(&Inode::of(file)) {
             return Some(path.clone());
@@ -98,7 +102,8 @@ impl DataDir {
         self.paths.clear();
     }
 
-    /// Draws the duration of a call in nanoseconds. Only a sync has to wait for the device.
+    /// Chooses a random duration for a call, in nanoseconds. A sync takes ten times as long as the
+    /// other calls, because only a sync has to wait for the device.
     pub(crate) fn draw_latency(&mut self, call: CrashPoint) -> u64 {
         let divisor = if call == CrashPoint::Sync { 1 } else { 10 };
         let mean = self.settings.sync_latency_ns / divisor;

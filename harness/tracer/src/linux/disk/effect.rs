@@ -10,7 +10,7 @@ use crate::{DiskEvent, DiskFailure, UnmodeledStorage};
 /// The way in which the tracer handles a call on a file.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Handling {
-    /// The call takes virtual time, and is a crash point.
+    /// The call takes virtual time, and a fault can crash the node at it.
     Delay(DelayedCall),
     /// The call runs immediately. The disk only records its effect.
     Observe(DiskEffect),
@@ -53,7 +53,8 @@ pub(crate) struct Cut {
     pub(crate) patched: Option<(u64, u64)>,
 }
 
-/// The interest of the tracer's caller in the disk calls of a node.
+/// The disk calls of a node that the tracer's caller has asked to see, and the events that it has
+/// yet to take.
 #[derive(Default)]
 pub(crate) struct DiskWatch {
     /// The phases at which the node halts.

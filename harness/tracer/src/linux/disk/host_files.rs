@@ -1,5 +1,5 @@
-//! The state that nodes keep on the host, outside the directories of their run. A later run can find
-//! it, and so can other nodes if the host has no namespaces.
+//! Records the files that nodes write on the host, outside the directories of their run. A later
+//! run can find such a file. So can other nodes, if the host does not allow mount namespaces.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -16,10 +16,11 @@ const MAX_FILES: usize = 1_000;
 
 #[derive(Default)]
 pub(crate) struct HostFiles {
-    /// The files by the nodes' canonical paths.
+    /// The files, by the canonical paths under which the nodes see them.
     files: BTreeMap<PathBuf, Entry>,
     is_full: bool,
-    /// The first path that a node has tried to change in a directory that it should have to itself.
+    /// The first path that a node has tried to change in a directory that should be private to it,
+    /// but is shared.
     shared_path: Option<PathBuf>,
     uses_ipc_key: bool,
 }
@@ -66,7 +67,8 @@ impl HostFiles {
         if self.files.len() > MAX_FILES {
             self.files
                 .retain(|known, _| *known == path || known.symlink_metadata().is_ok());
-            // Otherwise every further file would repeat the search for removed ones.
+            // Stop recording unless this has freed half of the room. Otherwise nearly every further
+            // file would repeat the search for removed ones.
             self.is_full = self.files.len() > MAX_FILES / 2;
         }
     }
@@ -120,8 +122,9 @@ impl Tracer {
         self.host_files.uses_ipc_key |= has_key && call.int_argument(0) != libc::IPC_PRIVATE;
     }
 
-    /// Returns the path of the file that a `node` opens if another node has written that file, in a
-    /// directory that each should have to itself. `file` returns a path through procfs.
+    /// Returns the canonical path of the file that `node` is opening, if another node has written
+    /// that file and it is in a directory that should be private to each node. `file` returns the
+    /// path through procfs, and is called only if necessary.
     pub(crate) fn file_of_other_node(
         &self,
         node: usize,

@@ -42,7 +42,8 @@ pub(crate) struct Birth {
 /// A name that a call is about to create. Its inode is looked up before the next use of the
 /// records, which saves a stop at the call's exit.
 struct Creation {
-    /// A handle, because the program may close or leave the directory in the meantime.
+    /// The parent directory. It is a handle instead of a path, because the program may close its
+    /// own descriptor or change its working directory in the meantime.
     directory: File,
     name: OsString,
     time: u64,
@@ -63,7 +64,8 @@ pub(crate) struct Inodes {
     creation: Option<Creation>,
     directories: FxHashMap<PathBuf, SavedDirectory>,
     next_number: u64,
-    /// The real time before which the kernel has stamped no file of the run, in nanoseconds.
+    /// The real time at the start of the run, in nanoseconds since 1970. Every file that the run
+    /// changes has a timestamp at or after it.
     pub(crate) real_start: u64,
     /// `true` if a node may have opened a file for writing.
     pub(crate) has_writers: bool,
@@ -94,7 +96,8 @@ impl Inodes {
     pub(crate) fn get(&mut self, inode: Inode, mode: u32) -> Option<FileRecord> {
         self.finish_creation();
 
-        // A socket file, whose creation is not observed, may have the inode of a removed file.
+        // Ignore a record of another file type. The tracer does not see socket files being created,
+        // so one of them may have reused the inode of a removed file.
         let record = self.records.get(&inode)?;
         (record.file_type == mode & libc::S_IFMT).then_some(*record)
     }
@@ -178,10 +181,12 @@ impl Inodes {
         self.records.insert(Inode::of(file), record);
     }
 
-    /// Records that the caller of the tracer has made an empty data `directory` at `time`. It keeps
-    /// its real number, which a node can see before any file has changed.
+    /// Records that the tracer's caller has set up a fresh data `directory` at `time`, which may
+    /// contain initial data. The directory itself keeps its real inode number, because a node can
+    /// see that number before any file has changed.
     pub(crate) fn reset_directory(&mut self, directory: &Path, time: u64) {
-        // Initial data is a fresh copy, whose real inode numbers and times differ in every run.
+        // Treat the files of the initial data as newly created. They are a fresh copy, so their
+        // real inode numbers and times differ in every run.
         _ = disk::walk(directory, &mut |path, file| {
             if path != directory {
                 self.add(file, time);
@@ -204,7 +209,7 @@ impl Inodes {
     /// Remembers the records of a data `directory` by path, for [`Inodes::restore_directory`].
     pub(crate) fn save_directory(&mut self, directory: &Path, time: u64) {
         let mut records = BTreeMap::new();
-        // A file that cannot be listed merely counts as new afterward.
+        // Ignore errors. A file that cannot be listed merely counts as new after the restore.
         _ = disk::walk(directory, &mut |path, file| {
             if let Some(record) = self.get(Inode::of(file), file.mode()) {
                 records.insert(path.to_owned(), record);
@@ -215,8 +220,8 @@ impl Inodes {
         self.directories.insert(directory.to_owned(), saved);
     }
 
-    /// Gives the files of a data `directory` that has been rebuilt the records that were saved for
-    /// their paths. Other files count as created at the time of saving.
+    /// Restores the saved records of a data `directory` that has been rebuilt, matching files by
+    /// their paths. A file without a saved record counts as created at the time of saving.
     pub(crate) fn restore_directory(&mut self, directory: &Path) {
         self.finish_creation();
 

@@ -1,9 +1,10 @@
-//! The data directories of nodes: which files are in them, and what a power failure leaves of them.
+//! Simulates the disks of nodes. Tracks the files in each data directory, and determines which
+//! changes survive a power failure.
 //!
 //! Programs use the host's file system. [`Disk`] mirrors their changes in a [`Model`], from which
-//! it rebuilds the directory after a power failure. It finds the effect of a directory operation by
-//! reading the affected entries, and that of a sync as [`syncs`] describes. Whatever a program has
-//! synced survives, regardless of the system calls that wrote it.
+//! it rebuilds the directory after a power failure. After a directory operation, it reads the
+//! affected entries to learn what has changed. [`syncs`] describes how it records a sync. Whatever
+//! a program has synced survives, regardless of the system calls that wrote it.
 
 mod contents;
 mod corruption;
@@ -42,8 +43,8 @@ pub(crate) use model::display;
 pub(crate) use tree::{Inode, open, walk};
 pub(crate) use unreported::Descriptor;
 
-/// The number of files without a name that are tracked. If an older one is given a name, its
-/// contents count as durable.
+/// The maximum number of `O_TMPFILE` files that are tracked. If the node later gives a name to a
+/// file that is no longer tracked, the file's contents count as durable.
 const MAX_UNNAMED_FILES: usize = 16;
 
 /// The unsynced changes to a data directory. They outlive the incarnation that made them.
@@ -57,9 +58,10 @@ pub(crate) struct Disk {
     is_stale: bool,
     /// The most recent files that were created with `O_TMPFILE` and have no name yet.
     unnamed: VecDeque<UnnamedFile>,
-    /// The files that can change without a write. An inode may have been reused since.
+    /// The files that can change without a write, for example through a shared mapping. An inode in
+    /// this set may have been reused for another file since.
     untracked: BTreeSet<Inode>,
-    /// The files whose latest sync relied on the recorded writes.
+    /// The files that were not read at their latest sync, because the recorded writes were trusted.
     unverified: BTreeSet<FileId>,
     /// The latest changes to each file that the node has written.
     recent: BTreeMap<FileId, RecentWrites>,
@@ -142,7 +144,8 @@ impl Disk {
         if self.unmodeled.is_some() {
             return self.unmodeled.clone();
         }
-        // Rebuilding the directory would separate such a file from its other names.
+        // Report a file with a hard link outside the directory. Rebuilding the directory would
+        // separate the file from that link.
         let linked = self.named.values().filter(|file| file.outside_links > 0);
         if let Some(path) = linked.map(|file| &file.path).min() {
             return Some(UnmodeledStorage::OutsideLink(display(path)));
@@ -173,7 +176,7 @@ impl Disk {
             return Ok(());
         };
 
-        // The model does not buffer a write of this size, so the rest is irrelevant.
+        // Read at most `MAX_BUFFERED_BYTES`. The model discards a write of that size anyway.
         let mut bytes = vec![0; MAX_BUFFERED_BYTES.min((range.end - range.start) as usize)];
         let offset = range.start;
         file.read_exact_at(&mut bytes, offset)?;
@@ -221,8 +224,9 @@ impl Disk {
         self.read_subtrees(paths)
     }
 
-    /// Returns `true` if the subtrees at `roots` can be read without the rest of the tree. That is
-    /// not so with hard links, whose other names may be anywhere.
+    /// Returns `true` if the subtrees at `roots` can be read without the rest of the tree. They
+    /// cannot if they contain a file with several hard links, because its other names may be
+    /// anywhere.
     fn is_self_contained(&self, roots: &[PathBuf]) -> bool {
         roots.iter().all(|root| {
             let mut known = subtree(&self.names, root);
@@ -310,7 +314,8 @@ impl Disk {
         let contents = read_contents(file)?;
         let index = self.unnamed.iter().position(|file| file.inode == inode);
         let Some(unnamed) = index.and_then(|index| self.unnamed.remove(index)) else {
-            // The file is new, or comes from elsewhere and may have been synced there.
+            // Treat the contents as durable. The file is either new, or was moved in from elsewhere
+            // and may have been synced there.
             return Ok(self.model.add_file(contents));
         };
 

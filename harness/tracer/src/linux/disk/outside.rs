@@ -95,8 +95,8 @@ fn current_path(handle: &File) -> Option<PathBuf> {
 
 /// Returns `true` for kernel interfaces, for volatile files, and for files that runtimes write on their own.
 ///
-/// Only the places that belong to a runtime count. A node may be run from any other directory,
-/// including one below `.cache`.
+/// Only directories that are known to belong to a runtime count. In particular, not everything
+/// below `.cache` counts, because a node may be run from there.
 fn is_runtime_file(path: &Path) -> bool {
     path.starts_with("/proc")
         || path.starts_with("/sys")
@@ -107,8 +107,9 @@ fn is_runtime_file(path: &Path) -> bool {
         || path.ancestors().any(is_tool_cache)
 }
 
-/// Returns `true` for the files in `/run` and `/dev/shm`, which no program expects to survive a power
-/// failure. Swelkie's own directories there, such as `$TMPDIR`, stand for directories on a disk.
+/// Returns `true` for the files in `/run` and `/dev/shm`, which no program expects to survive a
+/// power failure. Swelkie's own directories in those places do not count, because they stand in for
+/// directories on a disk, such as `$TMPDIR`.
 fn is_volatile(path: &Path) -> bool {
     let is_own = path
         .iter()

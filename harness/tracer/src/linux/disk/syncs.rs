@@ -33,9 +33,10 @@ impl Disk {
         self.untracked.insert(Inode::of(file));
     }
 
-    /// Records a sync of a file in the directory. Without one, only commits the journal.
+    /// Records a sync of a file in the directory. If `file` is `None`, this only commits the
+    /// journal.
     pub(crate) fn record_sync(&mut self, file: Option<&File>) -> io::Result<()> {
-        // Another program may have created the file.
+        // Read the tree again if the file is unknown. Another program may have created it.
         let metadata = file.map(File::metadata).transpose()?;
         let is_unknown = metadata.is_some_and(|file| {
             file.is_file() && file.nlink() > 0 && self.name_of(&file).is_none()
@@ -96,8 +97,9 @@ impl Disk {
         Ok(())
     }
 
-    /// Returns a file that no observed call has created, or one that was synced without being read
-    /// and differs from its recorded writes. The difference may or may not have been synced.
+    /// Returns a file that has changed without the tracer seeing it, if there is one. Either no
+    /// observed call created the file, or its last sync trusted the recorded writes and its
+    /// contents now differ from them. We cannot know whether such a change was synced.
     pub(super) fn find_unobserved_change(&self) -> io::Result<Option<PathBuf>> {
         let mut changed = Vec::new();
         tree::walk_subtree(&self.directory, Path::new(""), |_, path, metadata| {
@@ -132,7 +134,8 @@ impl Disk {
         }
     }
 
-    /// Draws for each file whether the writes whose sync has failed vanish, and undoes them if so.
+    /// Decides at random for each file whether its writes with a failed sync are lost, and undoes
+    /// the lost writes.
     pub(crate) fn discard_failed_writes(&mut self, rng: &mut Rng) -> io::Result<Vec<LostWrites>> {
         // The node is down, so its descriptors are closed.
         self.unreported.clear();
@@ -144,7 +147,8 @@ impl Disk {
                 continue;
             }
 
-            // Bytes that have been replaced through a mapping may have been synced since.
+            // Undo only the writes whose bytes are still in the file. Bytes that were replaced
+            // through a mapping may have been synced since.
             let file = tree::open_below(&self.directory, &name, tree::open_writable)?;
             writes.retain(|write| is_intact(write, &file));
             losses.extend(describe_losses(&writes, &name));

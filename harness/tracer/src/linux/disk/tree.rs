@@ -75,7 +75,8 @@ pub(super) fn walk_subtree(
     root: &Path,
     mut visit: impl FnMut(&Path, &Path, &Metadata) -> io::Result<()>,
 ) -> io::Result<()> {
-    // Joining an empty path would append a slash, which follows a symbolic link.
+    // Avoid `join`, which appends a slash if `root` is empty. A trailing slash would make the
+    // lookup follow a symbolic link.
     let start: PathBuf = directory.components().chain(root.components()).collect();
     match start.symlink_metadata() {
         // The node may have replaced its directory.
@@ -104,7 +105,7 @@ fn with_permission<T>(
     result
 }
 
-/// Opens a node's file for reading, if possible without a trace in its access time.
+/// Opens a node's file for reading, if possible without updating its access time.
 pub(crate) fn open(path: &Path) -> io::Result<File> {
     let mut options = File::options();
     options.read(true).custom_flags(libc::O_NOATIME);
@@ -159,7 +160,8 @@ pub(super) fn refresh_contents(
     let length = file.metadata()?.len();
     let mut changes = Vec::new();
     if contents.len() != length {
-        // Zeros that extend the file are not data, so the range is empty.
+        // Report the change of length as an empty range, because zeros that extend the file are not
+        // data.
         changes.push(length..length);
     }
     contents.set_len(length);
@@ -290,7 +292,8 @@ fn restore_attributes(path: &Path, entry: &Entry) -> io::Result<()> {
 
     for (name, value) in &attributes.extended {
         let result = rustix::fs::lsetxattr(path, name, value, XattrFlags::empty());
-        // The system labels new files itself, and may not permit anyone else to do so.
+        // Ignore errors for security labels. The system sets them on new files itself, and may not
+        // allow anyone else to set them.
         if !name.as_bytes().starts_with(b"security.") {
             result?;
         }

@@ -30,8 +30,8 @@ impl Descriptor {
 }
 
 impl Disk {
-    /// Leaves `failure` for each descriptor of `file` in these `processes`. Without a file, the
-    /// failure applies to all files in the directory.
+    /// Makes each descriptor that these `processes` have open for `file` report `failure` at its
+    /// next sync. If `file` is `None`, this applies to all files in the directory.
     pub(crate) fn spread_error(
         &mut self,
         file: Option<&Metadata>,

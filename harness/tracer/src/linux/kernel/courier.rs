@@ -1,5 +1,5 @@
-//! Gets a duplicate of a tracee's file descriptor where `pidfd_getfd` is denied, as it is in Docker. The
-//! tracee is made to send the descriptor over a Unix socket.
+//! Duplicates a tracee's file descriptor on hosts that deny `pidfd_getfd`, such as Docker
+//! containers. The tracer makes the tracee send the descriptor over a Unix socket.
 
 use std::io::IoSliceMut;
 use std::mem::{MaybeUninit, offset_of};
@@ -42,7 +42,7 @@ fn send(injector: &mut Injector, fd: i32, name: &[u8]) -> Result<()> {
     let socket = injector.syscall(libc::SYS_socket, &[libc::AF_UNIX as u64, kind as u64])?;
 
     let result = if socket == fd as u64 {
-        // The number was free.
+        // The new socket got the number `fd`, so `fd` was not open.
         Err(Errno::BADF)
     } else {
         let header = injector.stage(&message(fd, name));
@@ -99,7 +99,8 @@ fn message(fd: i32, name: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Receives the file descriptor from the process of `call`. Any process on the host could send one too.
+/// Receives the file descriptor from the process of `call`. Messages from other senders are
+/// ignored, because any process on the host can send to the mailbox.
 fn receive(mailbox: &OwnedFd, call: &Call) -> Result<OwnedFd> {
     loop {
         let mut space =

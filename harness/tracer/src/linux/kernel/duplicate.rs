@@ -9,11 +9,13 @@ use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
 use crate::system::kernel::fence;
 
-/// One or more duplicated file descriptors. Dropping them waits at the [fence], so that no copy
-/// delays a later `close` of the tracee.
+/// One or more duplicated file descriptors. A child that another thread spawns may inherit copies
+/// of them, which would keep the files open after the tracee closes them. Dropping this value
+/// therefore waits at the [fence] until such copies are gone.
 ///
-/// If the tracee has closed a file first, a child may still be releasing it when the wait ends. The
-/// remedy of [`fence::close`] would be too slow for every blocking call.
+/// One race remains. If the tracee has already closed a file, a child may still be releasing it
+/// when the wait ends. [`fence::close`] avoids that race, but is too slow to use for every blocking
+/// call.
 #[derive(Debug)]
 pub(crate) struct Duplicate<T = OwnedFd> {
     fds: T,

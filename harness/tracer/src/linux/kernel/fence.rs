@@ -1,12 +1,14 @@
-//! Keeps the children of other threads from delaying the effect of a `close`.
+//! Makes sure that closing a file takes effect at once, even while other threads of the harness
+//! spawn processes.
 //!
-//! Any other thread of this process may spawn a child, which has a copy of every file descriptor until
-//! it calls `execve`. Such a copy keeps its file open. For a span of real time, a tracee would see no end
-//! of input, or a lock would stay held.
+//! Any other thread of this process may spawn a child, which has a copy of every file descriptor
+//! until it calls `execve`. Such a copy keeps its file open. A tracee would then not see the end of
+//! its input, or a lock would stay held, for a period that depends on real time.
 //!
-//! The spawns may come from code that we do not control, such as other tests of a user's crate, so a
-//! lock cannot exclude them. The tracer waits for them with a *fence* instead: a pipe whose write end
-//! every child copies too. A child closes its descriptors in ascending order, so the fence has a higher
+//! The spawns may come from code that we do not control, such as other tests of a user's crate, so
+//! a lock cannot exclude them. The tracer waits for them with a *fence* instead: a pipe whose write
+//! end every child copies too. Once the pipe reports a hangup, all children have closed their
+//! copies of it. A child closes its descriptors in ascending order, so the fence is given a higher
 //! number than the descriptors that it [covers](cover).
 
 use std::cell::Cell;
@@ -24,7 +26,8 @@ use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg}
 const CHECK_INTERVAL: Duration = Duration::from_micros(100);
 /// The number of checks (5 to 10 s) after which a child is assumed never to call `execve`.
 const MAX_CHECKS: u32 = 50_000;
-/// The distance from the highest covered descriptor to the fence, which thus covers the next few too.
+/// How far the fence's descriptor is placed above the highest covered one. The gap lets the fence
+/// cover the next few descriptors without being moved.
 const MARGIN: RawFd = 8;
 
 thread_local! {
@@ -43,7 +46,8 @@ pub(crate) fn reset() {
     FENCE.set(open_fence().ok());
 }
 
-/// Returns `true` if a wait has timed out or had no fence since the previous call.
+/// Returns `true` if a wait has failed since the previous call, because it timed out or because the
+/// fence could not be created.
 pub(crate) fn take_failure() -> bool {
     HAS_FAILED.take()
 }
@@ -81,11 +85,12 @@ fn open_fence() -> io::Result<(PipeReader, OwnedFd)> {
     Ok((reader, fcntl_dupfd_cloexec(writer, MIN_FD.get())?))
 }
 
-/// Closes the tracer's covered `end` of a pipe or a socket, so that a tracee sees the effect on the
-/// other end at once.
+/// Closes the tracer's `end` of a pipe or a socket, so that a tracee sees the effect on the other
+/// end at once. `end` must have been passed to [`cover`].
 pub(crate) fn close(end: OwnedFd) {
-    // If a child were the last owner, it could release the file after the fence. A message therefore
-    // owns the file, out of reach of further children, until the earlier ones have closed it.
+    // Make sure that the tracer releases the file last. If a child did, the release could finish
+    // after the wait at the fence. The file is therefore kept in an unread message, which new
+    // children cannot inherit as a descriptor, until the earlier children have closed their copies.
     let mailbox = send_to_new_socket(&end);
     drop(end);
     wait_for_spawns();

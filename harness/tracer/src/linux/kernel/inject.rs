@@ -12,11 +12,13 @@ use crate::system::time::vdso;
 
 /// The size of the memory at [`SCRATCH`] in bytes.
 pub(crate) const SCRATCH_LEN: u64 = 2_048;
-/// Memory of every tracee for the arguments of injected calls: the unused end of its clock page.
-/// The stack is no safe place, because a goroutine's may end a few bytes below the stack pointer.
+/// The address of the memory in every tracee that holds the arguments of injected calls. It is the
+/// unused end of the clock page. The stack would not be safe, because a goroutine's stack may end a
+/// few bytes below the stack pointer.
 pub(crate) const SCRATCH: u64 = vdso::DATA_ADDRESS + sys::MIN_PAGE_SIZE - SCRATCH_LEN;
 
-/// A thread that was stopped at the entry of `call`. Injected calls must not block.
+/// Injects system calls into a thread that is stopped at the entry of `call`. The injected calls
+/// must not block.
 pub(crate) struct Injector<'a> {
     call: &'a Call,
     is_at_exit: bool,
@@ -98,14 +100,16 @@ impl<'a> Injector<'a> {
 
     /// Moves the thread to the exit of its call without executing the call.
     pub(crate) fn skip_call(mut self) {
-        // The kernel may save the first argument of the substitute, to restart the call with.
+        // Execute `getpid` instead, but with the original arguments. The kernel may save the first
+        // argument, and use it when it restarts the original call.
         _ = self.syscall(libc::SYS_getpid, &self.call.registers.arguments());
         sys::set_registers(self.call.tid, &self.call.registers);
     }
 
     /// Leaves the thread at a stop from which `action` can continue, and returns `action`.
     pub(crate) fn finish(mut self, action: CallAction) -> CallAction {
-        // Returning a result replaces all registers, which works at the exit too.
+        // A thread that only returns a result can stay at the exit, because all of its registers
+        // are about to be replaced.
         if !matches!(action, CallAction::Return(_)) {
             self.return_to_entry();
         }
@@ -123,8 +127,9 @@ impl<'a> Injector<'a> {
         registers.rewind_syscall();
         sys::set_registers(tid, &registers);
 
-        // The thread passes through user mode, where a signal handler must not run. Blocking the
-        // trap of a breakpoint would make the kernel reset its handler.
+        // Block signals, because the thread passes through user mode, where no handler may run.
+        // SIGTRAP stays unblocked. If a breakpoint raised it while it is blocked, the kernel would
+        // reset its handler.
         let mask = sys::signal_mask(tid);
         sys::set_signal_mask(tid, !sys::signal_bit(libc::SIGTRAP));
         self.run_to(Until::Event, StopReason::SyscallEntry);
@@ -135,7 +140,7 @@ impl<'a> Injector<'a> {
     fn run_to(&self, until: Until, expected: StopReason) -> bool {
         let tid = self.call.tid;
         let mut was_stopped = false;
-        // The exit of a killed thread must be left for the scheduler to collect.
+        // Stop as soon as the thread has been killed, so that the scheduler collects its exit.
         while sys::signal_info(tid).is_some() {
             sys::resume(tid, until);
             let stop = sys::wait_for_thread(tid);

@@ -1,4 +1,4 @@
-//! The tracer's access to the real kernel and the real machine.
+//! Wrappers for the interfaces of the real kernel that the tracer uses, such as ptrace and procfs.
 
 pub(crate) mod affinity;
 pub(crate) mod courier;

@@ -60,8 +60,9 @@ pub(crate) fn is_asleep(tid: Tid) -> bool {
             return !is_fuse_wait(&function);
         }
 
-        // Some kernels never show a function. The others show none while the thread is still in
-        // the run queue, and reading this file waits until the thread has left it.
+        // No function is shown, so try again. Most kernels show none while the thread is still in
+        // the run queue, and reading `syscall` waits until it has left the queue. Some kernels
+        // never show a function.
         read(tid, "syscall");
     }
     true
@@ -274,8 +275,8 @@ pub(crate) struct Mapping {
     /// The offset of the mapping in its file.
     pub(crate) offset: u64,
     pub(crate) inode: u64,
-    /// The thread's path of the file. The links in `map_files` would be more precise, but only root
-    /// may follow them.
+    /// The path of the file, as the thread sees it. The links in `map_files` would be more precise,
+    /// but only root may follow them.
     pub(crate) path: Option<PathBuf>,
 }
 

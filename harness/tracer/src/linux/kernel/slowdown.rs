@@ -1,8 +1,9 @@
 //! Measures how much slower than ordinary hardware this machine is.
 //!
-//! The [watchdog](crate::system::scheduler::watchdog) judges a thread by the real time that it takes. In a
-//! system emulator such as QEMU, healthy programs take many times as long, so all of the watchdog's
-//! times are multiplied by the slowdown. Ordinary hardware has a slowdown of 1.
+//! The [watchdog](crate::system::scheduler::watchdog) decides that a thread is stuck from the real
+//! time that it takes. In a system emulator such as QEMU, healthy programs take many times as long,
+//! so all of the watchdog's times are multiplied by the slowdown. Ordinary hardware has a slowdown
+//! of 1.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -13,9 +14,11 @@ use rustix::time::{ClockId, clock_gettime};
 
 /// The CPU time that [`time_probe`] reports on a fast machine.
 const REFERENCE_TIME: Duration = Duration::from_nanos(2_500);
-/// The smallest slowdown that counts. The watchdog's times have enough margin for any below it.
+/// The smallest slowdown that is applied. The watchdog's limits have enough margin for smaller
+/// ones.
 const MIN_SLOWDOWN: u64 = 6;
-/// The number of probes, of which the fastest counts. The others were disturbed, or ran cold.
+/// The number of measurements. Only the fastest counts, because the others may have been disturbed
+/// or have run with cold caches.
 const PROBE_COUNT: usize = 16;
 /// Bounds the time until a hang is detected, whatever the measurement says.
 const MAX_SLOWDOWN: u64 = 30;
@@ -39,8 +42,9 @@ fn factor_from_probes(times: impl Iterator<Item = Duration>) -> u64 {
     }
 }
 
-/// Returns the CPU time in which the kernel formats a `file` of procfs. That work depends neither
-/// on how this crate was compiled nor on the load of the machine.
+/// Returns the CPU time that the kernel takes to format a `file` in procfs. This work is a good
+/// benchmark, because it depends neither on how this crate was compiled nor on the load of the
+/// machine.
 fn time_probe(file: &File) -> Duration {
     let start = clock_gettime(ClockId::ThreadCPUTime);
     _ = file.read_at(&mut [0; 64], 0);

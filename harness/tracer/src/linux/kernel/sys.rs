@@ -136,8 +136,9 @@ pub(crate) fn wait() -> WaitStatus {
     }
 }
 
-/// Like [`wait`], but reports other tracees than `tid` only at a tick. This takes constant time since
-/// Linux 5.14, whereas [`wait`] makes the kernel inspect every tracee.
+/// Like [`wait`], but waits only for `tid`, and checks the other tracees only when a tick
+/// interrupts the wait. This takes constant time since Linux 5.14, whereas [`wait`] makes the
+/// kernel inspect every tracee.
 pub(crate) fn wait_expecting(tid: Tid) -> WaitStatus {
     match waitpid(tid, libc::__WALL) {
         Some((_, event)) => WaitStatus::Event(tid, event),
@@ -746,13 +747,14 @@ pub(crate) fn install_filter(filter: &[libc::sock_filter]) -> io::Result<()> {
     Ok(())
 }
 
-/// Gives every signal its default action, and unblocks it. `execve` resets only handlers.
+/// Gives every signal its default action, and unblocks it. `execve` alone would leave ignored and
+/// blocked signals as they are.
 pub(crate) fn reset_signals() -> io::Result<()> {
     const LAST_SIGNAL: c_int = 64;
     const MASK_SIZE: usize = 8;
 
-    // All fields of the kernel's `struct sigaction` are zero for `SIG_DFL`. The C library would
-    // refuse the signals that it uses itself.
+    // Use the raw system call, because the C library refuses to change the signals that it uses
+    // itself. All fields of the kernel's `struct sigaction` are zero for `SIG_DFL`.
     let action = [0_u64; 4];
     let no_old_action = std::ptr::null_mut::<u64>();
     for signal in 1..=LAST_SIGNAL {

@@ -76,7 +76,7 @@ const KINDS: [Kind; 16] = {
     ]
 };
 
-/// The resources of which a process can run out regardless of the user's other processes.
+/// The resources whose limits apply to each process alone, and not to all processes of the user.
 const PER_PROCESS: [Resource; 6] = [
     Resource::Cpu,
     Resource::Fsize,
@@ -159,8 +159,8 @@ impl Limits {
     }
 }
 
-/// Returns the names of the resources of which programs can run out before they reach their limits,
-/// because the hard limits of this process are lower.
+/// Returns the names of the resources for which the host's hard limit is below the limit that
+/// programs see. A program can run out of such a resource unexpectedly.
 #[must_use]
 pub fn lacking_resources() -> Vec<&'static str> {
     KINDS

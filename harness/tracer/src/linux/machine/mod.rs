@@ -44,9 +44,9 @@ pub(crate) fn is_hidden(path: &str) -> bool {
     PREFIXES.iter().any(|prefix| path.starts_with(prefix))
 }
 
-/// Returns `true` if `path` leads to a block device, or to a file in `/sys` or in `/proc` outside the
-/// directories of processes. Root needs no capability to write to most of them, and thereby changes
-/// the host.
+/// Returns `true` if writing to `path` could change the host. This applies to block devices, to
+/// files in `/sys`, and to files in `/proc` outside the directories of processes. Dropping
+/// capabilities does not protect them, because root can write to most of them without any.
 pub(crate) fn is_part_of_host(path: &Path) -> bool {
     if path
         .metadata()
@@ -93,8 +93,8 @@ pub(crate) fn emulated_file(
         "/sys/devices/system/cpu/online"
         | "/sys/devices/system/cpu/possible"
         | "/sys/devices/system/cpu/present" => format!("0-{}", CPU_COUNT - 1),
-        // No limits. These files cannot be hidden: programs check that they exist, and then rely on
-        // that.
+        // Describe a cgroup without limits. Hiding these files would not work, because programs
+        // check that they exist and then rely on being able to open them.
         "/proc/self/cgroup" => "0::/".to_owned(),
         "/sys/fs/cgroup/cpu.max" => "max 100000".to_owned(),
         "/sys/fs/cgroup/memory.max" => "max".to_owned(),

@@ -18,8 +18,9 @@ const TOTAL_SPACE: u64 = 256 << 30;
 const FREE_SPACE: u64 = 192 << 30;
 const BYTES_PER_INODE: u64 = 16 << 10;
 
-/// Returns the contents of `path` without real usage, if the file describes that of a process. The
-/// thread `tid` of `process` is opening it.
+/// If `path` is a file in procfs that describes the resource usage of a process, returns its
+/// contents with fixed figures in place of the real ones. The thread `tid` of `process` is opening
+/// the file.
 pub(crate) fn emulated_file(path: &str, process: Tid, tid: Tid) -> Option<String> {
     let (directory, name) = path.strip_prefix("/proc/")?.rsplit_once('/')?;
     let hide: fn(&str) -> String = match name {
@@ -30,8 +31,9 @@ pub(crate) fn emulated_file(path: &str, process: Tid, tid: Tid) -> Option<String
         _ => return None,
     };
 
-    // The tracer reads the procfs that the thread sees, in which `self` would be the tracer. That
-    // link leads nowhere if the procfs belongs to the nodes' own PID namespace.
+    // Read the file from the procfs that the thread sees. `self` must be resolved by hand, because
+    // it would refer to the tracer. If that link leads nowhere, the procfs belongs to the nodes'
+    // own PID namespace, and uses the IDs of that namespace.
     let root = proc::rooted(tid, Path::new("/proc"));
     let is_hosts = root.join("self").exists();
     let visible = |id| {

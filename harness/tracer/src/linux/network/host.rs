@@ -1,4 +1,5 @@
-//! Real sockets: Unix sockets, and all sockets of a node on the host's network.
+//! Keeps track of the sockets that the real kernel handles: Unix sockets, and all sockets of a node
+//! on the host's network.
 //!
 //! Data on a loopback socket normally arrives before the call that sent it returns, so virtual time
 //! does not matter. TCP also holds data back until a timer expires: for Nagle's algorithm,
@@ -77,7 +78,8 @@ impl Tracer {
         let mut polled = Vec::new();
         for &node in nodes {
             let host = &self.nodes[node];
-            // Such a node may have to poll its files itself.
+            // These nodes may need a poll to be injected into their threads, so the shortcut does
+            // not apply.
             if host.has_signalfd || self.pidfd_getfd_denied {
                 return false;
             }
@@ -108,7 +110,8 @@ impl Tracer {
         results.iter().all(|&events| events == 0)
     }
 
-    /// Returns a node with a loopback TCP connection that only real time can advance.
+    /// Returns a node whose loopback TCP connection is waiting for something that happens only in
+    /// real time, such as a kernel timer.
     #[must_use]
     pub fn stalled_on_tcp(&self) -> Option<usize> {
         let mut sockets = Vec::new();

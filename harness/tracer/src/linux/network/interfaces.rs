@@ -264,7 +264,8 @@ impl Request<'_> {
     fn answer(&self, ip: Ipv4Addr) -> Vec<Vec<u8>> {
         let kind = u16::from_ne_bytes(field(self.bytes, 4));
         let flags = i32::from(u16::from_ne_bytes(field(self.bytes, 6)));
-        // The types come in groups of four: new, delete, get and set.
+        // Reject everything but a get request. The message types come in groups of four: new,
+        // delete, get and set.
         if kind % 4 != libc::RTM_GETLINK % 4 {
             return vec![self.error(Errno::PERM)];
         }

@@ -37,7 +37,8 @@ use placeholder::{Placeholder, Switchboard};
 use servers::ServerWatch;
 use stack::{Socket, SocketId, Stack};
 
-/// The number of detached placeholders that may always accumulate before the closed ones are searched.
+/// The number of newly detached placeholders above which the tracer checks whether the program has
+/// closed any of them. The threshold is higher for a node with many sockets.
 const MAX_NEW_DETACHED: usize = 64;
 
 pub(crate) struct Network {
@@ -53,7 +54,8 @@ pub(crate) struct Network {
     closed: BTreeSet<SocketId>,
     /// The number of placeholders that were detached since the last search for closed ones.
     newly_detached: usize,
-    /// The sockets with detached placeholders whose peer must learn when they are closed.
+    /// The sockets whose placeholders are detached, but whose closing would reset the peer. The
+    /// tracer must notice promptly when they are closed.
     watched: Vec<SocketId>,
     /// The sockets whose placeholders may be [crowded](Placeholder::is_crowded).
     crowded: BTreeSet<SocketId>,
@@ -135,7 +137,8 @@ impl Network {
         })
     }
 
-    /// Returns `true` if a socket has a placeholder that can no longer follow its readiness.
+    /// Returns `true` if the placeholder of a socket is *detached*: the tracer has closed its own
+    /// end to signal a hangup, and can no longer change the placeholder's readiness.
     pub(crate) fn is_detached(&self, id: SocketId) -> bool {
         let placeholder = self.placeholders.get(&id);
         placeholder.is_some_and(Placeholder::is_detached)
@@ -161,7 +164,8 @@ impl Network {
         Ok(())
     }
 
-    /// Makes the placeholders of the sockets that have become ready show that.
+    /// Updates the placeholders of the sockets that have become ready, so that `poll` and `epoll`
+    /// report them.
     pub(crate) fn raise_events(&mut self) {
         for id in self.stack.take_notified() {
             let Some(placeholder) = self.placeholders.get_mut(&id) else {
@@ -182,16 +186,17 @@ impl Network {
         }
     }
 
-    /// Makes the placeholder that the calling thread has open as `fd` show which events socket `id`
-    /// no longer has.
+    /// Clears the events that socket `id` no longer has from its placeholder. The calling thread
+    /// has the placeholder open as `fd`.
     pub(crate) fn lower_events(&mut self, id: SocketId, injector: &mut Injector, fd: i32) {
         if let Some(placeholder) = self.placeholders.get_mut(&id) {
             placeholder.lower(self.stack.poll(id), injector, fd);
         }
     }
 
-    /// Ensures that the next arrival at each socket is an edge for the epoll wait `call`, even if the
-    /// program never reads the socket.
+    /// Makes room in the placeholders that are filling up, before the epoll wait `call`.
+    /// Edge-triggered `epoll` then still reports the next arrival at each socket, even if the
+    /// program never reads from it.
     pub(crate) fn prepare_for_edges(&mut self, call: &Call) {
         let mut injector = Injector::new(call);
         for id in std::mem::take(&mut self.crowded) {
@@ -207,15 +212,17 @@ impl Network {
         injector.return_to_entry();
     }
 
-    /// Like [`Network::lower_events`], as if the socket had no events. Those that it has become new
-    /// edges at the next [`Network::raise_events`], provided that it has just become ready.
+    /// Like [`Network::lower_events`], but clears all events. If the socket has just become ready,
+    /// the next [`Network::raise_events`] sets them again, which edge-triggered `epoll` reports as
+    /// new.
     pub(crate) fn clear_events(&mut self, id: SocketId, injector: &mut Injector, fd: i32) {
         if let Some(placeholder) = self.placeholders.get_mut(&id) {
             placeholder.lower(PollFlags::empty(), injector, fd);
         }
     }
 
-    /// Adds the sockets whose attached placeholders the program has closed to `closed`.
+    /// Finds the sockets that the program has closed, and adds them to `closed`. This misses the
+    /// sockets whose placeholders are detached.
     fn find_closed(&mut self) {
         if let Some(switchboard) = &self.switchboard
             && !self.placeholders.is_empty()
@@ -226,19 +233,21 @@ impl Network {
         }
     }
 
-    /// Returns `true` if [`Tracer::collect_closed_sockets`] has nothing to do without a new hangup.
+    /// Returns `true` if [`Tracer::collect_closed_sockets`] has nothing to do, unless the program
+    /// has just closed a placeholder.
     fn is_settled(&self) -> bool {
         self.closed.is_empty() && !self.should_search_detached() && !self.stack.has_notified()
     }
 
     /// Returns `true` if it is time for [`Network::find_closed_detached`].
     fn should_search_detached(&self) -> bool {
-        // A search visits all open files, so its cost must be spread over a share of them.
+        // A search visits all open files, so search less often if there are many sockets.
         let limit = MAX_NEW_DETACHED.max(self.placeholders.len() / 4);
         self.newly_detached > limit || !self.watched.is_empty()
     }
 
-    /// Adds the sockets whose detached placeholders none of the `threads` has open to `closed`.
+    /// Adds to `closed` each socket whose placeholder is detached and is not open in any of the
+    /// `threads`.
     fn find_closed_detached(&mut self, threads: &[Tid]) {
         self.newly_detached = 0;
         let mut detached: BTreeMap<SocketId, u64> = self
@@ -258,7 +267,8 @@ impl Network {
             .collect();
         detached.retain(|_, inode| !open.contains(inode));
 
-        // No process has a socket open while it is being passed with `SCM_RIGHTS`.
+        // Do nothing while descriptors are being passed with `SCM_RIGHTS`. A socket in transit is
+        // not open in any process, but has not been closed.
         if detached.is_empty() || threads.iter().copied().any(proc::has_descriptors_in_flight) {
             return;
         }
@@ -358,7 +368,8 @@ impl Tracer {
     /// Like [`Tracer::collect_closed_sockets`], but for the sockets whose connection has ended.
     /// Finding these is slow, and closing them rarely does more than free memory and ports.
     pub(crate) fn collect_detached_sockets(&mut self, node: usize) {
-        // The threads of a process share their files, but a leader that has exited has none.
+        // Pick the newest thread of each process. All threads of a process share their files, but a
+        // leader that has exited has none.
         let threads: BTreeMap<Tid, Tid> = self
             .threads
             .of_node(node)

@@ -1,4 +1,5 @@
-//! Host names: the files through which resolvers find the nodes, and a name server for the rest.
+//! Resolves host names for a node, through emulated files such as `/etc/hosts` and an emulated DNS
+//! server.
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -59,8 +60,8 @@ pub(super) fn emulated_file(path: &str, settings: &NetworkSettings) -> Option<St
     }
 }
 
-/// Replaces the sources of host names in the host's `nsswitch.conf`. Others, such as
-/// systemd-resolved and mDNS, would ask a daemon outside the simulation.
+/// Rewrites the host's `nsswitch.conf` so that host names come only from files and DNS. Other
+/// sources, such as systemd-resolved and mDNS, would ask a daemon outside the simulation.
 fn name_services(original: &str) -> String {
     let mut lines: Vec<&str> = original
         .lines()

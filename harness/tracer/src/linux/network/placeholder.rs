@@ -2,7 +2,8 @@
 //!
 //! A placeholder is a Unix stream socket whose other end the tracer holds. It carries no data of
 //! the program. It lets the kernel handle `dup`, `fork`, `close`, `epoll` and the passing of file
-//! descriptors, and the tracer keeps it as ready as the simulated socket:
+//! descriptors, while the tracer keeps its readiness equal to that of the simulated socket. The
+//! table shows how each event is raised and cleared:
 //!
 //! | Event | Raised by the tracer's end | Cleared by the program's end |
 //! |---|---|---|
@@ -12,9 +13,10 @@
 //! | hangup | closing | |
 //! | error | closing with an unread byte, the *anchor* | reading `SO_ERROR` |
 //!
-//! The tracer never holds the program's end, so it sees when the last file descriptor is closed.
-//! That suffices, because a socket only ceases to be ready in a call of the program, into which the
-//! tracer can inject other calls.
+//! The tracer never holds the program's end, so it sees a hangup when the program closes its last
+//! file descriptor. The tracer can still clear events without holding that end. A socket ceases to
+//! be ready only during a system call of the program, and the tracer can inject further calls
+//! there.
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::MetadataExt as _;
@@ -107,7 +109,8 @@ impl Switchboard {
         })
     }
 
-    /// Accepts the connection of the calling process. Any process on the host could connect too.
+    /// Accepts the connection of the calling process. Other connections are dropped, because any
+    /// process on the host can connect to the listener.
     fn accept_from(&self, call: &Call) -> Result<OwnedFd> {
         loop {
             let end = net::accept_with(&self.listener, SocketFlags::CLOEXEC)?;
@@ -119,7 +122,7 @@ impl Switchboard {
     }
 
     /// Returns the sockets whose placeholders have a hangup on the tracer's end, in the order of
-    /// their ids. `limit` is at least their number.
+    /// their ids. `limit` must be at least the number of such sockets.
     pub(super) fn hung_up(&self, limit: usize) -> Vec<SocketId> {
         let mut events = Vec::with_capacity(limit.max(1));
         let no_wait = Timespec::default();
@@ -163,7 +166,8 @@ impl Placeholder {
         self.end.is_none()
     }
 
-    /// Makes the placeholder readable or writable if the socket, which has `events`, is.
+    /// Makes the placeholder readable or writable if `events`, the current events of its socket,
+    /// say so.
     pub(super) fn raise(&mut self, events: PollFlags, arrivals: u64) {
         let Some(end) = &self.end else {
             return;
@@ -171,7 +175,8 @@ impl Placeholder {
         let missing = events - self.events;
 
         if missing.contains(PollFlags::OUT) {
-            // This takes the old anchor and the plug, which a new anchor follows.
+            // Receive the old anchor and the plug. The new anchor that was sent after the plug
+            // stays unread.
             _ = net::recv(end, &mut [0; ANCHOR_LEN + PLUG_LEN], RecvFlags::DONTWAIT);
             self.events |= PollFlags::OUT;
         }
@@ -193,7 +198,8 @@ impl Placeholder {
         self.marks > MAX_MARKS / 2
     }
 
-    /// Raises all events for good, and the error if `has_error` is `true`.
+    /// Closes the tracer's end, which makes the placeholder ready for all events forever. It
+    /// reports an error too if `has_error` is `true`.
     pub(super) fn hang_up(&mut self, has_error: bool) {
         self.raise(PollFlags::OUT, self.marked_arrivals);
         let Some(end) = self.end.take() else {
@@ -207,8 +213,8 @@ impl Placeholder {
         self.events.set(PollFlags::ERR, has_error);
     }
 
-    /// Clears the events that the socket, which has `events`, does not have. The calling thread has
-    /// the placeholder open as `fd`.
+    /// Clears the events of the placeholder that are not among `events`, the current events of its
+    /// socket. The calling thread has the placeholder open as `fd`.
     pub(super) fn lower(&mut self, events: PollFlags, injector: &mut Injector, fd: i32) {
         self.last_fd = fd;
         let excess = self.events - events;

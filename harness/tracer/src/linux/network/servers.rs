@@ -1,8 +1,9 @@
-//! Tells a node whose own server has failed from one that needs a server on the host.
+//! Explains why a node cannot connect to a local port. Either a server that the node started itself
+//! has failed, or the node expects a server on the host.
 //!
-//! Both connect in vain to a local port. Only in the first case does a process fail in the
-//! background: it was started before an attempt to connect, and nobody had waited for its end. The
-//! failure of a command that a script has run to completion, such as `grep`, means nothing.
+//! The first case is recognized by a process that fails in the background. Such a process was
+//! started before an attempt to connect, and its parent had not waited for it by then. A failing
+//! command that a script runs to completion, such as `grep`, does not count.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
@@ -35,7 +36,8 @@ impl Tracer {
         });
         watch.clients.extend(lineage);
 
-        // A filter, as in `client | grep`, fails because the client does.
+        // Treat a filter, as in `client | grep`, as a client. It fails only because the client
+        // does.
         let processes: BTreeSet<Tid> = self
             .threads
             .of_node(call.node)
@@ -53,7 +55,8 @@ impl Tracer {
             }
         }
 
-        // An orphan is reaped at a moment that depends on real time.
+        // A failed process that is still a zombie ran in the background. Ignore orphans, because
+        // the moment at which they are reaped depends on real time.
         let has_zombie = watch.failed.drain(..).any(|(process, parent)| {
             self.processes.contains_key(&parent) && proc::is_zombie(process)
         });
@@ -71,7 +74,7 @@ impl Tracer {
         let is_client = watch.clients.remove(&process);
         let is_bystander = watch.bystanders.remove(&process);
 
-        // With these signals, another process has ended this one.
+        // These signals do not count as failures, because another process has caused them.
         let has_failed = !matches!(
             exit,
             Exit::Code(0) | Exit::Signal(libc::SIGKILL | libc::SIGTERM | libc::SIGPIPE)
@@ -80,7 +83,7 @@ impl Tracer {
             return;
         }
 
-        // No helper reports its result with a signal.
+        // A death by signal always counts, because no helper command reports its result that way.
         if is_bystander || matches!(exit, Exit::Signal(_)) {
             network.stack.report_failed_server();
         } else if let Some(parent) = self.processes.get(&process).and_then(|state| state.parent) {

@@ -2,7 +2,7 @@
 //!
 //! With `binfmt_misc`, the kernel runs a foreign program by loading an emulator in its place, such
 //! as Rosetta or QEMU. The tracer would then control the emulator, which has its own clocks and
-//! threads, and would blame the node for what happens to them.
+//! threads, and would blame the node for the emulator's behavior.
 
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -20,7 +20,8 @@ use crate::system::kernel::sys::{self, Tid};
 /// Returns `true` if this process runs under an emulator, in which case a tracer cannot work.
 #[must_use]
 pub fn is_emulated() -> bool {
-    // Emulators falsify `uname`, but not this file, which exists from Linux 6.1.
+    // Compare with the kernel's own architecture. Emulators falsify `uname`, but not this file,
+    // which exists since Linux 6.1.
     let kernel = fs::read_to_string("/proc/sys/kernel/arch");
     kernel.is_ok_and(|name| name.trim_end() != std::env::consts::ARCH) || sys::lacks_ptrace()
 }
@@ -73,7 +74,8 @@ impl Format {
 
 /// Returns the foreign program that a thread, which has just called `execve`, is about to run.
 pub(crate) fn find_program(tid: Tid) -> Option<ForeignProgram> {
-    // The kernel itself runs 32-bit programs.
+    // Check the executable itself first, because the kernel runs 32-bit programs without an
+    // emulator.
     if let Some(Format::Foreign(architecture)) = Format::of_file(&proc::executable_link(tid)) {
         let path = proc::executable(tid);
         return Some(ForeignProgram { path, architecture });
@@ -85,8 +87,9 @@ pub(crate) fn find_program(tid: Tid) -> Option<ForeignProgram> {
         return rest.iter().find_map(|path| foreign_program(tid, path));
     }
 
-    // An interpreter gets the program as its first argument, as does the shell on which `execvp`
-    // falls back without an interpreter. Other programs, such as `cp`, may take it as data.
+    // If the first argument is a foreign program, check that it is about to be run. That is the
+    // case for an interpreter from `binfmt_misc`, and for the shell that `execvp` falls back on if
+    // there is no interpreter. Other programs, such as `cp`, take it as data.
     let program = foreign_program(tid, rest.first()?)?;
     (name == Path::new("/bin/sh") || is_interpreter(tid)).then_some(program)
 }

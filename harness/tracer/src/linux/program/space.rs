@@ -33,13 +33,14 @@ pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result
         sys::write(tid, entry.value, &bytes);
     }
 
-    // A pending signal would interrupt the injected calls, so it has to wait for the program. Only
-    // the trap of the single step may arrive.
+    // Block signals until the program starts, because a pending one would interrupt the injected
+    // calls. SIGTRAP stays unblocked for the single steps.
     let blocked = sys::signal_mask(tid);
     sys::set_signal_mask(tid, !sys::signal_bit(libc::SIGTRAP));
 
     let mut injector = Injector::new(tid, registers);
-    // This comes first, because each stop is slow until the setting matches the tracer's.
+    // Do this first, because every ptrace stop is slow while the tracee and the tracer differ in
+    // which instructions fault.
     emulate_cpu(&mut injector, &auxv)?;
     let page = map_clock(&mut injector)?;
     map_code(&mut injector)?;
@@ -90,8 +91,8 @@ pub(crate) fn restore_segv_handler(tid: Tid, action: &SignalAction) {
     const SEGV: u64 = sys::signal_bit(libc::SIGSEGV);
     const MASK_SIZE: u64 = 8;
 
-    // The kernel has already unblocked SIGSEGV. A thread that blocks it usually blocks all signals,
-    // so SIGBUS is a cheap indicator of whether SIGSEGV was blocked.
+    // Guess whether SIGSEGV was blocked, because the kernel has already unblocked it. A thread that
+    // blocks SIGSEGV usually blocks all signals, so SIGBUS is a cheap indicator.
     let blocked = sys::signal_mask(tid);
     let was_blocked = blocked & sys::signal_bit(libc::SIGBUS) != 0;
     let has_lost_handler = was_blocked && proc::signals(tid).caught & SEGV == 0;

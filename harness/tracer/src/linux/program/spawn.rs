@@ -24,12 +24,13 @@ use crate::system::machine::limits;
 /// The size of the child's stack in bytes, not counting the arguments, which `execvpe` may copy.
 const STACK_SIZE: usize = 256 << 10;
 
-/// The permissions that new files lack.
+/// The umask of every program.
 const UMASK: Mode = Mode::WGRP.union(Mode::WOTH);
 
-/// The capabilities that a program keeps if root starts it. They concern files and the program's own
-/// processes, and are about those of a container. Without the others, the kernel itself refuses to
-/// set the clock or the host name, configure the network, mount, reboot or load a module.
+/// The capabilities that a program keeps if root starts it. They concern files and the program's
+/// own processes, and are roughly those that a container has. Without the others, the kernel itself
+/// refuses to set the clock or the host name, configure the network, mount, reboot or load a
+/// module.
 const CAPABILITIES: CapabilitySet = CapabilitySet::CHOWN
     .union(CapabilitySet::DAC_OVERRIDE)
     .union(CapabilitySet::DAC_READ_SEARCH)
@@ -159,8 +160,9 @@ fn drop_capabilities() -> io::Result<()> {
         return Ok(());
     }
 
-    // `execve` would try to give root its bounding set again, and enable ASLR because of that attempt.
-    // Without `CAP_SETPCAP`, this fails, and the tracer reports the random addresses.
+    // Shrink the bounding set too. Otherwise `execve` would try to give root all of those
+    // capabilities again, and that attempt turns ASLR back on. Shrinking the set needs
+    // `CAP_SETPCAP`. If it fails, the tracer reports the random addresses.
     if rustix::process::geteuid().is_root() {
         for capability in CapabilitySet::all().difference(CAPABILITIES).iter() {
             _ = rustix::thread::remove_capability_from_bounding_set(capability);

@@ -125,7 +125,7 @@ impl Tracer {
         let idle_count = self.nodes[call.node].idle_count;
         let action = handler(self, call);
 
-        // Any call that may have achieved something ends a period of idling.
+        // Unless the handler has counted the call as fruitless, the node is no longer just polling.
         let node = &mut self.nodes[call.node];
         if node.idle_count == idle_count {
             node.idle_count = 0;
@@ -201,7 +201,7 @@ impl Tracer {
             return self.handle_sent_signal(id, call.node);
         }
 
-        // The write blocked on a full pipe, and the watchdog interrupted it.
+        // The write blocked on a full pipe, and the watchdog interrupted it. Retry it later.
         if continuation == Continuation::HaltAfterOutput && result == -ERESTARTSYS {
             self.suspend(id, Resume::Run, RETRY_INTERVAL);
             return Flow::Descheduled;
@@ -288,7 +288,8 @@ impl Tracer {
         let node = &mut self.nodes[self.threads[id].node];
         node.pending_halt = Some(Halt::Idle);
 
-        // A thread that has used up the node's lead yields, as it would without halts.
+        // If the node's clock is too far ahead of the run, the thread yields, as it would without
+        // the halt. Otherwise it is the next to run.
         if node.clock.is_ahead() {
             self.make_ready(id, Resume::Run);
         } else {

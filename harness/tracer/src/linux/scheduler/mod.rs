@@ -78,8 +78,8 @@ impl Tracer {
         Stop { halt, time }
     }
 
-    /// Runs a node at the run time `now`, until its threads are blocked or it is too far ahead.
-    /// Breaks if the tracer must return to its caller.
+    /// Runs a node at the run time `now`, until its threads are blocked or its clock is too far
+    /// ahead of the run. Breaks if the tracer must return to its caller.
     fn run_at(
         &mut self,
         node: usize,
@@ -110,7 +110,8 @@ impl Tracer {
 
         self.deliver_input_and_timeouts(node);
         if !was_blocked {
-            // Threads that never wait must not starve those that wait for input.
+            // Check the files even though threads are ready. Otherwise threads that never wait
+            // would starve those that wait for input.
             self.wake_ready_files(node);
         }
 
@@ -123,7 +124,9 @@ impl Tracer {
                     return ControlFlow::Continue(());
                 }
             } else if host.clock.is_ahead() {
-                // A node that only polls the clock gets here too, because the vDSO then yields.
+                // Count the time as busy-waiting if the node has been polling. That includes
+                // polling the clock, because the vDSO replacement yields when the node is too far
+                // ahead.
                 if host.idle_count > 0 {
                     host.busy_wait_time += host.clock.now().saturating_sub(start);
                 }
@@ -139,7 +142,8 @@ impl Tracer {
     }
 
     fn deliver_input_and_timeouts(&mut self, node: usize) {
-        // A parked spin loop may poll stdin with a call that is not intercepted.
+        // Wake the threads that are parked in spin loops, because they may be polling stdin with a
+        // call that is not intercepted.
         if self.nodes[node].pipes.flush_stdin() {
             self.wake_spinning(node);
         }
@@ -156,8 +160,8 @@ impl Tracer {
             || self.nodes[node].pipes.flush_stdin()
     }
 
-    /// Returns the time of a node's next wakeup, unless that is after `until` or the caller has to
-    /// see the node at its current time.
+    /// Returns the time of a node's next wakeup, if the tracer may skip ahead to it. Returns `None`
+    /// if the wakeup is after `until`, or if the caller must first see what the node has done.
     fn skippable_wakeup(&self, node: usize, until: u64) -> Option<u64> {
         let host = &self.nodes[node];
         let needs_caller = host.pipes.has_timed_output()
@@ -258,7 +262,8 @@ impl Tracer {
     ) -> ControlFlow<Halt> {
         let mut tid = self.threads[id].tid;
         let mut observation = Observation::default();
-        // The exit of a leader and an `execve` are reported only after the exits of all other threads.
+        // After a signal or an exit, wait for any thread instead of only this one. The kernel
+        // reports the exit of a leader, or an `execve`, only after the exits of all other threads.
         let mut may_be_dying = false;
         loop {
             let status = if may_be_dying || self.threads.get(id).is_none_or(Thread::is_exiting) {
@@ -339,8 +344,9 @@ impl Tracer {
             }
             self.resume_thread(id, Until::Event, None);
 
-            // A tick interrupts the tracer's wait only if no stop is pending. A loop of ignored
-            // calls would therefore hide most ticks, and on a busy machine nearly all.
+            // Check for a tick here too. A tick interrupts the tracer's wait only if no stop is
+            // pending, so a loop of calls without handlers would hide most ticks, and on a busy
+            // machine nearly all.
             if self.watchdog.take_tick() {
                 self.handle_watchdog_tick(id, observation, keep_running);
             }
@@ -348,7 +354,8 @@ impl Tracer {
         }
 
         if event == StopReason::Interrupted {
-            // An interrupt that raced with another stop arrives late, and has lost its reason.
+            // If another stop came before the interrupt, the watchdog has started over since. The
+            // late interrupt then has no reason anymore, and the thread just continues.
             let decision = match observation.interruption.take() {
                 Some(interruption) => self.handle_interruption(id, interruption),
                 None => Decision::Continue,
@@ -475,10 +482,12 @@ impl Tracer {
 
     /// Returns the call at whose entry a thread has been blocked.
     fn blocked_call(&mut self, id: ThreadId) -> Call {
-        // What the tracer has read about the call is still valid, unless other threads have run.
+        // If the node has only this thread, reuse what the tracer has read about the call. Another
+        // thread could have changed it.
         let thread = &self.threads[id];
         if self.threads.count(thread.node) == 1 {
-            // A thread that has exited since may have closed the socket.
+            // Look up the descriptors again, because another thread may have closed one and then
+            // exited.
             Call {
                 socket: OnceCell::new(),
                 first_file: OnceCell::new(),

@@ -6,8 +6,9 @@
 //! ```
 //!
 //! A spinning thread does not need to run again until another thread of its node has run. Parking
-//! it costs no virtual time, and it is parked in the same state wherever it was interrupted. So the
-//! run does not depend on when the loop was detected, unless the loop itself changes memory.
+//! it costs no virtual time, and it is parked in the same state wherever it was interrupted. The
+//! run therefore does not depend on when the loop was detected, unless the loop itself changes
+//! memory.
 
 use std::fs::File;
 use std::hash::{BuildHasher as _, Hasher as _};
@@ -51,7 +52,8 @@ impl Snapshot {
         }
     }
 
-    /// Returns a key that orders the states of a loop. The order is arbitrary, but always the same.
+    /// Returns a key by which the states within a loop are compared, so that a thread is always
+    /// parked in the same state. The order is arbitrary, but deterministic.
     fn rank(&self) -> (u64, u64) {
         let digest = FxBuildHasher.hash_one((self.registers, &self.stack));
         (self.registers.instruction_pointer(), digest)

@@ -68,7 +68,8 @@ pub(crate) struct Thread {
     /// `None` if the thread may be handling requests, so that its sleeps must end on time.
     pub(crate) poller: Option<Poller>,
 
-    /// The number of consecutive preemptions without any other ptrace stop.
+    /// The number of times in a row that the watchdog has preempted the thread, without any other
+    /// ptrace stop in between.
     pub(crate) preemptions: u32,
     /// CPU time in nanoseconds at the last of those preemptions.
     pub(crate) cpu_time_at_preemption: u64,
@@ -180,7 +181,8 @@ impl Thread {
 /// The threads of all nodes, in creation order. Indexing panics for a thread that has exited.
 #[derive(Default)]
 pub(crate) struct Threads {
-    /// Each stop looks threads up many times, so this is not an ordered map.
+    /// A hash map for speed, because each ptrace stop looks up threads many times. `ids` has the
+    /// order.
     by_id: FxHashMap<ThreadId, Box<Thread>>,
     ids: BTreeSet<ThreadId>,
     /// The threads of each node, in the order of `ids`.
@@ -385,7 +387,8 @@ pub(crate) enum Wait {
     Signal {
         awaited: u64,
     },
-    /// A change of a System V object, after the node has made this many `changes`.
+    /// A change of a System V object. `changes` is the node's count of such changes at the start of
+    /// the wait.
     Ipc {
         changes: u64,
     },
@@ -476,7 +479,7 @@ pub(crate) enum Probe {
     Stdin { node: usize },
     /// The tracer's duplicate for each interest.
     Duplicates(Duplicate<Vec<OwnedFd>>),
-    /// None, because `pidfd_getfd` is denied or a file descriptor is invalid.
+    /// There is no way to tell, because `pidfd_getfd` is denied or a file descriptor is invalid.
     Unavailable,
 }
 

@@ -1,5 +1,6 @@
-//! Decides when the successful system calls of a node are probably endless, so that their
-//! [cost](crate::system::time::clock) must grow.
+//! Detects nodes that make system calls in an endless loop, and throttles them. Each call of a
+//! throttled node [costs](crate::system::time::clock) more and more virtual time, so that the run
+//! still ends.
 
 use crate::system::Tracer;
 use crate::system::arch::Registers;
@@ -13,7 +14,8 @@ const SEARCH_INTERVAL: u64 = 100_000;
 /// The maximum number of calls in a cycle. A search may read all memory at each of them.
 const MAX_CYCLE_LEN: u64 = 8;
 
-/// The consecutive calls of one thread, between which its node has neither waited nor run another.
+/// A series of consecutive calls by one thread, during which its node has neither waited nor run
+/// another thread.
 pub(crate) struct Streak {
     thread: ThreadId,
     len: u64,
@@ -21,7 +23,8 @@ pub(crate) struct Streak {
     sample: Option<ProcessState>,
 }
 
-/// The state in which finite work would show its progress.
+/// A snapshot of a process. If two snapshots are equal, the process has made no progress in
+/// between.
 #[derive(PartialEq)]
 struct ProcessState {
     registers: Registers,
@@ -44,7 +47,8 @@ impl ProcessState {
 
 fn file_position(call: &Call, fd: i32) -> Option<u64> {
     let offset = call.fd_position(fd);
-    // The tracer drains the node's output at moments that depend on real time.
+    // Do not count the unread bytes of a pipe to which the node writes, because the tracer drains
+    // the node's output at moments that depend on real time.
     if offset.is_some() || call.fd_has_flag(fd, libc::O_WRONLY) {
         return offset;
     }
@@ -70,9 +74,10 @@ impl Streak {
 }
 
 impl Tracer {
-    /// Starts to throttle a node that is never idle, once the work of all nodes since they were idle
-    /// exceeds what is likely to be finite. Nodes that run the same program tend to loop at the same
-    /// time, so a limit for each would take too much real time.
+    /// Throttles a node if all nodes together have done too much work since they were last idle,
+    /// and this node has done a large share of it. The limit applies to the total because nodes
+    /// that run the same program tend to loop at the same time. A separate limit for each would
+    /// take too much real time to reach.
     pub(super) fn throttle_if_endless(&mut self, node: usize) {
         const MAX_TOTAL_WORK: i64 = 1_200_000;
         const MIN_SHARE: i64 = MAX_TOTAL_WORK / 4;
@@ -94,7 +99,7 @@ impl Tracer {
     /// Starts to throttle a node whose `call` is part of a loop that changes nothing in its process.
     pub(super) fn throttle_if_cyclic(&mut self, call: &Call) {
         let host = &mut self.nodes[call.node];
-        // A series of fruitless calls has its own cost.
+        // Start over if the node is only polling, because such calls already have a growing cost.
         let is_polling = host.idle_count > MAX_CYCLE_LEN;
         host.streak
             .take_if(|streak| is_polling || streak.thread != call.thread);

@@ -95,8 +95,8 @@ impl Tracer {
 
     /// Wakes a blocked thread that has a pending signal. Returns `true` if there was one.
     ///
-    /// The thread runs next. Any other thread of its process could take the signal first, and the
-    /// kernel would then execute the blocked call in real time.
+    /// The woken thread runs next. Otherwise another thread of its process could take the signal
+    /// first, and the kernel would then execute the blocked call in real time.
     pub(super) fn wake_signaled(&mut self, node: usize) -> bool {
         let host = &mut self.nodes[node];
         if host.is_next_fixed || !std::mem::take(&mut host.signal_pending) {
@@ -105,7 +105,8 @@ impl Tracer {
         self.wake_continued(node);
 
         let recipients = self.signal_recipients(node);
-        // A recipient that is not blocked yet may block before it takes its signal.
+        // Check again later if there are recipients, because one that is not blocked yet may block
+        // before it takes its signal.
         self.nodes[node].signal_pending = !recipients.is_empty();
         let Some(&id) = recipients
             .iter()
@@ -123,7 +124,7 @@ impl Tracer {
     /// Returns the threads that have a signal to take. A signal for a process goes to its first
     /// thread that does not block the signal, so that the main thread is preferred, as on Linux.
     fn signal_recipients(&self, node: usize) -> Vec<ThreadId> {
-        // For each process, the set of the signals that already have their thread.
+        // For each process, the signals that have already been assigned to one of its threads.
         let mut assigned: BTreeMap<Tid, u64> = BTreeMap::new();
         let mut recipients = Vec::new();
 
@@ -156,8 +157,9 @@ impl Tracer {
         recipients
     }
 
-    /// Marks the processes that SIGKILL has hit as exiting. No other signal acts on a stopped thread,
-    /// so their parents and peers would otherwise see them die after a real delay.
+    /// Marks the processes that have received SIGKILL as exiting, so that the scheduler waits for
+    /// them. SIGKILL is the only signal that acts on a thread in a ptrace stop. Without this wait,
+    /// the parents and peers of those processes would see them die after a delay in real time.
     pub(super) fn mark_killed(&mut self, node: usize) {
         let killed: Vec<Tid> = self
             .threads
@@ -187,7 +189,8 @@ impl Tracer {
 
     /// Wakes the threads whose file descriptors are ready. Returns `true` if there were any.
     pub(crate) fn wake_ready_files(&mut self, node: usize) -> bool {
-        /// The resolution of a `timeval` in nanoseconds. A timeout of 0 would count as idling.
+        /// The smallest timeout with which a call starts over, in nanoseconds. It is the resolution
+        /// of a `timeval`, because a timeout of 0 would be treated as a nonblocking poll.
         const MIN_TIMEOUT: u64 = 1_000;
 
         self.collect_closed_sockets(node);
@@ -243,7 +246,8 @@ fn interrupt(thread: &mut Thread, clock: &Clock) -> Resume {
     match wait {
         // These threads are stopped at system call exit, and would restart the call.
         Wait::Child | Wait::Retry(_) => Resume::Interrupted(ERESTARTSYS),
-        // The kernel would compare an absolute deadline with the real clock, and report a timeout.
+        // Do not let the kernel execute the call. It would compare an absolute deadline with the
+        // real clock, and report a timeout.
         Wait::Time | Wait::ShortSleep { .. } | Wait::Futex if deadline != NEVER => {
             // A program must not be told that more time remains than it asked for.
             let extension = match wait {

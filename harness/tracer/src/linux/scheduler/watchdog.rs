@@ -22,14 +22,15 @@ use crate::{Halt, Nondeterminism};
 const INSPECT_AFTER_TICKS: u32 = 3;
 /// The CPU time in nanoseconds after which a thread is preempted. Exceeds typical startup times.
 const CPU_TIME_SLICE: u64 = SECOND;
-/// A thread is considered to be in an infinite loop once both its own consecutive preemptions and
-/// those of all threads reach these limits. Nodes that run the same program tend to loop at the
-/// same time.
+/// A thread is considered to be in an infinite loop once its own consecutive preemptions reach the
+/// first limit, and those of all threads together reach the second. The total counts because nodes
+/// that run the same program tend to loop at the same time.
 const MAX_THREAD_PREEMPTIONS: u32 = 2;
 const MAX_TOTAL_PREEMPTIONS: u32 = 4;
 /// Number of preemptions of busy-waits that a run tolerates. Each takes [`CPU_TIME_SLICE`].
 const MAX_BUSY_WAITS: u32 = 5;
-/// The CPU time in nanoseconds within which a busy-wait ends once it has been released.
+/// The most CPU time, in nanoseconds, that a thread may use between its last preemption and its
+/// next ptrace stop to count as a busy-wait. A thread that uses more was doing real work.
 const MAX_RELEASE_TIME: u64 = CPU_TIME_SLICE / 100;
 /// Number of waits inside the kernel that a run tolerates. Each takes up to
 /// [`INSPECT_AFTER_TICKS`].
@@ -212,8 +213,10 @@ impl Tracer {
         let initial_cpu_time = *observation.initial_cpu_time.get_or_insert(thread.cpu_time);
         let computed = thread.cpu_time.saturating_sub(initial_cpu_time);
 
-        // A full search takes longer than ten ticks. Before that is worthwhile, a thread that has spun
-        // is searched only for loops like its earlier ones, at intervals that grow with their length.
+        // Decide how long a spin loop to search for. A full search takes longer than ten ticks, so
+        // it waits until the thread has computed for a while. Until then, a thread that has spun
+        // before is searched only for loops as short as its earlier ones. The longer those were,
+        // the less often it is searched.
         let interval = thread.longest_spin.div_ceil(INITIAL_SEARCH_LEN);
         let max_len = if computed >= CPU_TIME_SLICE / 10 {
             MAX_LOOP_LEN
@@ -278,8 +281,8 @@ impl Tracer {
     }
 
     /// Parks a thread if it is in a spin loop, and halts if the thread has entered more spin loops
-    /// than its allowance. Whether any other thread is inspected depends on real time, so that must
-    /// have no effect on the run.
+    /// than its allowance. A thread that is not in a spin loop must continue unaffected, because
+    /// whether it is inspected at all depends on real time.
     fn park_if_spinning(&mut self, id: ThreadId, max_len: u32) -> Decision {
         let spin_loop = match self.find_spin_loop(id, max_len) {
             Ok(Some(spin_loop)) => spin_loop,
@@ -310,8 +313,8 @@ impl Tracer {
         Decision::Deschedule(is_over_limit.then_some(Halt::BusyWait))
     }
 
-    /// Single-steps a thread to find a spin loop, and records a loop whose effect depends on how long
-    /// it has run.
+    /// Single-steps a thread to find a spin loop. If the loop changes memory, this is recorded as
+    /// nondeterminism, because the result depends on how long the loop has run.
     ///
     /// # Errors
     /// Returns the stop reason if the thread reaches a ptrace stop, and `Interrupted` if it reaches
@@ -384,14 +387,15 @@ impl Tracer {
             is_endless.then_some(Halt::InfiniteLoop)
         };
 
-        // The run ends with a report of the loop, so its preemptions need no warning of their own.
+        // Clear the counts, so that these preemptions are not also reported as nondeterminism. The
+        // run ends with a report of the loop itself.
         if halt.is_some() {
             self.threads.update_all(|thread| thread.preemptions = 0);
         }
         halt
     }
 
-    /// Records that the computation of a thread was finite.
+    /// Records that a thread has reached a ptrace stop by itself, which ends any long computation.
     pub(super) fn end_computation(&mut self, id: ThreadId) {
         let thread = &mut self.threads[id];
         thread.is_computing = false;

@@ -1,4 +1,4 @@
-//! The standard streams of a node.
+//! Handles a node's stdin, stdout and stderr.
 
 pub(crate) mod output;
 mod output_order;

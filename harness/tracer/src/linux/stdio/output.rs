@@ -1,4 +1,5 @@
-//! Accounting of stdout and stderr. A line costs the same however many writes produce it.
+//! Computes the virtual time that writing to stdout and stderr takes. A line costs the same however
+//! many writes produce it.
 
 use crate::Stream;
 
@@ -45,8 +46,8 @@ impl OutputMeter {
     pub(crate) fn record(&mut self, bytes: u64, newlines: u64) -> Charge {
         let bytes = self.uncharged_bytes + bytes;
         if newlines > 0 {
-            // Dropping the remainder keeps a slightly longer path in a log from shifting later
-            // times.
+            // Do not carry the remaining bytes over to the next line. Otherwise a slightly longer
+            // path in a log would shift all later times.
             *self = OutputMeter::default();
         } else {
             self.writes += 1;

@@ -63,13 +63,13 @@ impl OutputOrder {
         self.first_stream = Some(stream);
     }
 
-    /// Records that the output after what has been `written` is from `time`.
+    /// Records that all output beyond the sizes in `written` has the timestamp `time`.
     pub(crate) fn set_time(&mut self, written: Sizes, time: u64) {
         self.cover(written);
         self.time = time;
     }
 
-    /// Records a disk call that follows what has been `written`.
+    /// Records a disk call that was made when the streams had the sizes in `written`.
     pub(crate) fn record_disk_call(&mut self, written: Sizes, call: DiskCall) {
         self.cover(written);
         self.disk_calls.push(OrderedDiskCall {

@@ -97,8 +97,8 @@ impl Pipes {
         Some(pipe)
     }
 
-    /// Discards what is known about the contents of the pipes, because a thread of the node runs.
-    /// While all of its threads are stopped, no pipe is inspected twice.
+    /// Discards what is known about the contents of the pipes, because a thread of the node is
+    /// about to run. That knowledge is cached for as long as all threads are stopped.
     pub(crate) fn invalidate(&mut self) {
         // An empty stdin stays empty until somebody writes to it.
         if self.has_input.get() == Some(&true) || self.may_write_stdin {
@@ -128,10 +128,12 @@ impl Pipes {
         stdin.write_all(&[0])
     }
 
-    /// Waits at the [fence] for the copies of the program's ends, which the tracer's caller has held.
-    /// Must follow `execve`, because the program may itself be a child of this process.
+    /// Waits at the [fence] until no other child process has a copy of the program's ends of the
+    /// pipes, which the tracer's caller once held. This must be called after the program's
+    /// `execve`, because the program may itself be a child of this process.
     pub(crate) fn wait_for_copies(&self) {
-        // The program's ends were opened together with these, and have neighboring numbers.
+        // Covering the tracer's ends also covers the program's, which were opened together with
+        // them and have neighboring numbers.
         let outputs = [&self.stdout.file, &self.stderr.file];
         self.stdin.iter().chain(outputs).for_each(fence::cover);
         fence::wait_for_spawns();
@@ -196,7 +198,8 @@ impl Pipes {
 
     /// Returns the amount of output that has not been taken, including what is still in the pipes.
     ///
-    /// The pipes are not read, because their state decides when the tracer returns to its caller.
+    /// This only measures the pipes. Draining them would affect when the tracer returns to its
+    /// caller.
     fn written(&self) -> Sizes {
         Sizes {
             stdout: self.stdout.written(),
@@ -268,7 +271,7 @@ impl Pipes {
             PollFd::new(&self.stdout.file, PollFlags::IN),
             PollFd::new(&self.stderr.file, PollFlags::IN),
         ];
-        // A signal interrupts the call only if neither pipe has an event.
+        // Ignore errors. A signal interrupts the call only if neither pipe has an event.
         _ = poll(&mut polled, Some(&Timespec::default()));
         let [stdout_events, stderr_events] = polled.map(|pipe| pipe.revents());
 

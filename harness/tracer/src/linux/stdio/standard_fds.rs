@@ -25,7 +25,8 @@ pub(crate) struct StandardFds {
     /// A duplicate of descriptor 0, which shows its current flags. It must not outlive the original,
     /// or the pipe would stay open.
     stdin: OnceCell<Option<Duplicate>>,
-    /// `true` if another process can close the file descriptors, so that nothing may be kept.
+    /// `true` if another process shares the descriptor table. It could close a descriptor, so
+    /// nothing may be cached.
     is_shared: bool,
 }
 
@@ -77,7 +78,8 @@ impl Tracer {
             return pipe;
         }
 
-        // A closed descriptor is not recorded, because any call may open it.
+        // Do not cache anything for a closed descriptor, because a call that is not intercepted may
+        // reopen it.
         let pipe = self.nodes[call.node].pipes.identify(&call.fd_metadata(fd)?);
         _ = known.set(pipe);
         pipe
@@ -98,7 +100,8 @@ impl Tracer {
         self.standard_pipe(call, fd).is_some()
     }
 
-    /// Returns the output of the node to which a call writes, through whichever file descriptor.
+    /// Returns the node's output stream to which a call writes, if any, regardless of the file
+    /// descriptor that it uses.
     pub(crate) fn output_stream(&self, call: &Call) -> Option<Stream> {
         if !call.is_write() {
             return None;

@@ -7,7 +7,7 @@
 //!
 //! A frozen clock would return duplicate timestamps, and a program that polls it would never make
 //! progress. Each read therefore advances the clock. The step exceeds 1 µs, because .NET calibrates
-//! a loop by doubling its length until it takes that long.
+//! a loop by doubling its length until two reads of the clock are that far apart.
 //!
 //! Other operations that a program could repeat forever count as units of *work*. Work is free up
 //! to an allowance that exceeds what most programs need to start. Beyond that, a unit takes a
@@ -129,8 +129,9 @@ impl Clock {
     const FREE_WORK: i64 = 30_000;
     /// The minimum wait after which a node counts as idle.
     const IDLE_THRESHOLD: u64 = 1_000_000;
-    /// The work credit that every node gets per client request, and per byte beyond the size of a
-    /// typical request. A large request may ask for thousands of items.
+    /// The units of work that every node may do for free per client request, and per byte by which
+    /// the request exceeds a typical size. Large requests earn more because they may ask for
+    /// thousands of items.
     const CREDIT_PER_REQUEST: i64 = 200;
     const CREDIT_PER_BYTE: i64 = 20;
     const TYPICAL_REQUEST_BYTES: usize = 250;
@@ -245,7 +246,8 @@ impl Clock {
 
     /// Credits the work that a client request of `bytes` bytes to any node may cause.
     pub(crate) fn credit_request(&mut self, bytes: usize) {
-        // The fixed credit only pays off work that was done. The credit for size can be saved up.
+        // The fixed credit only cancels work that has already been done. The credit for size can
+        // make `work` negative, and so also pays for future work.
         if self.work > 0 {
             self.work = (self.work - Clock::CREDIT_PER_REQUEST).max(0);
         }

@@ -1,10 +1,13 @@
-//! The kernel's timerfds, which stay disarmed while virtual timers stand in for them.
+//! Drives the kernel's timerfds from virtual time. The real timer stays disarmed, and the tracer
+//! makes the file readable when the virtual timer expires.
 //!
 //! The tracer must not keep a timerfd open, because a closed one has to vanish from epoll sets. All
-//! timerfds have the same inode, so the tracer recognizes one by a tag in its unused period.
+//! timerfds have the same inode, so the tracer recognizes one by a *tag*: a number that it stores
+//! in the timer's period, which is otherwise unused.
 //!
-//! Without `pidfd_getfd`, the tracer can get a duplicate only during a call of the program. It then keeps
-//! the duplicate while the timer is armed, and lets no closed timerfd be readable.
+//! Without `pidfd_getfd`, the tracer can get a duplicate only during a call of the program. It then
+//! keeps the duplicate while the timer is armed, and drops the duplicate of a timerfd that the
+//! program has closed before `epoll` can report it.
 
 use std::os::fd::OwnedFd;
 
@@ -58,7 +61,8 @@ pub(crate) fn expire(timer: &OwnedFd, tag: u64, count: u64) {
         return;
     }
 
-    // A real timer of 1 ns counts once, when the kernel gets to it. A tick may end a poll.
+    // Without `CONFIG_CHECKPOINT_RESTORE`, arm the real timer for 1 ns, which counts as one
+    // expiration. Poll repeatedly until it has fired, because a watchdog tick may interrupt a poll.
     set(timer, tag, 1);
     let mut readable = [PollFd::new(timer, PollFlags::IN)];
     for _ in 0..MAX_POLLS {

@@ -46,7 +46,7 @@ pub(crate) struct ArmedTimer {
     pub(crate) deadline: Deadline,
     /// The period in nanoseconds, or 0 for a one-shot timer.
     pub(crate) interval: u64,
-    /// The place of a timerfd.
+    /// Where to find the timerfd, if this timer is one.
     pub(crate) location: Option<TimerfdLocation>,
 }
 
@@ -56,7 +56,8 @@ pub(crate) struct TimerfdLocation {
     /// The process and the file descriptor at which the timerfd was last seen.
     pub(crate) process: Tid,
     pub(crate) fd: i32,
-    /// The tracer's duplicate, if it could not get another one when the timer expires.
+    /// A duplicate that the tracer keeps if `pidfd_getfd` is denied, because it could not get one
+    /// when the timer expires.
     pub(crate) duplicate: Option<Rc<Duplicate>>,
 }
 

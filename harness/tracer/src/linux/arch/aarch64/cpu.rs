@@ -1,8 +1,9 @@
-//! The CPU that programs see.
+//! Emulates the aarch64 CPU that programs see.
 //!
-//! The kernel answers reads of the ID registers itself, so the CPU cannot be hidden. Programs learn
-//! its features from the auxiliary vector, though, which lists only those of [`FEATURES`]. From
-//! Linux 6.12, reading the counter faults, and the tracer emulates it.
+//! The kernel answers reads of the ID registers itself, so the tracer cannot hide the real CPU.
+//! Most programs learn the CPU's features from the auxiliary vector, though, and the tracer limits
+//! that to [`FEATURES`]. Since Linux 6.12, the tracer can also make reads of the cycle counter
+//! fault, and emulates them.
 
 use std::sync::LazyLock;
 
@@ -60,8 +61,9 @@ static HAS_POINTER_KEYS: LazyLock<bool> = LazyLock::new(|| {
     unsafe { libc::prctl(option, UNUSED, UNUSED, UNUSED, UNUSED) >= 0 }
 });
 
-/// The faulting setting of the tracer's thread. Switching between threads with different settings
-/// is cheap on this architecture, so the tracer keeps its own access to the counter.
+/// The counterpart of the x86-64 type that makes the cycle counter fault in the tracer's own
+/// thread. It does nothing here, because switching between threads with different settings is cheap
+/// on this architecture.
 pub(crate) struct Faulting(());
 
 impl Faulting {
@@ -90,7 +92,8 @@ pub(crate) fn setup_calls() -> Vec<SetupCall> {
             arguments: &[libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64],
         });
     }
-    // The keys are random, and would show in every return address on the stack.
+    // Disable pointer authentication, because its keys are random and would show in every return
+    // address on the stack.
     if *HAS_POINTER_KEYS {
         calls.push(SetupCall {
             number: libc::SYS_prctl,
@@ -105,7 +108,8 @@ pub(crate) fn auxiliary_entries() -> Vec<(u64, u64)> {
     // SAFETY: `getauxval` has no preconditions.
     let host_features = unsafe { libc::getauxval(libc::AT_HWCAP) };
 
-    // The later features include hardware random numbers and memory tagging, whose tags are random.
+    // Hide all features in `AT_HWCAP2` and later entries. They include hardware random numbers, and
+    // memory tagging with random tags.
     vec![
         (libc::AT_HWCAP, host_features & FEATURES),
         (libc::AT_HWCAP2, 0),

@@ -11,8 +11,8 @@ use crate::system::kernel::sys::{self, Tid};
 
 pub(crate) type GdbRegisters = AArch64CoreRegs;
 
-/// The architecture for `gdbstub`. That of `gdbstub_arch` also announces about a thousand system
-/// registers, which a process does not have.
+/// The description of the architecture for `gdbstub`. The one in `gdbstub_arch` is unsuitable,
+/// because it announces about a thousand system registers that a process does not have.
 pub(crate) enum Arch {}
 
 impl gdbstub::arch::Arch for Arch {
@@ -116,7 +116,8 @@ pub(crate) fn can_watch(_: WatchKind) -> bool {
 
 /// Replaces the watchpoints of a stopped thread.
 pub(crate) fn set_watchpoints(tid: Tid, watchpoints: &[Watchpoint]) {
-    // The kernel checks each new address against the old length, so disable them first.
+    // Disable the old watchpoints first, because the kernel checks each new address against the
+    // length of the old watchpoint.
     let disabled = vec![Slot::default(); watchpoint_count(tid)];
     write_slots(tid, NT_ARM_HW_WATCH, &disabled);
 
@@ -124,7 +125,7 @@ pub(crate) fn set_watchpoints(tid: Tid, watchpoints: &[Watchpoint]) {
     write_slots(tid, NT_ARM_HW_WATCH, &slots);
 }
 
-/// Returns the index of the one of a thread's `watchpoints` that has raised the SIGTRAP `signal`.
+/// Returns the index in `watchpoints` of the watchpoint that has raised the SIGTRAP `signal`.
 pub(crate) fn triggered_watchpoint(
     tid: Tid,
     signal: &libc::siginfo_t,
@@ -140,7 +141,8 @@ pub(crate) fn triggered_watchpoint(
         return None;
     }
 
-    // The CPU may report any address that the instruction accesses, even one that is not watched.
+    // Choose the nearest watchpoint. The CPU may report any address that the instruction accesses,
+    // even one that is not watched.
     (0..watchpoints.len()).min_by_key(|&index| {
         let Watchpoint {
             address: first,
@@ -161,7 +163,7 @@ pub(crate) fn gdb_registers(tid: Tid) -> Option<GdbRegisters> {
         pc: general.pc,
         cpsr: general.pstate as u32,
         v: floating.vregs,
-        // `gdbstub_arch` sends these two in the opposite of the order that gdb expects.
+        // Swap these two, because `gdbstub_arch` sends them in the wrong order for gdb.
         fpcr: floating.fpsr,
         fpsr: floating.fpcr,
     })

@@ -16,10 +16,11 @@ use crate::system::arch::Step;
 use crate::system::kernel::sys::{self, StopReason, Tid};
 
 /// The maximum number of instructions in a sequence. The architecture guarantees progress only if
-/// the load and the store are within 128 bytes. A failed comparison has no store at all.
+/// the load and the store are within 128 bytes. The limit is needed because a failed
+/// compare-and-swap never reaches its store.
 const MAX_SEQUENCE_LEN: usize = 32;
 
-/// The part that an instruction has in a sequence.
+/// The role of an instruction in an exclusive sequence.
 #[derive(Debug, PartialEq, Eq)]
 enum Role {
     Load,
@@ -32,7 +33,7 @@ enum Role {
 /// A `stxr`, `stxp` or one of their variants. The fields other than `size` are register numbers.
 #[derive(Debug, PartialEq, Eq)]
 struct Store {
-    /// The number of bytes that are stored of each source.
+    /// The number of bytes that are stored from each source register.
     size: usize,
     source: usize,
     second_source: Option<usize>,
@@ -52,7 +53,7 @@ impl Role {
 
         let size = 1 << bits(instruction, 30, 2);
         let is_pair = bits(instruction, 21, 1) == 1;
-        // `casp` has the encoding of a pair of bytes or halfwords.
+        // `casp` is not exclusive, but is encoded like an exclusive pair of bytes or halfwords.
         if instruction & CLASS_MASK != EXCLUSIVE_CLASS || (is_pair && size < 4) {
             return Role::Other;
         }

@@ -21,7 +21,8 @@ pub(crate) use registers::{FpRegisters, Registers, prepare_single_step};
 pub(crate) const ELF_MACHINE: u16 = libc::EM_AARCH64;
 /// The architecture of native system calls in a seccomp filter, `AUDIT_ARCH_AARCH64`.
 pub(crate) const AUDIT_ARCH: u32 = 0xc000_00b7;
-/// The first system call number that belongs to another ABI. A 64-bit program can use only one.
+/// The first system call number that belongs to another ABI. There is none, because a 64-bit
+/// program can use only the native ABI.
 pub(crate) const FIRST_FOREIGN_NUMBER: Option<u32> = None;
 /// The instruction `svc #0`.
 pub(crate) const SYSCALL_INSTRUCTION: [u8; INSTRUCTION_LEN] = SVC.to_le_bytes();
@@ -47,12 +48,13 @@ fn bits(instruction: u32, lowest: u32, count: u32) -> usize {
     ((instruction >> lowest) & ((1 << count) - 1)) as usize
 }
 
-/// Returns `true` at one [`step`] of each system call: here, just before the call.
+/// Returns `true` if a thread that is being advanced with [`step`] is at a system call. On this
+/// architecture, that is the step just before the call.
 pub(crate) fn is_at_system_call(tid: Tid) -> bool {
     read_instruction(tid, sys::registers(tid).instruction_pointer()) == Some(SVC)
 }
 
-/// Returns the call that has been interrupted to stop a thread, if the thread was in one.
+/// Returns the system call that `PTRACE_INTERRUPT` has interrupted, if the thread was in one.
 pub(crate) fn interrupted_call(tid: Tid) -> Option<InterruptedCall> {
     let registers = sys::registers(tid);
     let result = if is_at_system_call(tid) {

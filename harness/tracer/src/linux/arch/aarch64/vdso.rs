@@ -4,9 +4,12 @@ use std::arch::global_asm;
 
 use crate::system::time::vdso::Function;
 
-/// The address of the code page in every tracee. It fits into the smallest address space, of 39
-/// bits, and lies below Go's heap and the shadow memory of AddressSanitizer and, with 48 bits, of
-/// ThreadSanitizer. [`jump_to`] needs a multiple of 2³².
+/// The address of the code page in every tracee. It must meet these conditions:
+///
+/// - It fits into the smallest address space, which has 39 bits.
+/// - It lies below Go's heap and the shadow memory of AddressSanitizer. In an address space of 48
+///   bits, it also lies below the shadow memory of ThreadSanitizer.
+/// - It is a multiple of 2³², as [`jump_to`] requires.
 pub(crate) const CODE_ADDRESS: u64 = 0x1_0000_0000;
 /// The address of the clock page, which leaves room for a code page of the largest size.
 pub(crate) const DATA_ADDRESS: u64 = CODE_ADDRESS + (64 << 10);
@@ -117,7 +120,8 @@ pub(crate) const REPLACEMENTS: &[(&str, Function)] = &[
     ("__kernel_getrandom", swelkie_getrandom),
 ];
 
-/// Returns machine code that can start a function, and jumps to `offset` in the code page.
+/// Returns machine code that jumps to `offset` in the code page. It replaces the first instructions
+/// of a library function.
 pub(crate) fn jump_to(offset: u16) -> Vec<u8> {
     /// With branch target identification, an indirect call must land on this instruction.
     const BTI_C: u32 = 0xd503_245f;

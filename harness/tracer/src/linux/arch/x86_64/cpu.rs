@@ -1,4 +1,5 @@
-//! The CPU that programs see. `rdtsc` and, if possible, `cpuid` fault, and the tracer emulates them.
+//! Emulates the x86-64 CPU that programs see. The tracer makes `rdtsc` fault, and `cpuid` too if
+//! the host supports that, and then supplies their results.
 
 use super::cpuid;
 use crate::CpuLimit;

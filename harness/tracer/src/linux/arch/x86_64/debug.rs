@@ -62,7 +62,8 @@ pub(crate) fn breakpoint_address(tid: Tid) -> u64 {
 
 /// Moves a thread back to the breakpoint instruction that it has just executed.
 ///
-/// A `hardware_breakpoint` at the same address has fired already, and must not fire again.
+/// If the thread has a `hardware_breakpoint` at the same address, that breakpoint has already
+/// fired, so it is prevented from firing again.
 pub(crate) fn rewind_breakpoint(tid: Tid, hardware_breakpoint: Option<u64>) {
     const RESUME_FLAG: u64 = 1 << 16;
 
@@ -96,7 +97,8 @@ pub(crate) fn set_watchpoints(tid: Tid, watchpoints: &[Watchpoint]) {
     /// The bit of DR7 that enables DR0.
     const EXPLORER_ENABLED: u64 = 1;
 
-    // The kernel checks each new address against the old length, so disable them first.
+    // Disable the old watchpoints first, because the kernel checks each new address against the
+    // length of the old watchpoint.
     let mut control = debug_register(tid, CONTROL_REGISTER) & EXPLORER_ENABLED;
     set_debug_register(tid, CONTROL_REGISTER, control);
 
@@ -125,8 +127,8 @@ fn control_bits(register: usize, watchpoint: &Watchpoint) -> u64 {
     enable | condition
 }
 
-/// Returns the index of the one of a thread's watchpoints that has raised the SIGTRAP `signal`.
-/// The watchpoint may have been removed since.
+/// Returns the index of the watchpoint that has raised the SIGTRAP `signal`. The watchpoint may
+/// have been removed since.
 pub(crate) fn triggered_watchpoint(
     tid: Tid,
     signal: &libc::siginfo_t,

@@ -1,8 +1,9 @@
 //! Makes `rdtsc` and `cpuid` fault in the tracer's thread, as they do in the tracees.
 //!
-//! The kernel reconfigures the CPU whenever it switches between threads with different settings. In
-//! a virtual machine, that can cost four times as much as the rest of a ptrace stop. Changing the
-//! setting of a thread is just as expensive, so faulting stays enabled while no node runs.
+//! This is an optimization. The kernel reconfigures the CPU whenever it switches between threads
+//! with different settings. In a virtual machine, that can cost four times as much as the rest of a
+//! ptrace stop. Changing the setting of a thread is just as expensive, so faulting stays enabled
+//! even while no node runs.
 //!
 //! The tracer's thread may still execute these instructions: the vDSO reads the clock with `rdtsc`,
 //! and libraries detect CPU features with `cpuid`. A SIGSEGV handler then disables faulting, and
@@ -38,8 +39,9 @@ impl Faulting {
                 let [mut action, mut previous]: [libc::sigaction; 2] = std::mem::zeroed();
                 action.sa_sigaction = handle_fault as Handler as usize;
                 action.sa_flags = libc::SA_SIGINFO | libc::SA_ONSTACK;
-                // SIGSEGV is blocked during its handler. Another handler that interrupted it and
-                // read the clock would fault again, which kills the process.
+                // Block all signals during the handler. If the handler of another signal
+                // interrupted it and read the clock, it would fault while SIGSEGV is blocked, which
+                // kills the process.
                 libc::sigfillset(&raw mut action.sa_mask);
                 libc::sigaction(libc::SIGSEGV, &raw const action, &raw mut previous);
                 previous
@@ -70,8 +72,8 @@ fn set_enabled(enabled: bool) {
     } else {
         libc::PR_TSC_ENABLE
     };
-    // The setting must match that of the tracees. The first call precedes any fault, so the signal
-    // handler only reads the cached result.
+    // Make `cpuid` fault only if it also faults in the tracees. `is_supported` is safe in the
+    // signal handler, because its result has been cached before any fault can occur.
     let emulates_cpuid = cpuid::is_supported();
     // SAFETY: `PR_SET_TSC` takes only an integer argument and does not access memory.
     if unsafe { libc::prctl(libc::PR_SET_TSC, setting) } == 0 && emulates_cpuid {

@@ -37,12 +37,13 @@ pub(crate) fn step(_: Tid, single_step: Step) -> Result<(), StopReason> {
     single_step()
 }
 
-/// Returns `true` at one [`step`] of each system call: here, just after the call.
+/// Returns `true` if a thread that is being advanced with [`step`] is at a system call. On this
+/// architecture, that is the step just after the call.
 pub(crate) fn is_at_system_call(tid: Tid) -> bool {
     sys::registers(tid).syscall_number() >= 0
 }
 
-/// Returns the call that has been interrupted to stop a thread, if the thread was in one.
+/// Returns the system call that `PTRACE_INTERRUPT` has interrupted, if the thread was in one.
 pub(crate) fn interrupted_call(tid: Tid) -> Option<InterruptedCall> {
     let registers = sys::registers(tid);
     let number = registers.syscall_number();

@@ -78,7 +78,7 @@ impl Registers {
         const STACK_ALIGNMENT: u64 = 16;
         const RETURN_ADDRESS_LEN: u64 = 8;
 
-        // Otherwise, the kernel would move `rip` back to restart an interrupted system call.
+        // Leave any current system call. Otherwise, the kernel would move `rip` back to restart it.
         self.set_syscall_number(-1);
         self.0.rip = address;
         self.0.rsp = stack_top - stack_top % STACK_ALIGNMENT - RETURN_ADDRESS_LEN;

@@ -133,7 +133,8 @@ pub(crate) const REPLACEMENTS: &[(&str, Function)] = &[
     ("__vdso_getrandom", swelkie_getrandom),
 ];
 
-/// Returns machine code that can start a function, and jumps to `offset` in the code page.
+/// Returns machine code that jumps to `offset` in the code page. It replaces the first instructions
+/// of a library function.
 pub(crate) fn jump_to(offset: u16) -> Vec<u8> {
     let target = CODE_ADDRESS + u64::from(offset);
 

@@ -90,8 +90,8 @@ impl Classifier<'_> {
             return None;
         }
 
-        // Writes are inspected only once a writer is known. A synchronous writer counts whatever
-        // its path is, because a symbolic link may lead into the data directory.
+        // Note that the node has a synchronous writer, so that later writes are inspected. Do so
+        // for any path, because a symbolic link may lead into the data directory.
         self.dir.has_sync_writers |= has_flag(flags, libc::O_DSYNC);
         self.dir.has_writers |= self.dir.has_sync_writers;
 
@@ -136,8 +136,8 @@ impl Classifier<'_> {
     }
 
     fn fallocate(&mut self, fd: i32, mode: i32) -> Option<Handling> {
-        // Ext4 flushes a file before it shifts its blocks. The new length without the shift would
-        // be a state that no real failure produces.
+        // Treat a call that shifts blocks as durable, because ext4 flushes the file first. If only
+        // the new length survived, the file would be in a state that no real failure produces.
         let shifts = mode & (libc::FALLOC_FL_COLLAPSE_RANGE | libc::FALLOC_FL_INSERT_RANGE) != 0;
         if shifts || self.is_synchronous(fd) {
             self.resize(fd, DiskEffect::DurableChange)
@@ -148,7 +148,8 @@ impl Classifier<'_> {
         }
     }
 
-    /// Classifies a directory operation on `files`. An entry that it creates is the last of them.
+    /// Classifies a directory operation on `files`. If the operation creates an entry, that entry
+    /// is the last of `files`.
     fn entries(&mut self, kind: CrashPoint, files: &[PathBuf]) -> Option<Handling> {
         let target = files.last()?;
         let creates = kind != CrashPoint::Remove;
@@ -167,7 +168,8 @@ impl Classifier<'_> {
                 new_path: paths.next(),
                 ..DelayedCall::new(kind, path, effect)
             })),
-            // The tracer cannot resolve every path, for example one through `/proc/self`.
+            // No path seems to be in the data directory. Observe the call anyway, because the
+            // tracer cannot resolve every path, such as one through `/proc/self`.
             None => self.observe(effect),
         }
     }
@@ -184,7 +186,8 @@ impl Classifier<'_> {
 
     /// Classifies an `msync`, whose range may span the mappings of several files.
     fn msync(&mut self) -> Option<Handling> {
-        // Runtimes also call `msync` to test whether an address is mapped.
+        // Ignore an `msync` without `MS_SYNC`. Runtimes use it to test whether an address is
+        // mapped.
         if !self.dir.has_writers || self.call.int_argument(2) & libc::MS_SYNC == 0 {
             return None;
         }
@@ -200,7 +203,8 @@ impl Classifier<'_> {
         Some(delay(CrashPoint::Sync, first, DiskEffect::Sync(files)))
     }
 
-    /// Classifies a change of the metadata of the file at `path`, or else of the first argument.
+    /// Classifies a change of a file's metadata. The file is at `path`, or if there is no path, its
+    /// descriptor is the first argument.
     fn set_metadata(&self, path: Option<PathArgument>) -> Option<Handling> {
         let disk = self.disk?;
         let file = match path {
@@ -210,7 +214,8 @@ impl Classifier<'_> {
             _ => self.call.fd_metadata(self.call.int_argument(0)),
         };
 
-        // Only a regular file has a known name, and a symbolic link may lead anywhere.
+        // For anything but a regular file, read the whole tree again. The disk knows the names of
+        // regular files only, and a symbolic link may lead anywhere.
         match file.filter(Metadata::is_file) {
             Some(file) => self.observe(DiskEffect::EntriesAt(vec![disk.name_of(&file)?.into()])),
             None => self.observe(DiskEffect::Entries),

@@ -14,8 +14,9 @@ use crate::system::scheduler::thread::{ThreadState, Wait};
 use crate::{DiskEvent, DiskFailure};
 
 impl Tracer {
-    /// Makes the write or sync at whose start a node has [halted](Tracer::halt_at_disk_calls) fail,
-    /// after its usual latency. A write that fails with an error transfers nothing.
+    /// Makes a write or a sync fail after its usual latency. The node must have just
+    /// [halted](Tracer::halt_at_disk_calls) at the start of that call. A write that fails with an
+    /// error transfers nothing.
     ///
     /// The request is ignored for `sync`, which has no result, for the sync that ends a write with
     /// `O_SYNC`, and for a write that cannot be any shorter.
@@ -28,8 +29,8 @@ impl Tracer {
         }
     }
 
-    /// Records the failure of a call that must return an error instead of taking effect. Returns the
-    /// `errno`, or `None` if the call takes effect.
+    /// Applies the failure that the tracer's caller has requested for a call, if that failure is an
+    /// error. Returns the `errno`, or `None` if the call should take effect.
     pub(super) fn inject_error(&mut self, id: ThreadId, delayed: &DelayedCall) -> Option<i32> {
         let failure = delayed.failure?;
         let errno = errno(failure.error)?;
@@ -65,7 +66,7 @@ impl Tracer {
             let file = path.map(Path::metadata).transpose()?;
             disk.record_failed_sync(file.as_ref(), failure.tag);
             disk.spread_error(file.as_ref(), &processes, failure);
-            // The call that fails now is the report for its own descriptor.
+            // The current call reports the error, so its descriptor must not report it again.
             if let Some(caller) = caller {
                 disk.take_error(caller);
             }
@@ -99,7 +100,8 @@ impl Tracer {
         })
     }
 
-    /// Changes the arguments of a write that must be short. Returns `None` for any other call.
+    /// Reduces the length in the arguments of a write for which a short write was requested.
+    /// Returns `None` for any other call.
     pub(super) fn cut_write(&mut self, id: ThreadId, delayed: &DelayedCall) -> Option<Cut> {
         /// The alignment that every device accepts for `O_DIRECT`.
         const DIRECT_ALIGNMENT: u64 = 4096;
@@ -112,7 +114,8 @@ impl Tracer {
         let call = self.threads[id].current_call();
         let length = WriteLength::of(call)?;
 
-        // A write of no bytes would look like the end of the file to some programs.
+        // Write at least one unit, because some programs take a result of 0 for the end of the
+        // file.
         let is_direct = proc::has_flag(call.tid, fd, libc::O_DIRECT);
         let unit = if is_direct { DIRECT_ALIGNMENT } else { 1 };
         let units = 1..length.total() / unit;
@@ -129,7 +132,8 @@ impl Tracer {
         if let Some((address, length)) = cut.patched {
             call.write(address, &length.to_le_bytes());
         }
-        // A copy may have run out of input before it reached the limit.
+        // Report the short write only if the limit caused it. A copy may have run out of input
+        // first.
         if u64::try_from(result) == Ok(cut.limit) {
             let failure = delayed.failure.expect("a failure was requested");
             self.report_failure(call.node, delayed, failure, cut.limit);
@@ -227,7 +231,8 @@ impl WriteLength {
                     last += 1;
                 }
 
-                // No other thread runs before the length is restored.
+                // Patching the program's array is safe, because no other thread runs before it is
+                // restored.
                 let address = length_address(call, last);
                 if !sys::write(call.tid, address, &remaining.to_le_bytes()) {
                     return None;

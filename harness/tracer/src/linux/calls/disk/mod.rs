@@ -38,13 +38,15 @@ pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> CallAction {
 
     match call.fd_metadata(call.int_argument(0)) {
         Some(file) if file.is_file() || file.is_dir() => {
-            // The file may be on the same file system, like the parent of the data directory.
+            // A sync outside the data directory still commits the journal, because the file may be
+            // on the same file system. The parent of the data directory is an example.
             tracer.with_disk(call.node, |disk| disk.record_sync(None));
             CallAction::Return(0)
         }
         // Let the kernel return the appropriate error.
         Some(_) => CallAction::Native,
-        // The call fails, unless the process hides its file descriptors from the tracer.
+        // The descriptor is probably invalid, and the call will fail. If it succeeds, the process
+        // hides its descriptors from the tracer, and we cannot tell what was synced.
         None => {
             let effect = DiskEffect::Unmodeled(UnmodeledStorage::UnidentifiedSync);
             CallAction::Then(Continuation::Disk(Handling::Observe(effect)))
@@ -78,10 +80,10 @@ impl Tracer {
             .as_ref()
     }
 
-    /// Records that a file can change through memory, if `call` shows that. Such a call is not a
-    /// change in itself, so it must not affect scheduling.
+    /// If `call` maps a file shared and writable, records that the file can now change without a
+    /// system call. The mapping itself changes nothing, so it must not affect scheduling.
     fn observe_mapping(&mut self, call: &Call) {
-        // The filter lets only shared mappings of files through.
+        // The seccomp filter intercepts `mmap` only for shared mappings of files.
         if matches!(call.row().file, Some(FileAccess::Map))
             && call.int_argument(2) & libc::PROT_WRITE != 0
             && let Some(disk) = self.tracked_disk(call.node)
@@ -112,7 +114,7 @@ impl Tracer {
         (Wait::Disk(delayed), deadline)
     }
 
-    /// Halts the node if the tracer's caller watches the `phase` that a call has reached.
+    /// Halts the node if the tracer's caller has asked to see disk calls at this `phase`.
     fn observe_phase(&mut self, node: usize, delayed: &DelayedCall, phase: CallPhase) {
         let node = &mut self.nodes[node];
         if node.disk_watch.phases.contains(&phase) {
@@ -124,7 +126,8 @@ impl Tracer {
         }
     }
 
-    /// Records a call that has taken effect, and halts the node if that is watched.
+    /// Records a call that has taken effect. Halts the node if the tracer's caller has asked to see
+    /// completed calls.
     fn complete_disk_call(&mut self, node: usize, delayed: &DelayedCall) {
         self.nodes[node].pipes.record_disk_call(DiskCall {
             call: delayed.kind,
@@ -142,7 +145,8 @@ impl Tracer {
 
         let call = self.threads[id].current_call();
         let node = call.node;
-        // The sync at the end of a synchronous write keeps the result of that write.
+        // A plain sync returns 0. If this sync ends a synchronous write, the write keeps its
+        // result.
         let after_sync = if call.is_sync() {
             Resume::Return(0)
         } else {
@@ -150,7 +154,8 @@ impl Tracer {
         };
 
         match &delayed.effect {
-            // A mapping may have become writable only through `mprotect`.
+            // Read the files in full. A mapping may have been made writable with `mprotect`, which
+            // the tracer does not see.
             DiskEffect::Sync(paths) if call.number() == libc::SYS_msync => {
                 for path in paths {
                     self.sync_untracked_file(node, path);
@@ -191,7 +196,8 @@ impl Tracer {
         }
     }
 
-    /// Resumes a thread now, or else first after the tracer's caller has seen the node's events.
+    /// Resumes a thread now. If its node is about to halt, the thread is instead the first to run
+    /// after the tracer's caller has seen the node's events.
     fn resume_unless_halting(&mut self, id: ThreadId, resume: Resume) -> Flow {
         if self.nodes[self.threads[id].node].pending_halt.is_none() {
             return self.resume(id, resume);
@@ -217,8 +223,8 @@ impl Tracer {
             host.forget_paths();
         }
 
-        // A stop at the call's exit is slow, and often unnecessary for a write, which unlike the
-        // other calls does not fail in normal operation.
+        // Stopping at the call's exit is slow, so skip that stop for a write whose result nobody
+        // needs. Unlike the other calls, a write does not fail in normal operation.
         let needs_exit = change.kind != CrashPoint::Write
             || host.tracked_directory().is_some()
             || host.disk_watch.phases.contains(&CallPhase::Completed)
@@ -338,7 +344,8 @@ impl Tracer {
             .classifier(call)
             .and_then(|mut classifier| classifier.locate_fd(fd, &metadata));
         let Some(relative) = relative else {
-            // The harness asks the node to write the watched file, so it is not misplaced state.
+            // Remember that the node writes outside its data directory. The watched file does not
+            // count, because the harness itself asks the node to write that file.
             if !self.is_watched_file(call.node, &path)
                 && let Some(disk) = self.tracked_disk(call.node)
             {

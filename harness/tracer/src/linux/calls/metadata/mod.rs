@@ -1,9 +1,12 @@
 //! The system calls that change or report the [virtual metadata](crate::system::disk::inodes) of files.
 //!
-//! Interpreters make hundreds of queries while they start, so queries are not intercepted until the
-//! first change of a file. The processes of all nodes then get a second seccomp filter, because nodes
-//! can share files, and none may see two inode numbers for one file. Either way, a query takes no
-//! virtual time, and has no effect on scheduling.
+//! A *query* is a call that reads metadata, such as `stat` or `getdents64`. Interpreters make
+//! hundreds of queries while they start, so queries are not intercepted until some node changes a
+//! file. From then on, the processes of all nodes get a second seccomp filter that intercepts them.
+//! All nodes need the filter because they can share files, and no node may see two inode numbers
+//! for one file.
+//!
+//! Whether or not it is intercepted, a query takes no virtual time and has no effect on scheduling.
 
 mod results;
 
@@ -29,7 +32,7 @@ impl Tracer {
     /// Records the changes to files of a call that the kernel is about to execute. A call that then
     /// fails may still advance a modification time.
     pub(crate) fn observe_file_change(&mut self, call: &Call) {
-        // Most writes are output.
+        // Return early for a write to a standard stream, which is the most common case.
         if call.is_write() && self.is_standard_pipe(call, call.int_argument(0)) {
             return;
         }
@@ -53,8 +56,10 @@ impl Tracer {
         }
     }
 
-    /// Returns the calls at whose entry threads wait. Such a thread may continue with a query. The
-    /// other threads make an intercepted call soon, as `wait4` does when it restarts.
+    /// Returns the calls of the threads that are waiting at the entry of a system call. These
+    /// threads need the filter for queries now, because their next call may be a query. The other
+    /// threads get the filter at their next intercepted call, which comes soon. For example, a
+    /// blocked `wait4` restarts.
     fn pending_calls(&self) -> Vec<Call> {
         let mut calls = Vec::new();
         for (_, thread) in self.threads.iter() {
@@ -77,8 +82,8 @@ impl Tracer {
         calls
     }
 
-    /// Makes the process of a thread that is at the entry of `call` stop at queries from now on,
-    /// provided that any node has changed a file.
+    /// Installs the filter for queries in the process that makes `call`, if any node has changed a
+    /// file and the process lacks the filter. The thread must be at the entry of `call`.
     pub(crate) fn intercept_queries(&mut self, call: &Call) {
         if !self.inodes.has_changes() {
             return;
@@ -99,7 +104,8 @@ impl Tracer {
     /// Executes a [query](FileAccess::Query) whose result may have to be replaced, and leaves the thread at
     /// its exit. Leaves the thread at the entry of any other query.
     pub(crate) fn execute_query(&mut self, call: &Call) {
-        // Inspecting a file descriptor is faster than another ptrace stop.
+        // If the query is about a descriptor whose file has no virtual metadata, there is nothing
+        // to replace. Checking that is faster than another ptrace stop.
         if let Some(fd) = queried_fd(call)
             && let Some(file) = call.fd_metadata(fd)
             && self.inodes.get(Inode::of(&file), file.mode()).is_none()
@@ -150,7 +156,7 @@ struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// Updates the records.
+    /// Records the changes that the call is about to make.
     fn record(&mut self) {
         let call = self.call;
         let Some(access) = call.row().file else {

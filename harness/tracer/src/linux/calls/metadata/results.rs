@@ -1,4 +1,4 @@
-//! Replaces the metadata in the results of queries.
+//! Puts virtual inode numbers and timestamps into the results of `stat`, `statx` and `getdents64`.
 
 use std::hash::BuildHasher as _;
 use std::mem::offset_of;
@@ -94,11 +94,13 @@ fn apply_record(bytes: &mut [u8], layout: &Layout, record: FileRecord, real_star
     let modified = read_time(bytes, layout.modified);
     let changed = read_time(bytes, layout.changed);
 
-    // Whenever the kernel sets the modification time, it sets the change time too.
+    // Replace the modification time only if the kernel has set it during the run. In that case, it
+    // is not after the change time, which the kernel sets too.
     if (real_start..=changed).contains(&modified) {
         write_time(bytes, layout.modified, record.modified);
     }
-    // Reads are not observed, so they leave no trace. No run lasts long enough for a later read.
+    // Likewise for the access time. A read updates only that time, so it may be after the change
+    // time, but no run lasts long enough for the difference to reach a day.
     if (real_start..changed + DAY).contains(&accessed) {
         write_time(bytes, layout.accessed, record.accessed);
     }
@@ -123,8 +125,9 @@ fn write_time(bytes: &mut [u8], offset: usize, nanos: u64) {
 /// Replaces the inode numbers and the order of the entries in the `len` bytes that `getdents64` has
 /// stored, if the directory has a record.
 ///
-/// The order depends on the file system, and often on its secret hash key. The new order is that of
-/// a fixed hash, because a sorted one would hide the bugs of programs that rely on it.
+/// The real order depends on the file system, and often on its secret hash key. The entries are
+/// therefore ordered by a fixed hash of their names. Sorting them by name would hide the bugs of
+/// programs that assume a sorted listing.
 pub(super) fn replace_entries(inodes: &mut Inodes, call: &Call, len: usize) {
     /// The distance in bits between `d_type` and the same type in a mode.
     const TYPE_SHIFT: u32 = 12;
@@ -138,7 +141,8 @@ pub(super) fn replace_entries(inodes: &mut Inodes, call: &Call, len: usize) {
         return;
     }
 
-    // The positions stay in place, so that the last one still leads to the next batch.
+    // Reorder the entries but not their `d_off` fields, so that the last `d_off` still leads to the
+    // next batch.
     let mut entries = split_entries(&bytes);
     let positions: Vec<[u8; 8]> = entries
         .iter()

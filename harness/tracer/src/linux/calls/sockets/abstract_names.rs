@@ -42,7 +42,8 @@ pub(crate) enum EncodedNames {
 impl AbstractNames {
     pub(crate) fn new() -> AbstractNames {
         let mut key = RandomState::new().hash_one(()).to_ne_bytes();
-        // No encoded text can then look like a name that the kernel has chosen.
+        // Set the top bit of the fifth byte, so that no encoded ASCII name can look like the five
+        // hexadecimal digits that the kernel chooses.
         key[AUTOBOUND_LEN - 1] |= 0x80;
         AbstractNames {
             key,
@@ -105,7 +106,8 @@ impl AbstractNames {
         }
     }
 
-    /// Returns the kernel's form of the start of a program's name.
+    /// Converts the start of a name from the form that the program sees to the form that the kernel
+    /// sees.
     fn real_name(&self, name: &[u8]) -> Vec<u8> {
         match (0..self.autobound.len()).find(|&index| autobound_name(index) == name) {
             Some(index) => self.autobound[index].clone(),
@@ -113,7 +115,8 @@ impl AbstractNames {
         }
     }
 
-    /// Returns the program's form of the start of a kernel's name.
+    /// Converts the start of a name from the form that the kernel sees to the form that the program
+    /// sees.
     fn virtual_name(&mut self, name: &[u8]) -> Vec<u8> {
         if name.len() != AUTOBOUND_LEN || !name.iter().all(u8::is_ascii_hexdigit) {
             return self.apply_key(name);
@@ -135,7 +138,8 @@ impl AbstractNames {
 
 /// Returns the name under which a program sees its autobound socket with this index.
 fn autobound_name(index: usize) -> Vec<u8> {
-    /// Arbitrary, but unlike the small numbers that a program may use as names itself.
+    /// The first number. It is arbitrary, but large, because a program may use small numbers as
+    /// names itself.
     const FIRST: usize = 0x5_e1c0;
     const COUNT: usize = 1 << (4 * AUTOBOUND_LEN);
 
@@ -150,7 +154,7 @@ fn replace_name(call: &Call, address: u64, len: usize, convert: impl FnOnce(&[u8
     let name_address = address + NAME_OFFSET as u64;
     let mut name = vec![0; KEY_LEN.min(len - NAME_OFFSET)];
     sys::read(call.tid, name_address, &mut name);
-    // The address may be a constant in read-only memory.
+    // Use `patch` instead of `write`, because the address may be a constant in read-only memory.
     sys::patch(call.tid, name_address, &convert(&name));
 }
 

@@ -14,8 +14,8 @@ use crate::system::network::stack::{Kind, SocketId};
 /// The flags that `socket` and `accept4` take.
 const CREATION_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 
-/// Returns `true` if the socket that a call of `socket` asks for could reach or show a network. Only
-/// Unix sockets are left to the kernel.
+/// Returns `true` if a call of `socket` asks for a family that the tracer handles. That is every
+/// family except Unix sockets, because any other could reach or reveal the host's network.
 pub(super) fn is_simulated_family(call: &Call) -> bool {
     call.int_argument(0) != libc::AF_UNIX
 }
@@ -86,7 +86,8 @@ fn open_placeholder(
     Ok(fd)
 }
 
-/// Gives a socket that is used again after a failed connection a working placeholder.
+/// Replaces the placeholder of a socket that is reused after a failed connection. The old
+/// placeholder has been hung up, so it would report the socket as ready forever.
 fn renew_placeholder(context: &mut SocketCall) -> Result<(), Failure> {
     if !context.network.is_detached(context.id) || context.is_resumed {
         return Ok(());
@@ -108,7 +109,7 @@ fn renew_placeholder(context: &mut SocketCall) -> Result<(), Failure> {
     injector.syscall(libc::SYS_dup3, &[new, fd, fd_flags as u64])?;
     injector.syscall(libc::SYS_close, &[new])?;
 
-    // The old placeholder has left its epoll sets.
+    // Add the new placeholder to the epoll sets that contained the old one.
     for registration in registrations {
         // The struct is packed on some architectures, but always ends with the data.
         let mut event = registration.events.to_ne_bytes().to_vec();
@@ -117,7 +118,8 @@ fn renew_placeholder(context: &mut SocketCall) -> Result<(), Failure> {
 
         let add = libc::EPOLL_CTL_ADD as u64;
         let arguments = [registration.epoll as u64, add, fd, injector.stage(&event)];
-        // Two file descriptors may refer to one epoll instance.
+        // Ignore errors. If two file descriptors refer to one epoll instance, the second attempt
+        // fails.
         _ = injector.syscall(libc::SYS_epoll_ctl, &arguments);
     }
     Ok(())
@@ -125,7 +127,8 @@ fn renew_placeholder(context: &mut SocketCall) -> Result<(), Failure> {
 
 pub(crate) fn bind(context: &mut SocketCall) -> Result<u64, Failure> {
     let address = RawAddress::in_arguments(context.call, 1)?;
-    // A netlink socket has its port id from the start, and the interfaces never change.
+    // Binding a netlink socket has no effect. It already has its port id, and there are no
+    // notifications to subscribe to, because the interfaces never change.
     if context.socket().kind != Kind::Netlink {
         context.network.stack.bind(context.id, address.to_ip()?)?;
     }
@@ -155,7 +158,7 @@ pub(crate) fn accept(context: &mut SocketCall) -> Result<u64, Failure> {
         buffer.write(call, &RawAddress::from_ip(peer).0)?;
     }
 
-    // The connection stays in the backlog if the process has no file descriptor to spare.
+    // Create the descriptor first, so that the connection stays in the backlog if that fails.
     let fd = open_placeholder(call, &mut context.injector, context.network, id, flags)?;
     context.network.stack.accept(context.id);
     Ok(fd as u64)
@@ -179,11 +182,12 @@ fn connect_stream(context: &mut SocketCall, to: std::net::SocketAddrV4) -> Resul
     let is_blocking = !context.socket().is_nonblocking;
     if result == Err(Errno::INPROGRESS) {
         renew_placeholder(context)?;
-        // The result of a local attempt is already known.
+        // A connection within the node succeeds or fails at once, so ask for the result now.
         if is_blocking {
             result = context.network.stack.connect_stream(context.id, to);
         } else {
-            // Edge-triggered `epoll` must report the result even if the attempt took no time.
+            // Clear the events, so that edge-triggered `epoll` reports the result even if the
+            // attempt took no time.
             context
                 .network
                 .clear_events(context.id, &mut context.injector, context.fd);

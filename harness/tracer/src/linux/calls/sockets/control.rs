@@ -134,7 +134,8 @@ pub(crate) fn getsockopt(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(0)
 }
 
-/// Tells an option that the simulator lacks from one that Linux would reject too.
+/// Converts the `error` of `getsockopt` or `setsockopt` to a failure. An option that only the
+/// simulator lacks counts as a refusal. One that Linux would reject too is an ordinary error.
 fn option_failure(context: &mut SocketCall, name: OptionName, error: Errno) -> Failure {
     if error == Errno::NOPROTOOPT && name.applies_to(context.socket().kind) {
         let call = context.call.name();
@@ -158,7 +159,7 @@ fn state_option(socket: &mut Socket, name: OptionName) -> Option<Vec<u8>> {
         OptionName(SOL_SOCKET, libc::SO_ERROR) => {
             socket.error.take().map_or(0, Errno::raw_os_error)
         }
-        // The process, user and group of the peer, which only a Unix socket knows.
+        // Report that the peer's process, user and group are unknown. Only a Unix socket has them.
         OptionName(SOL_SOCKET, libc::SO_PEERCRED) => {
             return Some([0, -1, -1].map(i32::to_ne_bytes).concat());
         }

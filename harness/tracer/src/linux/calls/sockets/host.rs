@@ -38,7 +38,7 @@ pub(crate) fn listen(tracer: &mut Tracer, _: &Call) -> CallAction {
 pub(crate) fn connect(tracer: &mut Tracer, call: &Call) -> CallAction {
     const DNS_PORT: u16 = 53;
 
-    // The name service cache daemon would resolve names as the host does.
+    // Hide the host's name service cache daemon, which would resolve names as the host does.
     let is_simulated = tracer.nodes[call.node].network.is_some();
     if is_simulated && unix_path(call).is_some_and(|path| path.ends_with("/nscd/socket")) {
         return CallAction::fail(libc::ENOENT);
@@ -144,7 +144,8 @@ pub(crate) fn sendmmsg(tracer: &mut Tracer, call: &Call) -> CallAction {
     })
 }
 
-/// Runs a `handler` that executes the call itself, while the call's abstract names are encoded.
+/// Encodes the abstract socket names of a call, runs a `handler` that executes the call itself, and
+/// then decodes the names.
 fn with_real_names(tracer: &mut Tracer, call: &Call, handler: Handler) -> CallAction {
     let names = tracer.encode_abstract_names(call);
     let action = handler(tracer, call);
@@ -229,7 +230,8 @@ fn transfer_part(
     let [fd, address, len, ..] = call.registers.arguments();
     let flags = (message.flags | libc::MSG_DONTWAIT) as u64;
 
-    // The address and the ancillary data belong to the first part.
+    // Transfer the later parts as plain bytes. Only the first part has the address and the
+    // ancillary data.
     if done > 0 {
         let rest = message.buffers.range(done as usize, usize::MAX);
         let Some(buffer) = rest.first() else {

@@ -47,7 +47,8 @@ impl RawAddress {
         Some(u16::from_ne_bytes(*self.0.first_chunk()?).into())
     }
 
-    /// Parses a `struct sockaddr_in`. Old programs leave out the family.
+    /// Parses a `struct sockaddr_in`. The family may be `AF_UNSPEC`, because old programs do not
+    /// set it.
     pub(super) fn to_ip(&self) -> Result<SocketAddrV4> {
         if self.0.len() < size_of::<sockaddr_in>() {
             return Err(Errno::INVAL);

@@ -32,7 +32,8 @@ pub(super) type Emulation = fn(&mut SocketCall) -> Result<u64, Failure>;
 /// The reason why an emulated call has no result.
 pub(crate) enum Failure {
     Error(Errno),
-    /// An error by which the simulator declines a feature that programs can usually do without.
+    /// The simulator declines a feature that programs can usually do without, and fails with
+    /// `error`.
     Refused {
         call: &'static str,
         error: Errno,
@@ -56,7 +57,8 @@ impl From<Errno> for Failure {
     }
 }
 
-/// Returns the arguments of a call that may be a simulated socket, and the emulation if one is.
+/// Returns the positions of the arguments that may be a simulated socket, and the function that
+/// emulates the call in that case.
 fn emulation(call: &Call) -> Option<(&'static [usize], Emulation)> {
     let applies = match call.number() {
         libc::SYS_ioctl => control::is_socket_request(call),
@@ -75,7 +77,8 @@ pub(crate) struct OpenSocket {
 }
 
 impl Tracer {
-    /// Returns the handler of a call on a simulated socket, or with an address that no socket has.
+    /// Returns the handler of a call that uses a simulated socket, or that passes the empty
+    /// abstract name of a Unix socket.
     pub(super) fn socket_handler(&self, call: &Call) -> Option<Handler> {
         self.nodes[call.node].network.as_ref()?;
         if self.resumed_socket(call).is_some() || self.simulated_socket(call).is_some() {
@@ -233,7 +236,8 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
         })
     );
 
-    // A node can fill its own sockets without ever returning to the tracer's caller.
+    // End the run if the node's sockets hold too much unread data. The tracer's caller cannot
+    // enforce this limit alone, because a node that sends to itself may never return to it.
     let is_overfull = network.stack.unread_bytes() > network.stack.settings.unread_limit;
     let action = match result {
         _ if is_overfull => tracer.end_run_in_call(call, Halt::Idle),
@@ -261,7 +265,7 @@ fn emulate(tracer: &mut Tracer, call: &Call) -> CallAction {
 }
 
 impl Tracer {
-    /// Blocks a call that has transferred `done` units, and waits for `events`.
+    /// Blocks a call that has transferred `done` bytes or messages, and waits for `events`.
     fn block_on_socket(
         &mut self,
         call: &Call,

@@ -144,7 +144,8 @@ fn wait_for_pipe(call: &Call, fd: i32, events: PollFlags, error: Errno) -> Failu
     }
 }
 
-/// Fails as for a file that does not support the call. Programs then read and write the data.
+/// Returns the error with which Linux rejects a file that does not support the call. Programs then
+/// fall back on `read` and `write`.
 fn decline(call: &Call) -> Failure {
     Failure::Refused {
         call: call.name(),

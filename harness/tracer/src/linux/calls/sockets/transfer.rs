@@ -108,7 +108,7 @@ pub(crate) fn sendmmsg(context: &mut SocketCall) -> Result<u64, Failure> {
         };
         complete_entry(context, entry, len)?;
 
-        // The next message must not follow one that was cut short.
+        // Stop after a message that was sent only in part, or the stream would have a gap.
         if (len as usize) < message.buffers.len() {
             break;
         }
@@ -150,7 +150,7 @@ pub(crate) fn receive(context: &mut SocketCall) -> Result<u64, Failure> {
         len.min(context.socket().options.receive_low_water_mark())
     };
     loop {
-        // A peek has left its bytes in the socket, so it starts over.
+        // `MSG_PEEK` leaves the bytes in the socket, so each attempt copies from the start again.
         let peeks = message.has_flag(libc::MSG_PEEK);
         if peeks {
             context.done = 0;
@@ -259,7 +259,8 @@ fn packet_info(ip: Ipv4Addr) -> Vec<u8> {
 pub(crate) fn recvmmsg(context: &mut SocketCall) -> Result<u64, Failure> {
     let mut flags = context.call.int_argument(3);
     check_receive_flags(context, flags)?;
-    // Linux checks the timeout only after each message. Here it has always expired by then.
+    // Linux checks the timeout only after each message. Treat it as expired at the first check, so
+    // that a call with a timeout waits for one message only.
     let has_timeout = context.call.read_timeout(4)?.is_some();
     let waits_for_one = flags & libc::MSG_WAITFORONE != 0 || has_timeout;
 

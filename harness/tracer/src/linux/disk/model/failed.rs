@@ -1,4 +1,4 @@
-//! The writes whose sync has failed.
+//! Tracks the writes whose sync has failed, so that they can be undone later.
 //!
 //! Linux marks their pages as clean, so a later sync succeeds without storing them. Programs keep
 //! seeing the bytes until the pages leave the cache. See Rebello et al., "Can Applications Recover
@@ -89,8 +89,9 @@ impl FailedWrites {
 
 /// Returns the changes that undo `writes`, which are in ascending order, in a file of this `length`.
 ///
-/// An append leaves zeros only if other data follows it. Otherwise the file shrinks again, so a
-/// program that stops at the failure finds a state that a power failure could also have left.
+/// If an undone append is at the end of the file, the file shrinks again. If other data follows the
+/// append, it is replaced with zeros. A program that stops at the failure therefore finds a state
+/// that a power failure could also have left.
 pub(crate) fn undo(writes: Vec<FailedWrite>, length: u64) -> Vec<Change> {
     let mut changes = Vec::new();
     let mut new_length = length;
@@ -104,7 +105,8 @@ pub(crate) fn undo(writes: Vec<FailedWrite>, length: u64) -> Vec<Change> {
         });
     }
 
-    // These changes are durable, whereas `length` may include appends that are not synced yet.
+    // Resize only if the file shrinks. The changes are applied to the durable contents, and
+    // `length` may include appends that are not synced yet.
     if new_length < length {
         changes.push(Change::Resize(new_length));
     }

@@ -191,7 +191,7 @@ pub(super) struct Survivors {
     pub(super) undone: Vec<String>,
 }
 
-/// The part of the unsynced changes that survives a power failure.
+/// How much of the unsynced changes survives a power failure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Survival {
     Nothing,
@@ -202,7 +202,8 @@ enum Survival {
 }
 
 impl Survival {
-    /// Draws a survival. Losing everything is the most likely, because it exposes the most bugs.
+    /// Chooses at random how much survives. Losing everything is the most likely outcome, because
+    /// it exposes the most bugs.
     fn draw(rng: &mut Rng) -> Survival {
         match rng.random_range(0..10) {
             0..4 => Survival::Nothing,
@@ -212,7 +213,7 @@ impl Survival {
         }
     }
 
-    /// Draws the number of survivors among `count` changes.
+    /// Chooses how many of `count` changes survive.
     fn prefix(self, count: usize, rng: &mut Rng) -> usize {
         match self {
             Survival::Nothing => 0,
@@ -315,7 +316,8 @@ impl Model {
     /// Records a failed sync of a file that has a name. Its writes count as durable, unless the
     /// caller [takes](Model::take_failed_writes) and undoes them.
     pub(super) fn fail_sync(&mut self, id: FileId, tag: usize) {
-        // The journal may commit at any time. Afterward, all buffered changes are writes.
+        // Commit the journal first, which a real file system may do at any time. That applies the
+        // truncations, so only writes remain in the buffer.
         self.commit();
 
         let file = self.file_mut(id);
@@ -332,9 +334,9 @@ impl Model {
         self.file_mut(id).failed.take()
     }
 
-    /// Applies the `changes` that undo failed writes. No buffered write overlaps those.
+    /// Applies the `changes` that undo failed writes. No buffered write overlaps these changes.
     pub(super) fn undo_failed_writes(&mut self, id: FileId, changes: &[Change]) {
-        // A buffered truncation would otherwise be applied after these changes.
+        // Commit first, or a buffered truncation would be applied after these changes.
         self.commit();
         for change in changes {
             change.apply(self.durable_mut(id));
@@ -385,7 +387,7 @@ impl Model {
         !self.journal.is_empty() || self.buffered_bytes > 0
     }
 
-    /// Draws the outcome of a power failure.
+    /// Simulates a power failure, and returns what survives.
     pub(super) fn lose_power(mut self, unsynced: Unsynced, rng: &mut Rng) -> Survivors {
         let survival = match unsynced {
             Unsynced::Random => Survival::draw(rng),
@@ -442,7 +444,8 @@ impl Model {
         let committed: Vec<_> = self.journal.drain(..count).collect();
         for record in committed {
             match record.item {
-                // Without the earlier writes, the new length could expose zeros in their place.
+                // Persist the writes before the resize too. Otherwise the file could have zeros in
+                // their place.
                 Record::Resize(id) => self.flush(id, record.sequence),
                 Record::Entries(difference) => {
                     for change in difference {
@@ -536,8 +539,8 @@ impl File {
     }
 }
 
-/// Draws the number of bytes that survive of a write of `len` bytes at `offset`. An append can end
-/// anywhere, but an overwrite only between sectors.
+/// Chooses at random how many bytes of a torn write survive. The write has `len` bytes and starts
+/// at `offset`. An append can end anywhere, but an overwrite only at a sector boundary.
 fn draw_torn_len(offset: u64, len: usize, file_len: u64, rng: &mut Rng) -> usize {
     let mut end = offset + rng.random_range(0..len.max(1) as u64);
     if end < file_len {

@@ -1,4 +1,5 @@
-//! Unsynced overwrites, whose pages reach the disk in any order.
+//! Decides which unsynced overwrites survive a power failure, given that the pages of a file can
+//! reach the disk in any order.
 //!
 //! Each page keeps a prefix of its own writes. The page with the end of the file and all later pages
 //! count as one, because ext4 extends a file only over data that it has stored.
@@ -25,7 +26,7 @@ struct Piece<'a> {
 pub(super) struct DirtyPages<'a>(BTreeMap<u64, Vec<Piece<'a>>>);
 
 impl<'a> DirtyPages<'a> {
-    /// Splits the writes among `changes` to a file of which the disk has `stored_len` bytes.
+    /// Groups the writes in `changes` by page. `stored_len` is the length of the file on the disk.
     pub(super) fn new(changes: &'a [Sequenced<Change>], stored_len: u64) -> DirtyPages<'a> {
         let last_page = stored_len / PAGE;
         let mut pages: BTreeMap<u64, Vec<Piece>> = BTreeMap::new();
@@ -59,7 +60,8 @@ impl<'a> DirtyPages<'a> {
         let mut pages: Vec<Vec<Piece>> = self.0.into_values().collect();
         pages.shuffle(rng);
 
-        // Some pages are complete and some are not. Other draws keep or lose everything.
+        // Keep at least one page complete and leave at least one incomplete. The cases in which
+        // everything or nothing survives are chosen elsewhere.
         let complete = rng.random_range(1..pages.len());
         let mut lost_bytes = 0;
         let mut first_lost = u64::MAX;

@@ -182,7 +182,7 @@ impl Stack {
         self.next_id
     }
 
-    /// Returns a socket in order to change it in a way that may make it ready.
+    /// Returns a socket for modification, and records that it may have become ready.
     fn notify(&mut self, id: SocketId) -> &mut Socket {
         self.notified.push(id);
         let socket = &mut self[id];
@@ -195,7 +195,7 @@ impl Stack {
             return Route::Local;
         }
 
-        // A client program is not on the network.
+        // A client program has an index beyond the nodes, and cannot reach them over sockets.
         let node_count = self.settings.nodes.len();
         match interface::node_at(*to.ip(), node_count) {
             Some(node) if self.settings.index < node_count => Route::Node(Address {

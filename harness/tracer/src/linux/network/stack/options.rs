@@ -34,7 +34,7 @@ impl OptionName {
         }
     }
 
-    /// Returns `true` if the level is one of the protocols of such a socket.
+    /// Returns `true` if the option's level is valid for a socket of this `kind`.
     pub(crate) fn applies_to(self, kind: Kind) -> bool {
         match self.0 {
             SOL_SOCKET => true,
@@ -263,7 +263,8 @@ impl Options {
 
     /// Returns the number of unread bytes from which a stream counts as readable.
     pub(crate) fn receive_low_water_mark(&self) -> usize {
-        // A higher mark might never be reached, because the sender would block first.
+        // Limit the mark to half of the buffer. The sender might block before a higher mark is
+        // reached.
         let limit = self.receive_buffer().min(swelkie_protocol::socket::WINDOW) / 2;
         (self.number(SOL_SOCKET, libc::SO_RCVLOWAT) as usize).clamp(1, limit)
     }

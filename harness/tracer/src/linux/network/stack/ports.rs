@@ -15,8 +15,9 @@ const EPHEMERAL_PORTS: RangeInclusive<u16> = 32_768..=60_999;
 
 pub(super) struct Ports {
     bound: BTreeSet<(Kind, u16, SocketId)>,
-    /// The TCP sockets that have their port from a listener. A port can have thousands, which the
-    /// search for its listener must not visit.
+    /// The accepted TCP connections, which share the port of their listener. They are kept apart
+    /// from `bound`, so that finding the listener of a port need not visit thousands of
+    /// connections.
     accepted: BTreeSet<(u16, SocketId)>,
     /// A counter that selects the next ephemeral port.
     next: u64,
@@ -72,7 +73,8 @@ impl Stack {
     /// Gives a socket its local address. Port 0 selects a free port.
     pub(crate) fn bind(&mut self, id: SocketId, address: SocketAddrV4) -> Result<()> {
         if !address.ip().is_unspecified() && self.route(address) != Route::Local {
-            // Any other address may belong to the real host.
+            // Report an address that is not a node's, because the program may be configured with an
+            // address of the real host.
             if interface::node_at(*address.ip(), self.settings.nodes.len()).is_none() {
                 self.report_unreachable(id, address);
             }

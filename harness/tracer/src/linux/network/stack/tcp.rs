@@ -252,7 +252,8 @@ impl Stack {
                 let size = socket.options.send_buffer() + peer.options.receive_buffer();
                 Window::new(size.saturating_sub(peer.received.len()), size)
             }
-            // The peer's reset arrives before more than one buffer can be sent.
+            // Accept at most one buffer of data. On Linux, the closed peer's reset would arrive
+            // before more could be sent.
             State::Orphaned => {
                 let size = socket.options.send_buffer().min(WINDOW);
                 Window::new(size, size)
@@ -356,8 +357,8 @@ impl Stack {
 
     /// Ends a connection with an `error`. The data that has arrived can still be read.
     fn fail(&mut self, id: SocketId, error: Errno) {
-        // On Linux, what exceeds the receive buffer would still be with the sender, and so would
-        // the end of the stream.
+        // Discard the data beyond the receive buffer, and any end of stream that follows it. On
+        // Linux, they would still be in the sender's buffer, and be lost with the connection.
         let socket = &mut self[id];
         let unsent = socket
             .received
@@ -456,8 +457,8 @@ impl Window {
         Window { free, size }
     }
 
-    /// Returns `true` if the socket counts as writable. As in Linux, that takes a good part of the
-    /// window, so that a writer does not wake for every few bytes.
+    /// Returns `true` if the socket counts as writable. As in Linux, a good part of the window must
+    /// be free, so that a writer does not wake for every few bytes.
     fn is_open(&self) -> bool {
         self.free >= self.size / 4
     }
