@@ -15,7 +15,7 @@ use swelkie_nodes::{Registry, stdio};
 
 use crate::programs::NodeCommand;
 
-/// The environment variable that holds the spec of the built-in node to run.
+/// The environment variable that names the built-in node to run, together with its parameters.
 const SPEC_VARIABLE: &str = "SWELKIE_BUILTIN";
 
 ctor::declarative::ctor! {

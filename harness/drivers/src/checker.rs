@@ -1,4 +1,6 @@
-//! Runs the programs with which a user checks a run: a checker, or a model.
+//! Runs the programs that a user supplies to check a run. A *checker* is started on the files of
+//! the finished run. A *model* exchanges lines of JSON with Swelkie, which asks it about one
+//! operation at a time.
 //!
 //! A program is started by a [supervisor](crate::supervisor), so neither it nor its descendants
 //! outlive the call. Only a bounded part of its output is kept.
@@ -29,7 +31,7 @@ const MAX_FINAL_READS: usize = 16;
 /// The maximum time between checks for an interruption.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A program that checks a finished run, or answers the steps of a model.
+/// A user's checker or model program.
 ///
 /// It runs in the current directory. The methods poll `stop` while they wait for the program, and
 /// interrupt the program if `stop` returns a signal number. A failure to run the program is
@@ -110,13 +112,14 @@ impl Checker {
 /// A running model.
 struct ModelConnection<'a> {
     process: Process<'a>,
-    /// The reason why the program writes no more lines.
+    /// The reason why the program has stopped writing lines, once it has.
     end: Option<CheckerEnd>,
 }
 
 impl Connection for ModelConnection<'_> {
     fn exchange(&mut self, request: Option<&str>) -> Option<Vec<u8>> {
-        // The lines that a program wrote before it ended still count.
+        // Wait only while the program is running. After it has ended, the lines that it wrote
+        // earlier are still returned below.
         if self.end.is_none() {
             let input = request.map(|line| format!("{line}\n")).unwrap_or_default();
             let has_line = |stdout: &[u8]| stdout.contains(&b'\n') || stdout.len() == MAX_LINE_LEN;
@@ -196,8 +199,9 @@ impl<'a> Process<'a> {
         })
     }
 
-    /// Writes `input`, and reads until the program's stdout `is_complete`. Returns the program's end
-    /// if it exits, times out or is interrupted first.
+    /// Writes `input`, and reads stdout until `is_complete` accepts it. Returns `None` in that
+    /// case, or else the way in which the program ended: by exiting, timing out or being
+    /// interrupted.
     fn wait(
         &mut self,
         mut input: &[u8],
@@ -256,7 +260,8 @@ impl<'a> Process<'a> {
         match rustix::io::write(stdin, input) {
             Ok(len) => Ok(len),
             Err(Errno::AGAIN | Errno::INTR) => Ok(0),
-            // The exit or the silence that follows says more than the closed pipe.
+            // Do not report the closed pipe. The exit or the timeout that follows is a better
+            // explanation.
             Err(Errno::PIPE) => {
                 self.stdin = None;
                 Ok(0)

@@ -10,6 +10,9 @@
 //! drivers read the clock and handle signals, so that the engine does not have to. They are
 //! independent of how a run is checked and reported.
 //!
+//! A node can be killed and started again during a run. Each of its lives is called an
+//! *incarnation*.
+//!
 //! # Examples
 //!
 //! Configure a cluster of three processes for [`live::run`] or [`traced::run`]:

@@ -1,4 +1,6 @@
-//! Linux hardening of the portable POSIX path: a subreaper, pidfds, procfs and namespaces.
+//! Extra safeguards that only Linux offers for managing processes: a subreaper, pidfds, procfs and
+//! namespaces. They are called the *hardening*, because the drivers also work without them, using
+//! only POSIX.
 //!
 //! Every function can be called on any system. Where the hardening is not [enabled](is_enabled),
 //! the function does nothing or falls back to POSIX, as its documentation states.
@@ -16,7 +18,7 @@ use rustix::process::Signal;
 use rustix::time::ClockId;
 
 /// The environment variable that makes Linux behave like macOS if it is `1`: it disables this
-/// module and the tracer. It exists to test the portable path.
+/// module and the tracer. It exists so that the code for other systems can be tested on Linux.
 const PORTABLE: &str = "SWELKIE_PORTABLE";
 
 /// The monotonic clock that includes time spent in suspend.
@@ -122,7 +124,8 @@ pub(crate) mod namespaces {
         mounts: File,
         /// `None` if the kernel has no IPC namespaces.
         ipc: Option<File>,
-        /// The root directory, which in a `chroot` is not that of the namespace.
+        /// The root directory of the process. In a `chroot`, it differs from the root of the
+        /// namespace.
         root: File,
     }
 
@@ -150,7 +153,8 @@ pub(crate) mod namespaces {
         pub(crate) fn enter(&self) -> io::Result<()> {
             move_into_link_name_space(self.mounts.as_fd(), None)?;
             if let Some(ipc) = &self.ipc {
-                // Where no IPC namespace can be created, this is the host's, which needs no entering.
+                // Ignore errors. If no IPC namespace could be created, this is the host's
+                // namespace, and the process is already in it.
                 _ = move_into_link_name_space(ipc.as_fd(), None);
             }
             rustix::process::fchdir(&self.root)?;
@@ -185,7 +189,7 @@ pub(crate) mod namespaces {
             return Ok(());
         }
 
-        // Inside the user namespace, the IDs are unmapped at first.
+        // Read the IDs now, because they are unmapped at first inside the user namespace.
         let uid = rustix::process::getuid().as_raw();
         let gid = rustix::process::getgid().as_raw();
         // SAFETY: the flags exclude `CLONE_FILES`, so all file descriptors remain valid.
@@ -380,11 +384,11 @@ fn parse_stat(stat: &[u8]) -> Option<ProcessEntry> {
     })
 }
 
-/// Returns the members of the process group that `root` leads, and their descendants. Every process
-/// follows its parent, if that is listed.
+/// Returns the members of the process group that `root` leads, and their descendants. Parents come
+/// before their children.
 pub(crate) fn process_tree(table: &[ProcessEntry], root: i32) -> Vec<ProcessEntry> {
     let group: Vec<&ProcessEntry> = table.iter().filter(|entry| entry.group == root).collect();
-    // Besides `root`, these are the orphans that have remained in its group.
+    // Start with the members whose parents are outside the group: `root`, and any orphans.
     let mut tree: Vec<ProcessEntry> = group
         .iter()
         .filter(|entry| group.iter().all(|other| other.pid != entry.parent))

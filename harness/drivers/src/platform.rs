@@ -33,7 +33,8 @@ pub(crate) fn poll(fds: &mut [PollFd], timeout: Option<Duration>) -> io::Result<
     }
 }
 
-/// Calls `action`, which creates file descriptors or spawns a process, while no other thread does.
+/// Calls `action` under a lock that is shared by all code that creates file descriptors or spawns a
+/// process.
 ///
 /// macOS sets `FD_CLOEXEC` in a second system call. A supervisor that is spawned between the two
 /// calls would keep a pipe or socket of another run open. Linux needs no lock.
@@ -49,8 +50,8 @@ pub(crate) fn pipe() -> io::Result<(OwnedFd, OwnedFd)> {
     Ok((reader.into(), writer.into()))
 }
 
-/// Sets `FD_CLOEXEC` on all file descriptors but the standard streams, so that child processes do not
-/// inherit those that this process has inherited.
+/// Sets `FD_CLOEXEC` on all file descriptors but the standard streams. Child processes then do not
+/// receive the descriptors that this process has itself inherited.
 pub(crate) fn close_inherited_on_exec() -> io::Result<()> {
     for entry in std::fs::read_dir("/proc/self/fd")? {
         let fd = entry?.file_name().to_string_lossy().parse::<RawFd>();

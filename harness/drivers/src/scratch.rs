@@ -73,7 +73,8 @@ pub(crate) fn run_janitor(id: &OsStr) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns an output stream that keeps the janitor waiting for as long as it is open.
+/// Returns a stream to use as the stdout of a child process. The janitor does not start to remove
+/// directories while that stream is open.
 pub(crate) fn keep_alive() -> io::Result<Stdio> {
     match &*JANITOR.lock().unwrap_or_else(PoisonError::into_inner) {
         Some(janitor) => Ok(janitor.stdin.try_clone()?.into()),
@@ -124,7 +125,7 @@ fn create_in(parent: &Path, mode: u32) -> io::Result<Scratch> {
 
 const SHARED_MEMORY: &str = "/dev/shm";
 
-/// Returns `true` unless a node could fail in `directory` although it works on a disk.
+/// Returns `true` if `directory` is as usable for nodes as a directory on a disk.
 ///
 /// Containers often have a small `/dev/shm` without execute permission, and tmpfs rejects
 /// `O_DIRECT` before Linux 6.6.

@@ -16,7 +16,8 @@
 //! queued are lost.
 //!
 //! If the engine [reacts to output](Engine::reacts_to_output), a node halts after each message
-//! until the engine's outputs have been executed. A kill then discards its remaining effects.
+//! until the engine's outputs have been executed. If the engine kills the node at that point, the
+//! node's remaining effects are discarded.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
@@ -31,8 +32,8 @@ use crate::programs::{crash, node_seed};
 /// The tick callback is invoked before any jump of virtual time that is longer than this.
 const IDLE_THRESHOLD: Duration = Duration::from_millis(1);
 
-/// The number of events per call of the tick callback. An event takes about 1 µs, so more calls
-/// would be costly.
+/// The number of events between two calls of the tick callback. An event takes only about 1 µs, so
+/// more frequent calls would be costly.
 const EVENTS_PER_TICK: u64 = 16;
 
 /// A factory that creates a new incarnation of the node with the given index.
@@ -70,7 +71,7 @@ struct SimulatedNode {
     store: Vec<u8>,
     /// `true` if the node has sent a message to which the engine may still react.
     halted: bool,
-    /// Effects that were requested after that message, in order.
+    /// The effects that the node requested after the message at which it halted, in order.
     deferred: VecDeque<Effect>,
 }
 
@@ -245,8 +246,8 @@ impl<'a> Simulation<'a> {
     /// Executes outputs until the engine has none left.
     fn drain(&mut self, now: Time, tick: &mut dyn FnMut(&mut Engine, Time)) {
         while let Some(output) = self.next_output(now) {
-            // Thousands of nodes can start at one virtual instant, which takes noticeable real
-            // time.
+            // Count each output as an event, so that `tick` is also called while thousands of nodes
+            // start at one virtual instant.
             self.count_event(now, tick);
             if self.engine.is_finished() {
                 return;
@@ -254,7 +255,7 @@ impl<'a> Simulation<'a> {
 
             // An output of the engine is an input to a node, and counts toward the limit per instant.
             self.inputs += 1;
-            // Every process is a node here.
+            // This driver runs no adapters or client programs, so process IDs are node indices.
             match output {
                 Output::Deliver {
                     process: ProcessId(node),

@@ -17,7 +17,8 @@ use rustc_hash::FxHashMap;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::units::short_size;
 
-/// The number of readers, and of senders per reader, that a description names.
+/// The maximum number of slow nodes that the description of an overload names, and of senders that
+/// it names for each.
 const MAX_LISTED: usize = 3;
 
 /// The number of bytes queued for the stdin of each node.

@@ -18,8 +18,9 @@ use crate::platform;
 /// A longer gap between two clock reads counts as a stall. The driver normally reads the clock at
 /// least every 200 ms.
 const STALL_THRESHOLD: Duration = Duration::from_millis(500);
-/// The number of turns of the runtime for which the clock stays paused after a stall. One turn
-/// finds up to 1,024 readable pipes, and the next one empties them.
+/// The number of turns of the runtime for which the clock stays paused after a stall. In a *turn*,
+/// the runtime polls for I/O and runs all ready tasks. One turn finds up to 1,024 readable pipes,
+/// and the next one empties them.
 const CATCH_UP_TURNS: usize = 16;
 
 /// A real-time clock that excludes stalls. See the [module documentation](self).

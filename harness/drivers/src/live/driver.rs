@@ -31,9 +31,11 @@ use crate::supervisor::{ProcessEvent, Signal, Supervisor};
 const SPIN_DURATION: Duration = Duration::from_micros(20);
 /// The time by which a tokio timer can be late, because it rounds to milliseconds twice.
 const TIMER_ERROR: Duration = Duration::from_millis(2);
-/// The time by which a sleeping thread is typically late. A nearer deadline is polled for.
+/// The time by which a sleeping thread typically wakes late. The loop does not sleep if the next
+/// deadline is nearer than this.
 const SLEEP_ERROR: Duration = Duration::from_micros(50);
-/// The maximum interval between ticks.
+/// The maximum interval between *ticks*, at which the driver calls the caller's hook and does its
+/// other periodic work.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
 /// The interval between ticks if a node writes an Antithesis file, which is read at each tick.
 const ANTITHESIS_INTERVAL: Duration = Duration::from_millis(10);
@@ -80,7 +82,8 @@ impl<'a, C: Core> Driver<'a, C> {
         let nodes: Vec<LiveNode> = node_files.into_iter().map(LiveNode::new).collect();
         let names = nodes.iter().map(|node| node.files.name.clone()).collect();
 
-        // There is room for one turn: an event from each pipe, the supervisor and the alarm.
+        // The channel has room for one event from each output pipe, the supervisor and the alarm,
+        // which is all that one turn of the runtime produces.
         let (sender, events) = mpsc::channel(2 * nodes.len() + 2);
         pipes::watch_supervisor(supervisor.fd(), sender.clone()).map_err(start_error)?;
 
@@ -157,10 +160,12 @@ impl<'a, C: Core> Driver<'a, C> {
         }
     }
 
-    /// Attends to everything that does not cause an [`Event`].
+    /// Does the periodic work that no [`Event`] triggers: resumes the supervisor if a node has
+    /// stopped it, retries its unsent requests, and reads the Antithesis files.
     fn poll_silent_sources(&mut self, now: Time) -> Result<(), Error> {
         self.supervisor.resume_guard();
-        // A request can be held back while the socket is writable, so no event follows.
+        // Retry the unsent requests. The kernel can reject file descriptors even though the socket
+        // is writable, and no event then announces that it will accept them again.
         if self.supervisor.has_unsent() {
             self.handle_supervisor_events(now)?;
         }
@@ -170,8 +175,9 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(())
     }
 
-    /// Lets the tasks run, handles their events and returns the time. May return at any time
-    /// before `deadline`, which is precise, and `timeout`, which is not.
+    /// Lets the tasks run, handles their events, and returns the current time. If there are no
+    /// events, this waits at most until the earlier of `deadline` and `timeout`. It meets
+    /// `deadline` precisely, but may overshoot `timeout` slightly.
     pub(super) async fn turn(&mut self, deadline: Time, timeout: Time) -> Result<Time, Error> {
         let mut first = self.wait(deadline, timeout).await;
         let mut now = self.clock.now();
@@ -211,8 +217,9 @@ impl<'a, C: Core> Driver<'a, C> {
         None
     }
 
-    /// Returns the duration for a tokio timer. A late timer would add to each latency, so the timer
-    /// ends early for a distant `deadline`, and a precise [`Event::Alarm`] is set for a near one.
+    /// Returns how long to sleep on a tokio timer. Those timers can be late, which would add to the
+    /// latency of every message. For a distant `deadline`, the timer therefore ends early. For a
+    /// near one, this also schedules a precise [`Event::Alarm`].
     fn plan_sleep(&mut self, now: Time, deadline: Time) -> Duration {
         let remaining = deadline - now;
         if remaining > TIMER_ERROR {

@@ -1,4 +1,5 @@
-//! Tells a node that is slow to exit from one that never will.
+//! Decides during shutdown whether a node is slowly exiting, and deserves more time, or will never
+//! exit.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -44,9 +45,9 @@ impl ExitWatch {
         platform::group_exists(self.group)
     }
 
-    /// Returns `true` if the node shows signs of exiting: it has sent no message after
-    /// `quiet_since`, and it has either written files since the previous call, or is a wrapper that
-    /// has outlived its program.
+    /// Returns `true` if the node shows signs of exiting. It must have sent no message after
+    /// `quiet_since`. In addition, its data directory must have changed size since the previous
+    /// call, or it must be a wrapper script whose program has exited.
     pub(super) fn is_exiting(
         &mut self,
         node: &LiveNode,
@@ -57,7 +58,8 @@ impl ExitWatch {
         let has_written = data_size != self.data_size;
         self.data_size = data_size;
 
-        // A script that keeps starting new processes is not winding down.
+        // Require that no new process has appeared. A script that keeps starting processes is not
+        // winding down.
         let members = members(table, self.group);
         let has_shrunk =
             members.len() < self.initial_members.len() && members.is_subset(&self.initial_members);

@@ -162,7 +162,7 @@ pub fn run<'a, C: Core + Send>(
 fn block_on(run: impl Future<Output = Result<LiveReport, Error>>) -> Result<LiveReport, Error> {
     runtime::Builder::new_current_thread()
         .enable_all()
-        // Each turn of the runtime then runs every ready task, however large the cluster is.
+        // Make each turn of the runtime run every ready task, however large the cluster is.
         .event_interval(u32::MAX)
         .build()
         .map_err(|error| Error::new("failed to start the runtime", error))?

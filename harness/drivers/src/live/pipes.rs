@@ -33,7 +33,8 @@ pub(super) enum Event {
     Idle(IncarnationId),
     /// A pipe has reached EOF, or was still open [`GRACE_PERIOD`] after the process exited.
     End(IncarnationId, Stream),
-    /// Stdin or stdout was closed [`GRACE_PERIOD`] ago. The input applies if the process is alive.
+    /// Stdin or stdout was closed [`GRACE_PERIOD`] ago. The input is passed to the engine only if
+    /// the process is still alive.
     Closed(IncarnationId, Input),
     /// The spawn request could not be sent to the supervisor.
     SpawnFailed(IncarnationId, String),

@@ -1,6 +1,6 @@
 //! Reports to the engine what the nodes write, and when they exit.
 //!
-//! What a node writes to stdout is split into lines, and each line becomes one input of the engine.
+//! The stdout of a node is split into lines, and each line becomes one input of the engine.
 //!
 //! When a process exits, its pipes may still hold output. The exit is therefore reported only once
 //! both pipes have ended, or after 100 ms. Any descendants of the process are then killed.
@@ -160,7 +160,8 @@ impl<C: Core> Driver<'_, C> {
         exit: Exit,
         now: Time,
     ) -> Result<(), Error> {
-        // During shutdown, descendants still have time to exit, so their pipes must stay open.
+        // During shutdown, keep reading the pipes, because the process's descendants still have
+        // time to exit.
         let keeps_pipes = self.finished;
         if let Some(process) = self.process(id) {
             process.exit = Some(exit);

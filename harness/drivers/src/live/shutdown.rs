@@ -25,14 +25,15 @@ use crate::{linux, platform};
 const MAX_TIMEOUTS: u32 = 5;
 /// The maximum length of one wait after an interrupt, which leaves the time to report the results.
 const INTERRUPTED_TIMEOUT: Duration = Duration::from_millis(400);
-/// The interval at which process groups are probed. Only a main process's exit causes an event.
+/// The interval at which process groups are checked for remaining members. Polling is needed
+/// because only the exit of a main process causes an event.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl<C: Core> Driver<'_, C> {
     /// Shuts down the nodes. Further output on stdout is discarded, but logs are still read.
     pub(super) async fn shut_down(&mut self) -> Result<LiveReport, Error> {
         let finished = self.clock.now();
-        // Collected first, because many nodes panic when their stdin closes.
+        // Collect the panics first, because many nodes panic when their stdin closes.
         let panics = self
             .nodes
             .iter()
@@ -75,7 +76,8 @@ impl<C: Core> Driver<'_, C> {
     fn close_inputs(&mut self) {
         for process_id in ProcessId::all(self.nodes.len()) {
             self.close_stdin(process_id);
-            // A throttled node would block on stdout and not see EOF on stdin in time.
+            // Stop throttling. A throttled node would block on stdout, and not see EOF on stdin in
+            // time.
             self.set_throttled(process_id, false);
         }
     }
@@ -92,7 +94,8 @@ impl<C: Core> Driver<'_, C> {
         Ok(())
     }
 
-    /// Waits until all nodes have exited, or a timeout has passed without a sign that any will.
+    /// Waits until all nodes have exited. Gives up after a shutdown timeout in which no node has
+    /// shown signs of exiting, or after [`MAX_TIMEOUTS`] timeouts.
     async fn let_exit(&mut self, watches: &mut [ExitWatch]) -> Result<(), Error> {
         let timeout = self.settings.shutdown_timeout;
         if self.core.was_interrupted() {
@@ -104,7 +107,8 @@ impl<C: Core> Driver<'_, C> {
             let start = self.clock.now();
             self.wait_for_exits(watches, start + timeout).await?;
 
-            // A node that exits may first send its last replies.
+            // Ignore messages in the first half of the wait, because a node may send its last
+            // replies before it exits.
             let quiet_since = start + timeout / 2;
             if !self.is_any_running(watches) || !self.is_any_exiting(watches, quiet_since) {
                 break;

@@ -61,7 +61,8 @@ impl<C: Core> Driver<'_, C> {
             let dump = self.nodes[process_id].dump.as_ref();
             let is_complete = dump.is_none_or(StackDump::is_complete);
 
-            // The end of a complete dump may still be in the pipe.
+            // Handle events once more even if the dump is complete, because its end may still be in
+            // the pipe.
             self.handle_events_for(POLL_INTERVAL).await?;
             if is_complete {
                 break;
@@ -81,7 +82,8 @@ impl<C: Core> Driver<'_, C> {
 fn request_dump(process: &ProcessEntry) -> Option<StackDump> {
     let pid = process.pid;
     let runtime = Runtime::of_process(pid)?;
-    // Options such as `python -E` and `java -Xrs` disable the handler.
+    // Check that the process can react to the signal. Options such as `python -E` and `java -Xrs`
+    // disable the runtime's handler.
     if process.is_stopped() || !linux::handles_signal(pid, runtime.signal()) {
         return None;
     }

@@ -19,7 +19,8 @@ use super::logs::{LogBatch, LogLines, Stream};
 pub(crate) const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// The name of the file, which is next to the node's data directory.
 pub(crate) const FILE_NAME: &str = "antithesis.jsonl";
-/// The maximum number of unread bytes, and of read bytes that still take up disk space.
+/// The maximum number of bytes that are read at once. It also limits the bytes that have been read
+/// but still take up disk space.
 const MAX_BYTES: u64 = 16 << 20;
 
 /// Returns `true` if the user has set [`VARIABLE`] for the node.
@@ -96,7 +97,7 @@ impl AntithesisFile {
 
         let mut inputs = assertion_inputs(self.lines.feed(&chunk), id);
         if let Some(reason) = loss {
-            // What is read next does not continue the current line.
+            // End the current line, because the next bytes that are read do not continue it.
             inputs.extend(assertion_inputs(self.lines.finish(), id));
             inputs.push(Input::Process(id, ProcessInput::AssertionsLost(reason)));
         }
@@ -108,7 +109,7 @@ impl AntithesisFile {
         let mut inputs = self.read(id);
         inputs.extend(assertion_inputs(self.lines.finish(), id));
         if self.released > 0 {
-            // A copy of the sparse file could be huge.
+            // Remove the file once it has holes, because a copy of it could be huge.
             let _ = fs::remove_file(&self.path);
         }
         inputs
@@ -149,7 +150,7 @@ impl AntithesisFile {
     /// Frees the space of the bytes that have been read, once they exceed [`MAX_BYTES`].
     fn release_disk_space(&mut self, file: &File) {
         if self.offset - self.released > MAX_BYTES {
-            // Truncating would race with the writer.
+            // Punch a hole instead of truncating the file, which would race with the writer.
             crate::linux::punch_hole(file, self.offset);
             self.released = self.offset;
         }

@@ -86,7 +86,8 @@ fn last_lines(log: &str) -> Vec<&str> {
     lines.drain(..lines.len().saturating_sub(trace_len.max(MAX_LINES)));
     lines.retain(|line| !line.trim().is_empty());
 
-    // The reports of Go's race detector look like the start of the trace, and would displace its message.
+    // Drop any reports of Go's race detector before the message. They look like the start of the
+    // trace, and would push the message out of the excerpt.
     let message = lines
         .iter()
         .position(|line| line.starts_with("fatal error: ") || line.starts_with("panic: "));

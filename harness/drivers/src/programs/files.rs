@@ -135,7 +135,8 @@ pub(crate) fn create_node_files(
         .map_err(|error| Error::with_path("failed to resolve", &settings.run_dir, error))?;
 
     let nodes_dir = run_dir.join("nodes");
-    // The store may have created this directory, with the umask.
+    // Set the permissions explicitly. The results store may already have created this directory,
+    // with permissions that depend on the umask.
     fs::create_dir_all(&nodes_dir)
         .and_then(|()| fs::set_permissions(&nodes_dir, Permissions::from_mode(0o755)))
         .map_err(|error| Error::with_path("failed to create", &nodes_dir, error))?;
@@ -175,8 +176,8 @@ pub(crate) fn create_data_dir(data_dir: &Path, wipe: bool) -> io::Result<()> {
     create_directories(data_dir)
 }
 
-/// Creates a directory that nodes see, and its missing parents. Their permissions do not depend on the
-/// umask, which would be an input of the run.
+/// Creates a directory that nodes see, and its missing parents. Their permissions are fixed, so
+/// that the user's umask cannot influence the run.
 fn create_directories(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Turns the output of a node other than stdout into inputs for the engine.
+//! Turns a node's stderr and its Antithesis file into inputs for the engine.
 
 use std::sync::LazyLock;
 
@@ -95,8 +95,9 @@ impl LogBatch {
 
         for line in self.lines {
             match line {
-                // The `assert` key may be in the part of the line that was discarded. Colors or a
-                // logger's prefix may precede the object.
+                // Report a truncated line that may be JSON as a possibly lost assertion, because
+                // its `assert` key may be in the discarded part. Colors or a logger's prefix may
+                // precede the `{`.
                 Err(fragment) if fragment.prefix.contains(&b'{') => inputs.push(lost_line(id)),
                 Ok(text) | Err(Fragment { prefix: text, .. }) => {
                     if all || has_marker(&text) {

@@ -66,11 +66,13 @@ pub struct ProgramSettings {
     pub run_dir: PathBuf,
     /// `true` if the run directory is discarded after the run. The nodes' stderr is then not logged.
     pub temporary: bool,
-    /// The path at which traced programs saw the directory of the run that this one repeats.
+    /// If this run repeats an earlier one, the path at which that run's traced programs saw their
+    /// run directory.
     pub earlier_run_dir: Option<PathBuf>,
     /// The destination of the spans that the nodes record, if profiling is enabled.
     pub trace: Option<Trace>,
-    /// The variables of the harness that traced programs inherit. Live ones inherit all.
+    /// The environment variables of the harness that traced programs inherit. In a live run,
+    /// programs inherit all variables.
     pub inherited_variables: Vec<(OsString, OsString)>,
     /// `true` to preempt the threads of traced programs at random points, in order to find races.
     pub explore: bool,

@@ -1,4 +1,5 @@
-//! Finds the first panic or stack trace in a node's stderr, and the first death of a thread.
+//! Scans a node's stderr for the first panic or stack trace, and for the first report that a thread
+//! has died of an uncaught error.
 
 use std::sync::LazyLock;
 
@@ -13,8 +14,8 @@ use super::{crash, regex, traces};
 
 /// Number of bytes kept from the start of a panic.
 const MAX_TRACE: usize = 64 << 10;
-/// Number of bytes kept of a thread's death. Runtimes write it in pieces, and each piece is parsed with
-/// all earlier ones.
+/// The maximum number of bytes that are kept of the report of a thread's death. The limit is low
+/// because runtimes write the report in pieces, and it is parsed again after each piece.
 const MAX_REPORT: usize = 16 << 10;
 /// Number of bytes kept between chunks while searching.
 const MAX_CONTEXT: usize = 4 << 10;
@@ -36,7 +37,8 @@ impl PanicFinder {
             let panic_start = first_panic(&self.buffer[..complete_len]).map(|(start, _)| start);
             self.found = panic_start.is_some();
 
-            // Until then, keep the last few lines, because the first frame may be yet to come.
+            // Until a panic is found, keep the last few lines. They may be the heading of a trace
+            // whose first frame has not arrived yet.
             let start = panic_start.unwrap_or_else(|| {
                 let newline = memrchr_iter(b'\n', &self.buffer).nth(2);
                 let last_lines = newline.map_or(0, |index| index + 1);
@@ -53,7 +55,8 @@ impl PanicFinder {
     }
 }
 
-/// A streaming search for the first report of a runtime that a thread or a task has died.
+/// A streaming search for the first message in which a runtime reports that a thread or a task has
+/// died.
 #[derive(Default)]
 pub(super) struct DeathFinder {
     /// The lines from the start of the report.
@@ -96,7 +99,8 @@ impl DeathFinder {
     }
 }
 
-/// Returns `false` if no line of `output` [reports a death](reports_death). This is far faster.
+/// Returns `false` if no line of `output` can [report a death](reports_death). This check is far
+/// faster than the regular expressions.
 fn has_death_marker(output: &[u8]) -> bool {
     static FINDERS: LazyLock<[Finder; 2]> =
         LazyLock::new(|| ["xception", "panicked at "].map(Finder::new));

@@ -100,8 +100,9 @@ impl RaceFinder {
             return None;
         }
 
-        // One unprotected write races with every reader, so it identifies the bug better than a pair
-        // of lines does. The order of two writes is chance.
+        // Identify the race by the location of one write, instead of by both accesses, because one
+        // unprotected write races with every reader. Of two writes, take the smaller location,
+        // since their order in the report is arbitrary.
         let writes_first = stacks.iter().filter_map(|stack| {
             let frame = stack.own_frame()?;
             let verb = if stack.is_write { "write" } else { "read" };
@@ -127,7 +128,8 @@ impl Stack {
 
     /// Returns `true` if Maelstrom's library is decoding or storing the IDs of the nodes.
     fn stores_init(&self) -> bool {
-        // The library also calls the user's `init` handler, whose frame then comes first.
+        // Check only the innermost frame outside the standard library. If the write is in the
+        // user's own `init` handler, the functions of Maelstrom's library are on the stack too.
         let init = regex!(r"/maelstrom/demo/go\.\(\*Node\)\.(Init|handleInitMessage)$");
         let innermost = self.frames().find(|frame| !frame.is_library);
         self.is_write && innermost.is_some_and(|frame| init.is_match(frame.function))
@@ -135,7 +137,8 @@ impl Stack {
 
     /// Returns the innermost frame that the user has written, or else the closest thing to one.
     fn own_frame(&self) -> Option<Frame<'_>> {
-        // A reply is encoded by Maelstrom's module, or by the `runtime.go` of our template.
+        // Prefer frames outside of dependencies. For example, a reply is encoded by Maelstrom's
+        // module or by the `runtime.go` of our template, but the user's code has asked for it.
         let dependency = regex!(r"@v\d|/vendor/|/runtime\.go$");
         self.frames()
             .min_by_key(|frame| (frame.is_library, dependency.is_match(frame.path)))

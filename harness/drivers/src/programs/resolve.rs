@@ -145,8 +145,9 @@ pub fn resolve_argument(argument: &OsStr, caller_dir: &Path) -> OsString {
     argument.to_owned()
 }
 
-/// Returns the shim of a version manager through which the program `name` starts, if any: the program
-/// itself, or the interpreter that its line `#!/usr/bin/env …` finds in `search_path`.
+/// Returns the shim of a version manager, such as pyenv, through which the program `name` starts,
+/// if there is one. The shim is either the program itself, or the interpreter that its line
+/// `#!/usr/bin/env …` finds in `search_path`.
 #[must_use]
 pub fn find_shim(name: &Path, search_path: Option<&OsStr>) -> Option<PathBuf> {
     let mut program = find(name.as_os_str(), Path::new("."), search_path).ok()?;

@@ -69,7 +69,8 @@ impl StderrLog {
         self.tail.extend_from_slice(chunk);
         // Truncating after every chunk would cost more than reading the chunk.
         if self.tail.len() > 2 * TAIL_LEN {
-            // Assertions go first, so that they cannot push the reason for a crash out of the tail.
+            // Remove passing assertions first, so that they cannot push the reason for a crash out
+            // of the tail.
             self.tail = without_passing_assertions(&self.tail);
             truncate_log(&mut self.tail, TAIL_LEN);
         }
@@ -92,7 +93,8 @@ impl StderrLog {
         self.lines.feed(chunk)
     }
 
-    /// Records that the node has sent something, which shows that it has outlived its log so far.
+    /// Records that the node has sent something. This shows that nothing it has logged so far was
+    /// fatal.
     pub(crate) fn record_send(&mut self, now: Time) {
         self.activity.record_send(now);
     }

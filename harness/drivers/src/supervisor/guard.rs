@@ -1,4 +1,5 @@
-//! The guard process, which protects against nodes that kill or stop their parent.
+//! The guard, a process of the supervisor that protects against nodes which kill or stop their
+//! parent.
 //!
 //! The guard is the parent of the [reaper](super::reaper), and only waits for it. If the reaper is
 //! stopped, the guard sends it SIGCONT. If the reaper is killed on Linux, its descendants are
@@ -60,8 +61,8 @@ pub(super) fn run(socket: OwnedFd) -> io::Result<i32> {
     guard(reaper)
 }
 
-/// Leaves it to the harness to react to signals that a terminal or init system sends to all
-/// processes. Installs no-op handlers instead of `SIG_IGN`, which nodes would inherit.
+/// Ignores the signals that a terminal or an init system sends to all processes, so that only the
+/// harness reacts to them. Installs no-op handlers instead of `SIG_IGN`, which nodes would inherit.
 pub(crate) fn ignore_termination_signals() -> io::Result<()> {
     for signal in [SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE] {
         platform::ignore_signal(signal)?;

@@ -25,8 +25,8 @@ pub(crate) struct Spawn {
     /// The arguments, excluding the program name.
     #[serde(with = "os_strings")]
     pub args: Vec<OsString>,
-    /// The variables to set, of which the last one with a name applies. A program that is not traced
-    /// also inherits the harness's environment.
+    /// The variables to set. If a name occurs twice, the last value applies. A program that is not
+    /// traced also inherits the harness's environment.
     #[serde(with = "os_string_pairs")]
     pub env: Vec<(OsString, OsString)>,
     /// The working directory.
@@ -73,7 +73,7 @@ pub(crate) struct SandboxSettings {
 /// The directories that a traced program sees.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SandboxLayout {
-    /// The program's path of the run directory.
+    /// The path at which the program sees the run directory.
     pub run_dir: PathBuf,
     /// The directories that the sandbox has failed to make private to the node.
     pub shared_directories: Vec<PathBuf>,

@@ -62,7 +62,8 @@ pub const NODE: &str = "SWELKIE_NODE";
 /// The environment variable that holds the node's incarnation number, starting at 0.
 pub const INCARNATION: &str = "SWELKIE_INCARNATION";
 
-/// The number of sweeps (about 1 s) after which the reaper is assumed to be obstructed.
+/// The number of sweeps (about 1 s) after which the harness assumes that the reaper cannot finish,
+/// and kills the remaining processes itself. A *sweep* is one round of the shutdown loop.
 const OBSTRUCTED_SWEEPS: usize = 200;
 /// The number of sweeps (about 15 s) to wait for shutdown. Exceeds the supervisor's own timeout.
 const SHUTDOWN_SWEEPS: usize = 3_000;
@@ -275,8 +276,8 @@ impl Supervisor {
             match self.child.try_wait() {
                 Ok(Some(status)) => return reaper_exit(status),
                 Ok(None) => {}
-                // Other code in this process may reap all children, in which case the guard has
-                // exited.
+                // Other code in this process may have reaped all of its children, including the
+                // guard. The guard has then exited.
                 Err(_) => return Ok(Exit::Code(0)),
             }
 

@@ -16,7 +16,7 @@ use crate::linux::namespaces::{self, HostNamespaces};
 pub(super) const SHARED_MEMORY: &str = "/dev/shm";
 const RUN: &str = "/run";
 
-/// The recipe for the mount namespaces of nodes.
+/// The information that is needed to create a mount namespace for a node.
 pub(super) struct PrivateMounts {
     /// The namespace from which those of the nodes are copied.
     base: HostNamespaces,
@@ -51,13 +51,14 @@ impl PrivateMounts {
         })
     }
 
-    /// Moves this process to a new mount namespace for the node with this index. Discards the files of
-    /// the node's previous one. Also returns the directories that stay shared.
+    /// Moves this process to a new mount namespace for the node with this index. Discards the files
+    /// of the node's previous namespace. Also returns the directories that stay shared.
     pub(super) fn enter_new_namespace(
         &self,
         node: usize,
     ) -> io::Result<(HostNamespaces, Vec<PathBuf>)> {
-        // Nothing is mounted on the node's files in this namespace.
+        // Return to the base namespace, in which the node's old files can be removed because
+        // nothing is mounted on them.
         self.base.enter()?;
         let storage = Path::new(SHARED_MEMORY).join(node.to_string());
         if storage.exists() {
@@ -71,8 +72,8 @@ impl PrivateMounts {
         Ok((namespace, shared))
     }
 
-    /// Mounts the overlays, which keep their changes in `storage`. Returns the writable directories that
-    /// have none.
+    /// Mounts the overlays, which keep their changes in `storage`. Returns the writable directories
+    /// on which no overlay could be mounted.
     fn overlay_run(&self, storage: &Path) -> Vec<PathBuf> {
         // An overlay hides the mounts below it, so they are opened first, and then mounted again.
         let originals: Vec<_> = self
@@ -87,7 +88,8 @@ impl PrivateMounts {
             if shared.contains(path) && overlay(&original, path, &changes).is_ok() {
                 shared.retain(|other| other != path);
             } else if !is_same_file(&path_of(&original), path) {
-                // One mount that has vanished or is inaccessible must not prevent the run.
+                // Ignore errors, so that one mount that has vanished or is inaccessible does not
+                // prevent the run.
                 _ = namespaces::bind_mount(&path_of(&original), path);
             }
         }
@@ -104,7 +106,7 @@ impl PrivateMounts {
     }
 }
 
-/// Returns the directories that nodes should have to themselves.
+/// Returns the directories of which each node should have a private copy.
 pub(super) fn private_directories() -> Vec<PathBuf> {
     let mut directories = writable_directories();
     directories.push(SHARED_MEMORY.into());

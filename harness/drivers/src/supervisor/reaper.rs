@@ -47,8 +47,8 @@ pub(super) struct Reaper {
     main_processes: FxHashMap<i32, IncarnationId>,
     /// Main processes that have not been reaped, so their PIDs cannot have been reused.
     running: Vec<i32>,
-    /// Process groups that have outlived their main process. They are probed in every sweep, and
-    /// removed once they are empty, because their IDs can then be reused.
+    /// Process groups that have outlived their main process. They are probed at every sweep
+    /// interval, and removed once they are empty, because their IDs can then be reused.
     leaderless: Vec<i32>,
     /// The node id of each incarnation, by which its descendants can be recognized.
     names: Vec<(IncarnationId, String)>,
@@ -176,7 +176,7 @@ impl Reaper {
     fn spawn(&mut self, mut spawn: Spawn, fds: Vec<OwnedFd>) -> io::Result<i32> {
         if let Some(sandbox) = &mut self.sandbox {
             sandbox.translate_paths(&mut spawn)?;
-            // A failure is not the node's, so it counts as a lack of resources.
+            // Report a failure here as a lack of resources, because it is not the node's fault.
             sandbox.take_directories().map_err(|error| {
                 let message = format!("cannot move the node's directory to /tmp: {error}");
                 io::Error::new(io::ErrorKind::QuotaExceeded, message)

@@ -31,7 +31,8 @@ const TEMP_DIR: &str = "tmp";
 
 pub(super) struct Sandbox {
     settings: SandboxSettings,
-    /// `true` if the run directory is mounted at [`RUN_DIR`], and on the stand-in if there is one.
+    /// `true` if the run directory is mounted at [`RUN_DIR`]. If there is a stand-in, the run
+    /// directory is then mounted there too.
     is_mounted: bool,
     stand_in: Option<StandIn>,
     /// `None` if all nodes have the same mounts.
@@ -56,7 +57,8 @@ impl Sandbox {
             && namespaces::mount_proc().is_ok()
             && mount_run_dir(&settings.run_dir).is_ok();
 
-        // The earlier path comes from a stored file, so it must be one that Swelkie could have chosen.
+        // Accept the earlier path only if Swelkie could have chosen it, because it comes from a
+        // stored file that we do not trust.
         let earlier = stand_in::paths(0).find(|path| Some(path) == settings.earlier_path.as_ref());
         let stand_in = if is_mounted {
             StandIn::claim(earlier.into_iter()).filter(|stand_in| {
@@ -185,8 +187,9 @@ impl Sandbox {
             };
             channel.send(&event, vec![pidfd])?;
 
-            // The reaper is blocked in `spawn`, and Linux does not split its short frames, so the
-            // two processes cannot interleave their data.
+            // Sharing the socket with the reaper is safe. The reaper is blocked in `spawn`, and
+            // Linux does not split its short frames, so the two processes cannot interleave their
+            // data.
             while channel.has_unsent() {
                 platform::poll(
                     &mut [PollFd::from_borrowed_fd(channel.fd(), PollFlags::OUT)],
@@ -206,7 +209,8 @@ impl Drop for Sandbox {
         };
         if self.is_mounted {
             if namespaces::unmount(&stand_in.path).is_err() {
-                // Removing the stand-in would delete the files of the run.
+                // Leak the stand-in. It is still mounted, so removing it would delete the files of
+                // the run.
                 std::mem::forget(stand_in);
             }
         } else if !self.settings.is_temporary {
@@ -218,13 +222,13 @@ impl Drop for Sandbox {
 /// Mounts the subdirectories of the run directory in [`RUN_DIR`]. A new tmpfs around it hides the shared
 /// memory objects that earlier programs have left behind.
 fn mount_run_dir(run_dir: &Path) -> io::Result<()> {
-    // The run directory may be below the mount point, which hides its path.
+    // Open the run directory first. If it is below `/dev/shm`, the new tmpfs will hide its path.
     let handle = fs::File::open(run_dir)?;
     let handle_path = format!("/proc/self/fd/{}", handle.as_raw_fd());
 
     namespaces::mount(OsStr::new("tmpfs"), Path::new(SHARED_MEMORY))?;
     create_directory(Path::new(RUN_DIR), 0o755)?;
-    // A server may switch to another user.
+    // Make `TMPDIR` writable for everyone, because a server may switch to another user.
     create_directory(&Path::new(RUN_DIR).join(TEMP_DIR), 0o1777)?;
     for entry in fs::read_dir(handle_path)? {
         let entry = entry?;

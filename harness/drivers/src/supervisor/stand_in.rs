@@ -1,7 +1,9 @@
-//! A directory with a short path, which stands in for the run directory where that cannot be mounted.
+//! Gives traced programs a run directory with a short path of fixed length, on hosts where the
+//! sandbox cannot mount one. That directory is in `/tmp`, and is called the *stand-in*.
 //!
-//! The length of a path alone moves a program's memory, and thereby its garbage collections. A symbolic
-//! link would not hide the path of the store from `getcwd`. So the nodes' files really are in the
+//! The path matters for determinism, because its length alone changes a program's memory layout,
+//! and thereby the timing of its garbage collections. A symbolic link would not help, because
+//! `getcwd` would still return the real path. The nodes' files are therefore moved into the
 //! stand-in while the run lasts, and the run directory has links to them.
 
 use std::fs;
@@ -26,13 +28,16 @@ const NOEXEC: u64 = 8;
 
 pub(super) struct StandIn {
     pub(super) path: PathBuf,
-    /// The directories that are here, by their paths in the run directory and here.
+    /// The directories that have been moved into the stand-in, each as its original path and its
+    /// current path.
     moved: Vec<(PathBuf, PathBuf)>,
 }
 
-/// Iterates over the paths for a run with this seed. Each is as long as that of a mounted run directory.
+/// Iterates over the possible paths of the stand-in for a run with this seed. Each path has the
+/// same length as that of a mounted run directory.
 ///
-/// The seed comes first, so that a reproduce command usually gets the same path again.
+/// The first path is derived from the seed, so that repeating a run usually gets the same path
+/// again.
 pub(super) fn paths(seed: u64) -> impl Iterator<Item = PathBuf> {
     (0..PATH_COUNT).map(move |offset| {
         let number = seed.wrapping_add(offset) % PATH_COUNT;
@@ -40,7 +45,7 @@ pub(super) fn paths(seed: u64) -> impl Iterator<Item = PathBuf> {
     })
 }
 
-/// Returns `true` if nodes can do in a stand-in what they could in `run_dir`. On a small or a `noexec`
+/// Returns `true` if a stand-in would be as usable for nodes as `run_dir`. On a small or a `noexec`
 /// file system, a correct node might fail.
 pub(super) fn can_replace(run_dir: &Path) -> bool {
     let (Ok(parent), Ok(original)) = (statvfs(PARENT), statvfs(run_dir)) else {
@@ -48,7 +53,8 @@ pub(super) fn can_replace(run_dir: &Path) -> bool {
     };
     let free_bytes = |disk: &StatVfs| disk.f_bavail.saturating_mul(disk.f_frsize);
 
-    // The free space of a single file system can change between the two calls.
+    // Require only half of the original's free space. If both are on one file system, its free
+    // space can change between the two calls.
     let has_room = free_bytes(&parent) >= AMPLE_BYTES.min(free_bytes(&original) / 2);
     let forbidden = StatVfsMountFlags::from_bits_retain(NOEXEC);
     has_room
@@ -61,7 +67,8 @@ pub(super) fn can_replace(run_dir: &Path) -> bool {
 impl StandIn {
     /// Creates an empty stand-in at the first of the `paths` that is free.
     pub(super) fn claim(mut paths: impl Iterator<Item = PathBuf>) -> Option<StandIn> {
-        // Only a server that root starts can switch to another user.
+        // Let other users in only if we are root, because only then can a server switch to another
+        // user.
         let is_root = rustix::process::geteuid().is_root();
         let mode = if is_root { 0o755 } else { 0o700 };
 
@@ -72,7 +79,8 @@ impl StandIn {
         })
     }
 
-    /// Takes over the directories that the harness has created in `run_dir` since the last call.
+    /// Moves the directories that the harness has created in `run_dir` since the last call into the
+    /// stand-in, and leaves links in their place.
     pub(super) fn take_directories(&mut self, run_dir: &Path) -> io::Result<()> {
         for (name, mode) in [("nodes", 0o755), ("tmp", 0o1777)] {
             if !self.path.join(name).exists() {
@@ -104,7 +112,7 @@ impl StandIn {
             restore_access(&here);
             let moved = fs::remove_file(&original).and_then(|()| move_directory(&here, &original));
 
-            // A node may also have removed its directory.
+            // Restore the link if the move has failed, unless the node has removed its directory.
             if moved.is_err() && here.exists() && !original.is_symlink() {
                 _ = remove_tree(&original);
                 _ = symlink(&here, &original);
@@ -128,7 +136,7 @@ fn move_directory(source: &Path, target: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
             fs::create_dir(target)?;
             copy_entries(source, target)?;
-            // The copy is complete, and whatever remains goes with the stand-in.
+            // Ignore errors, because the copy is complete and any leftovers are only clutter.
             _ = remove_tree(source);
             Ok(())
         }

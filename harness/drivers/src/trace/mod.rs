@@ -1,4 +1,5 @@
-//! Profiling: merges the spans that each node records.
+//! Profiles the nodes of a run, by merging the `tracing` spans that they record into one flame
+//! graph.
 //!
 //! ```text
 //!   n0, n1, … with SWELKIE_TRACE ─► trace/n0.1.folded, … ─► flame.svg
@@ -138,7 +139,8 @@ impl Recording {
     }
 }
 
-/// Returns the index of the node after which the file is named, along with an incarnation number.
+/// Returns the index of the node that wrote a recording. The file name has the form
+/// `<node>.<incarnation>.folded`.
 fn recording_node(path: &Path, names: &[NodeId]) -> Option<usize> {
     let (node, incarnation) = path.file_stem()?.to_str()?.rsplit_once('.')?;
     incarnation.parse::<u32>().ok()?;

@@ -23,7 +23,7 @@ pub(super) struct Driver<'a> {
     /// The names of the hosts on the simulated network: the nodes and their adapters.
     pub(super) hosts: Arc<[NodeId]>,
     pub(super) shared_dir: PathBuf,
-    /// The directories that the latest process sees.
+    /// The directories as the most recently started process sees them.
     pub(super) layout: SandboxLayout,
     pub(super) now: Time,
     /// The number of loop iterations since virtual time last advanced.
@@ -97,7 +97,8 @@ impl<'a> Driver<'a> {
             while let Some(output) = self.engine.poll_output() {
                 self.execute(output)?;
             }
-            // gdb may stop the next step, and its user should then see everything up to here.
+            // While debugging, tick before every step. gdb may stop the run during that step, and
+            // its user should then see all records up to this point.
             let is_debugging = self.settings.debugged.is_some();
             if self.tracer.poll_tick() || self.engine.journal().should_flush() || is_debugging {
                 self.tick()?;
@@ -161,7 +162,8 @@ impl<'a> Driver<'a> {
         self.report(Input::Process(id, event));
     }
 
-    /// Returns `true` if the process is a server, all of whose output is its log.
+    /// Returns `true` if the process is a real server, which does not speak the protocol. Its
+    /// stdout is then logged like its stderr.
     pub(super) fn is_server(&self, process: ProcessId) -> bool {
         !self.engine.directory().kind(process).speaks_protocol()
     }

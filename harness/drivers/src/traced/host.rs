@@ -1,4 +1,5 @@
-//! The files that nodes write on the host, outside the directories of their run.
+//! Reports and cleans up the files that nodes write on the host, outside the directories of their
+//! run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,7 +19,8 @@ const MAX_PATH_LENGTH: usize = 200;
 pub const NAMESPACES_HELP: &str = "allow namespaces as `swelkie doctor` describes, or make the nodes \
                                    keep such state in $SWELKIE_DATA";
 
-/// Returns a clause about a file in a directory that the nodes share for lack of namespaces.
+/// Describes a file in a directory that the nodes share because the host does not allow namespaces.
+/// The result is a clause of a longer sentence.
 pub(super) fn describe_shared_file(path: &Path) -> String {
     format!(
         "this host cannot give each node its own {}",
@@ -27,7 +29,8 @@ pub(super) fn describe_shared_file(path: &Path) -> String {
 }
 
 impl Driver<'_> {
-    /// Returns the files in the directories that each node should have to itself, but does not.
+    /// Returns the files that nodes have written in directories such as `/run`, which should be
+    /// private to each node but are shared on this host.
     fn volatile_files(&self) -> Vec<HostFile> {
         let shared = &self.layout.shared_directories;
         let mut files = self.tracer.host_files();
@@ -35,22 +38,24 @@ impl Driver<'_> {
         files
     }
 
-    /// Returns a clause about state that a node may have found only because the host has no namespaces,
-    /// such as the PID file of another node or of another run.
+    /// Describes any state that the nodes share only because the host does not allow namespaces,
+    /// such as a PID file in `/run`. A node may have found such state from another node or another
+    /// run.
     pub(super) fn shared_state(&self) -> Option<String> {
         if let Some(path) = self.tracer.shared_path() {
             return Some(describe_shared_file(path));
         }
 
-        // Both come with the same namespaces.
+        // If the nodes share `/dev/shm`, they also share an IPC namespace, because the sandbox
+        // makes both private together.
         let mut shared = self.layout.shared_directories.iter();
         let shares_ipc = shared.any(|directory| directory == Path::new("/dev/shm"));
         (shares_ipc && self.tracer.uses_ipc_key())
             .then(|| "this host cannot give each node its own System V objects".to_owned())
     }
 
-    /// Removes the files that would vanish with a node's own `/run` and `/dev/shm`, if it had them.
-    /// `None` stands for all nodes.
+    /// Removes the files that the node `owner` has created in the shared `/run` and `/dev/shm`.
+    /// With namespaces, they would vanish by themselves. `None` stands for all nodes.
     pub(super) fn remove_volatile_files(&self, owner: Option<ProcessId>) {
         let data_dir = owner.map(|owner| &self.nodes[owner].files.data_dir);
         for file in self.volatile_files().iter().rev() {
@@ -61,7 +66,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns some of the files that a later run would find. A directory stands for its contents.
+    /// Returns some of the files that the nodes have left on the host, where a later run would find
+    /// them. If a directory is listed, its contents are not.
     pub(super) fn left_behind(&self) -> BTreeMap<String, FileChange> {
         let mut files = self.tracer.host_files();
         files.retain(|file| file.has_changed);

@@ -16,7 +16,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_PREFIX_LEN: usize = 160;
 /// The virtual time after which an unread reply shows that its node is blocked.
 const MIN_REPLY_WAIT: Duration = Duration::from_secs(1);
-/// The number of lines after a node's last message among which the reply to it is expected.
+/// The number of input lines after a node's last message that are searched for a reply to it.
 const MAX_REPLY_DISTANCE: usize = 64;
 
 /// The latest lines that were written to the stdin of a process.
@@ -29,7 +29,8 @@ pub(super) struct InputLog {
     written: u64,
     /// The number of bytes that had been read at the latest sample.
     read: u64,
-    /// The first sample that found input waiting at the offset `read`.
+    /// The time of the first sample that found unread input while the process was at the offset
+    /// `read`.
     stalled_since: Option<Time>,
     next_sample: Time,
     /// The value of `written` when the process last sent a message.
@@ -48,7 +49,8 @@ struct Line {
 }
 
 impl Line {
-    /// Returns `true` if the prefix, which need not be complete JSON, names a request.
+    /// Returns `true` if the line has an `in_reply_to` field with a message ID. It searches the
+    /// text, because the prefix need not be complete JSON.
     fn is_reply(&self) -> bool {
         const FIELD: &[u8] = b"\"in_reply_to\":";
 
@@ -107,7 +109,8 @@ impl InputLog {
             self.last_read = self.unread.pop_front();
         }
 
-        // A node that goes on sending may not be waiting for the replies.
+        // Look for an overdue reply only among the lines that arrived after the node's last
+        // message. A node that keeps sending is not blocked on the earlier ones.
         let first = self
             .unread
             .partition_point(|line| line.end <= self.written_at_send);

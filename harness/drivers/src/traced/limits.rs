@@ -1,4 +1,5 @@
-//! Ends a run that cannot continue: through a node's fault, or at a limit of the simulator.
+//! Ends a run that cannot continue, either because a node has run away or because it has reached a
+//! limit of the simulator.
 
 use std::env::consts::ARCH;
 use std::io;
@@ -18,7 +19,8 @@ use crate::sim::describe_full_network;
 const MAX_STEPS_PER_INSTANT: u64 = 1_000_000;
 /// The virtual time for which a loopback TCP connection may wait for real time.
 const MAX_TCP_STALL: Duration = Duration::from_millis(100);
-/// The virtual time for which a process may busy-wait unnoticed, as some do while they start.
+/// The virtual time for which a process may busy-wait without being reported. Some programs
+/// busy-wait while they start.
 const MIN_BUSY_WAIT: Duration = Duration::from_millis(500);
 
 /// The state of the periodic inspection of TCP connections.
@@ -109,7 +111,8 @@ impl Driver<'_> {
     pub(super) fn check_refusals(&mut self, process: &TracedProcess, exit: Option<Exit>) {
         let node = &mut self.nodes[process.id.process];
         let refusals = self.tracer.refusals(process.tracer_index);
-        // A program that got past this point in an earlier incarnation has a fallback.
+        // If an earlier incarnation coped with at least this many refusals, the program has a
+        // fallback for them.
         let has_fallback = refusals.count <= node.tolerated_refusals;
         node.tolerated_refusals = node.tolerated_refusals.max(refusals.tolerated);
 

@@ -52,7 +52,8 @@ pub struct TracedReport {
     pub time: VirtualTime,
     /// Warnings about sources of nondeterminism and errors while writing logs.
     pub warnings: Vec<Warning>,
-    /// A clause about state that the nodes had to share for lack of namespaces, if they used any.
+    /// A description of any state that the nodes used and had to share, because the host does not
+    /// allow namespaces. It is phrased as a clause of a longer sentence.
     pub shared_state: Option<String>,
     /// The first panic in the stderr of each node's last incarnation.
     pub panics: Vec<Option<LoggedPanic>>,

@@ -17,9 +17,9 @@ pub(super) struct TracedNode {
     pub(super) clock_skew: ClockSkew,
     /// The number of power failures so far.
     pub(super) power_failures: u32,
-    /// The source of the outcomes of power failures.
+    /// The random number generator that decides what survives a power failure.
     pub(super) power_rng: Rng,
-    /// The source of the fate of writes whose sync has failed.
+    /// The random number generator that decides whether writes with a failed sync are lost.
     pub(super) failed_sync_rng: Rng,
     /// The largest number of refused system calls that an incarnation has coped with.
     pub(super) tolerated_refusals: u64,

@@ -32,7 +32,9 @@ impl Driver<'_> {
         }
         self.write_stderr_log(process.id.process, &chunks);
 
-        // Sending on a socket ends a step, and a disk call takes time, so the calls came first.
+        // Report the disk calls before the socket commands, which is the order in which they
+        // happened. A send on a socket ends the node's step, so no later disk call can have
+        // completed.
         let mut chunks = chunks.into_iter();
         let mut reported = 0;
         let mut has_sent = false;
@@ -86,8 +88,9 @@ impl Driver<'_> {
 
     /// Returns the time at which a log line or a disk call is recorded.
     ///
-    /// Neither ends a step, so each has its own `time`, which may be before `now`. Messages are
-    /// always sent at `now`, and what follows a message must not appear to precede it.
+    /// The node keeps running after a log line or a disk call, so each has its own `time`, which
+    /// may be before `now`. Messages are always sent at `now`, though. A record that follows a
+    /// message therefore gets `now` too, so that it does not appear to precede the message.
     fn time_of_record(&self, time: u64, follows_message: bool) -> Time {
         if follows_message {
             self.now

@@ -20,22 +20,23 @@ use crate::programs::{
 };
 use crate::supervisor::{ProcessEvent, Spawn};
 
-/// The interval in nanoseconds between the starts of consecutive nodes, which jitter varies by up
-/// to half. Many programs, including all JVMs, seed their random number generators from the clock,
-/// and would otherwise all draw the same numbers.
+/// The interval in nanoseconds between the starts of consecutive nodes. A random delay of up to
+/// half the interval is added to each start. Many programs, including all JVMs, seed their random
+/// number generators from the clock, and would otherwise all generate the same numbers.
 const START_INTERVAL_NANOS: u64 = 3_000_000;
 /// The earliest default start date, as the time since 1970: January 1, 2035. It is in the future,
 /// because ID generators reject a clock that is before their own epoch.
 const DEFAULT_START_DATE: Duration = Duration::from_secs(2_051_222_400);
 /// The range in nanoseconds (10 days) of the random offset from the default start date. Without the
-/// offset, programs that seed from the clock would draw the same numbers for every seed.
+/// offset, programs that seed from the clock would generate the same numbers for every seed.
 const MAX_DATE_OFFSET_NANOS: u64 = 10 * 86_400 * 1_000_000_000;
 /// The capacity of each pipe in bytes. A write that exceeds it blocks in real time.
 const PIPE_SIZE: usize = 1 << 20;
-/// Environment variables that disable busy-waiting in some runtimes, since the tracer would have to
-/// handle every iteration. They also disable .NET's debugger listener and its tiered compilation,
-/// which takes longer than most runs, and Python's bytecode cache, with which a second run would differ
-/// from the first.
+/// Environment variables that make some runtimes easier to simulate. They disable:
+///
+/// - busy-waiting in Erlang and .NET, because the tracer would have to handle every iteration;
+/// - .NET's debugger listener, and its tiered compilation, which takes longer than most runs;
+/// - Python's bytecode cache, with which a second run would differ from the first.
 const RUNTIME_VARIABLES: [(&str, &str); 5] = [
     ("PYTHONDONTWRITEBYTECODE", "1"),
     ("ERL_ZFLAGS", "+sbwt none +sbwtdcpu none +sbwtdio none"),
@@ -196,7 +197,8 @@ impl Driver<'_> {
         };
         process.woken |= self.tracer.continue_stopped(process.tracer_index);
 
-        // Processes that were paused before they first ran would all begin at this instant.
+        // If the process was paused before it first ran, stagger its start again. Otherwise all
+        // such processes would begin at this same instant.
         let seed = node_seed(self.settings.seed, &node.files.name, node.incarnation);
         let start_ns = self.now.0 + start_delay_nanos(process_id, seed);
         self.tracer.postpone_start(process.tracer_index, start_ns);
@@ -319,7 +321,8 @@ impl Driver<'_> {
         request
     }
 
-    /// Returns the variables that tell a server what `init` tells other nodes.
+    /// Returns the environment variables that give a server the information that other nodes get in
+    /// their `init` message.
     fn server_variables(&self, node: usize) -> Vec<(OsString, OsString)> {
         let node_count = self.engine.directory().layout().nodes as usize;
         let nodes: Vec<&str> = self.hosts[..node_count]
@@ -394,7 +397,8 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Decides the fate of the writes whose sync has failed, after the node's process has ended.
+    /// Decides at random whether the writes with a failed sync are lost, after the node's process
+    /// has ended.
     pub(super) fn discard_failed_writes(&mut self, process_id: ProcessId) -> Result<(), Error> {
         let state = &mut self.nodes[process_id];
         let data_dir = &state.files.data_dir;
@@ -452,8 +456,8 @@ impl Driver<'_> {
     }
 }
 
-/// Returns the time that a process waits before it starts, so that no two processes
-/// read the same time first.
+/// Returns the time that a process waits before it starts, so that no two processes get the same
+/// result from their first read of the clock.
 fn start_delay_nanos(process_id: ProcessId, seed: Seed) -> u64 {
     let jitter = seed.fork("start").next_u64() % (START_INTERVAL_NANOS / 2);
     process_id.0 as u64 * START_INTERVAL_NANOS + jitter

@@ -72,7 +72,7 @@ impl Driver<'_> {
             let Some(mut process) = self.nodes[process_id].process.take() else {
                 continue;
             };
-            // A server does not watch its stdin.
+            // Do not wait for a real server, which does not exit when its stdin closes.
             if !self.is_server(process_id) {
                 self.let_exit(&mut process, &mut ticks_left);
             }

@@ -47,7 +47,8 @@ impl Driver<'_> {
     pub(super) fn report_socket_commands(&mut self, process: &TracedProcess) -> bool {
         let commands = self.tracer.take_socket_commands(process.tracer_index);
         let has_sent = commands.iter().any(swelkie_tracer::is_send);
-        // A server shows with its traffic what other nodes show with their messages.
+        // A real server sends no messages, so its traffic is what shows that it has coped with any
+        // refused system calls.
         if has_sent && self.is_server(process.id.process) {
             self.tracer.resolve_refusals(process.tracer_index);
         }

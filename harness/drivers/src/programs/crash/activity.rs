@@ -1,4 +1,5 @@
-//! Tells the last words of a process from a log line that merely happens to be its last.
+//! Decides whether the last line on stderr can explain the exit of a process, or whether the
+//! process carried on after writing it.
 
 use std::time::Duration;
 
@@ -6,11 +7,11 @@ use swelkie_protocol::Time;
 
 use crate::programs::excerpt::without_passing_assertions;
 
-/// The longest time from the last words of a process to its exit. A runtime may wait for its
+/// The longest time between a fatal message and the exit of its process. A runtime may wait for its
 /// threads in between.
 const MAX_EXIT_DELAY: Duration = Duration::from_secs(1);
-/// The longest time from the last words of a process to its last message. An exit flushes stdout,
-/// and the two pipes of a live node are not read in order.
+/// The longest time after a fatal message in which output on stdout does not show that the process
+/// carried on. An exit flushes stdout, and the two pipes of a live node are not read in order.
 const MAX_SEND_DELAY: Duration = Duration::from_millis(50);
 
 /// The relation between the last line on stderr and the exit of a process.

@@ -1,7 +1,8 @@
 //! Identifies a crash by the stack trace or the panic that a language's runtime has printed.
 //!
-//! The location of an error is its innermost frame in the node's own code. Unrelated errors would
-//! share a frame in the standard library, or in a function such as `check`.
+//! The location of an error is its innermost frame in the node's own code. Frames in the standard
+//! library, or in a helper function such as `check`, are skipped, because unrelated errors share
+//! them.
 
 use swelkie_engine::Crash;
 
@@ -16,8 +17,8 @@ pub(super) fn find(lines: &[&str]) -> Option<Crash> {
         .collect();
     let (language, last) = crashes.pop()?;
 
-    // Go lists the failing goroutine first. In Rust, later panics are usually consequences of the
-    // first, such as a poisoned mutex.
+    // For Go and Rust, use the first trace. Go lists the failing goroutine first. In Rust, later
+    // panics are usually consequences of the first, such as a poisoned mutex.
     if matches!(language, Language::Go | Language::Rust)
         && let Some((_, first)) = crashes.into_iter().find(|(other, _)| *other == language)
     {
@@ -32,10 +33,12 @@ pub(in crate::programs) fn of_trace(trace: &Trace) -> Option<Crash> {
     let text = trace.message.unwrap_or_default();
     match trace.language? {
         Language::Cpp => message::of_text(&format!("{} {text}", trace.error?)),
-        // The runtime reports a deadlock or a race on a map from any of the goroutines involved.
+        // Identify a fatal error by its message. The runtime reports a deadlock or a race on a map
+        // from any of the goroutines involved, so the location varies.
         Language::Go if trace.error == Some("fatal error") => message::of_text(text),
         Language::Go => {
-            // A deferred function that panics again is above the call that panicked first.
+            // Start at the outermost `panic` frame. If a deferred function panics again, its frames
+            // come before those of the original panic.
             let first_panic = frames.iter().rposition(|frame| frame.function == "panic");
             locate("panic", &frames[first_panic.unwrap_or(0)..])
         }
@@ -54,7 +57,7 @@ pub(in crate::programs) fn of_trace(trace: &Trace) -> Option<Crash> {
 
 /// Returns the crash for an `error` with these `frames`, innermost first.
 fn locate(error: &str, frames: &[Frame]) -> Option<Crash> {
-    // Any call can be the one that exhausts the stack or the heap.
+    // Do not locate an exhausted stack or heap, because any call can be the one that fails.
     let exhaustion = regex!(r"RecursionError|StackOverflow|SystemStackError|MemoryError");
     let mut located = frames.iter().filter(|frame| frame.line.is_some());
     let own_frame = located.clone().find(|frame| !is_shared(frame));

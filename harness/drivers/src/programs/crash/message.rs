@@ -12,8 +12,9 @@ const MAX_IDENTIFIER_LENGTH: usize = 60;
 /// The number of characters of a line that are examined.
 const MAX_LINE_LENGTH: usize = 1000;
 
-/// Returns the crash that the last of `lines` reports in the words of an error. The summary of a
-/// sanitizer and a failed assertion take precedence, because a backtrace may follow them.
+/// Returns the crash that the last of `lines` describes, if that line contains a word such as
+/// "error" or "fatal". The summary of a sanitizer or a failed assertion is used even if it is not
+/// the last line, because a backtrace may follow it.
 pub(super) fn find_error(lines: &[&str]) -> Option<Crash> {
     let fatal = regex!(r"^SUMMARY: |Assertion .*failed|Check failed");
     let fatal_line = lines.iter().rfind(|line| fatal.is_match(shorten(line)));
@@ -28,7 +29,8 @@ pub(super) fn find_error(lines: &[&str]) -> Option<Crash> {
     find_location(line).or_else(|| of_text(line))
 }
 
-/// Returns the crash that the last line reports, unless that line is routine.
+/// Returns the crash that the last line describes, unless the process has logged a similar line
+/// before.
 ///
 /// A process can exit with any message, as in Python's `sys.exit("log is full")`. Such a message
 /// differs from the lines of an ordinary log in that it has not been written before.
@@ -70,7 +72,7 @@ pub(super) fn of_text(text: &str) -> Option<Crash> {
     let text = without_data(shorten(text));
     let words: Vec<String> = text
         .split(|c: char| c.is_whitespace() || "=,;()".contains(c))
-        // Numbers, addresses, times, paths and the names of nodes vary.
+        // Drop the words that vary between runs: numbers, addresses, times, paths and node names.
         .filter(|word| !word.contains(|c: char| c.is_ascii_digit() || c == '/'))
         .map(|word| identifier(word.trim_matches(|c: char| !c.is_alphanumeric())))
         .filter(|word| !word.is_empty())
@@ -91,7 +93,7 @@ fn without_data(text: &str) -> String {
     data.replace_all(text, " ").into_owned()
 }
 
-/// Returns the characters of `text` that are safe in the key of a cause.
+/// Returns the characters of `text` that are safe to use in the key that identifies a crash.
 pub(super) fn identifier(text: &str) -> String {
     text.chars()
         .filter(|&c| c.is_alphanumeric() || "_.:$+-".contains(c))

@@ -1,4 +1,5 @@
-//! Identifies a crash, so that its repetitions can be told from other crashes.
+//! Computes an identity for a crash, so that repetitions of one crash can be distinguished from
+//! different crashes.
 //!
 //! The identity is the first of these that is available:
 //!
@@ -25,8 +26,8 @@ pub(super) use activity::Activity;
 pub(crate) use activity::LastLine;
 pub(super) use location::of_trace;
 
-/// The number of lines outside of stack frames that are searched at the end of stderr. An error
-/// before those was handled, and did not end the process.
+/// How far from the end of stderr the cause of a crash is searched for, in lines that are not part
+/// of a stack trace. An earlier error is assumed to have been handled.
 const MAX_PLAIN_LINES: usize = 12;
 
 /// Returns the report of an exit. `stderr` is the end of the process's stderr, without colors.
@@ -52,7 +53,8 @@ fn has_panicked(status: Exit, stderr: &str) -> bool {
         Exit::Code(0) => false,
         GO_PANIC if has_trace(&lines, Language::Go) => true,
         RUST_PANIC => has_trace(&lines, Language::Rust),
-        // A panic hook, or the thread that joins the one that has panicked, may choose the status.
+        // With any other status, look for a Rust panic at the very end. A panic hook, or a thread
+        // that joins the panicked thread, can choose its own exit status.
         _ => has_trace(&lines[start_of_last_words(&lines)..], Language::Rust),
     }
 }
@@ -67,7 +69,8 @@ fn nonblank_lines(text: &str) -> Vec<&str> {
 fn identify(mut exit: Exit, stderr: &str, last_line: LastLine) -> Crash {
     let mut lines = nonblank_lines(stderr);
 
-    // A wrapper script would otherwise give all aborts of its program the same identity.
+    // If a wrapper script reports that its program has aborted, identify the abort instead.
+    // Otherwise all aborts would get the identity of the script's notice.
     if lines
         .last()
         .is_some_and(|line| message::is_abort_notice(line))
@@ -105,7 +108,7 @@ fn of_status(exit: Exit) -> Crash {
 
 /// Returns the index of the first line that may explain the end of the process.
 fn start_of_last_words(lines: &[&str]) -> usize {
-    // The line above a frame is its heading.
+    // Count neither the frames nor the line above a frame, which is the heading of the trace.
     let mut plain_lines = (0..lines.len())
         .rev()
         .filter(|&index| !is_frame(lines, index) && !is_frame(lines, index + 1));

@@ -120,8 +120,8 @@ pub(super) fn excerpt<'a>(dumps: impl IntoIterator<Item = &'a str>) -> Option<St
     let mut groups = group(dumps);
     groups.sort_by_key(display_order);
 
-    // The first group shows where requests pile up. What they all wait for is usually a single
-    // thread, so the other places go to the rarest stacks.
+    // Keep the first group, which shows where requests pile up. Those requests usually all wait for
+    // a single thread, so fill the other places with the rarest stacks.
     let (_, others) = groups.split_first_mut()?;
     others.sort_by_key(|group| (group.is_bystander(), group.count));
     let omitted = groups.split_off(groups.len().min(MAX_STACKS));
@@ -162,7 +162,8 @@ fn group<'a>(dumps: impl IntoIterator<Item = &'a str>) -> Vec<Group<'a>> {
         .collect()
 }
 
-/// Reads the line that a frame is executing. In Python, nothing else shows that it takes a lock.
+/// Reads the line of source code that a frame is executing. In Python, this is the only way to see
+/// that the thread is taking a lock.
 pub(in crate::programs) fn source_line(frame: &Frame) -> Option<String> {
     let path = Path::new(frame.path);
     if !path.is_absolute() {

@@ -1,8 +1,8 @@
-//! The stacks of unresponsive nodes.
+//! Collects the stack traces of unresponsive nodes, to show where they hang.
 //!
 //! After the engine has finished, a driver asks each process of an unresponsive node that has a
 //! known [`Runtime`] to print its stacks. The text goes into a [`StackDump`] and never reaches the
-//! engine, so neither it nor the death of the process can affect the verdict.
+//! engine, so neither the text nor the death of the process can affect the verdict.
 //!
 //! Children are asked before their parents, because a wrapper's death may take the node with it.
 

@@ -50,7 +50,8 @@ fn is_python(name: &str) -> bool {
     name == "python" || name.starts_with("python3")
 }
 
-/// Looks for the header of Go's build information, as `go version FILE` does. Stripping keeps it.
+/// Looks for the header of Go's build information, as `go version FILE` does. Stripped executables
+/// have it too.
 pub(in crate::programs) fn is_go_executable(file: &[u8]) -> bool {
     const MAGIC: &[u8] = b"\xff Go buildinf:";
     const ALIGNMENT: usize = 16;

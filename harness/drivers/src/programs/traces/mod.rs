@@ -1,8 +1,8 @@
 //! Parses the stack traces and panics in a node's output.
 //!
-//! A trace starts at a line that announces it, or at the line above its first frame.
-//! Its [`layout`] shows where it ends. The function for each format then either fills in the trace
-//! and returns its language, or returns `None`.
+//! A trace starts at a line that announces it, or at the line above its first frame. Its [`layout`]
+//! shows where it ends. Each format has a function that tries to parse those lines. It fills in the
+//! trace and returns the language, or returns `None` if the format does not match.
 
 pub(super) mod layout;
 
@@ -31,8 +31,8 @@ const MAX_MESSAGE_LINES: usize = 10;
 pub(super) struct Trace<'a> {
     /// The language, or `None` if nothing but the start of the trace was recognized.
     pub language: Option<Language>,
-    /// The type of the error, such as `KeyError`. Of chained Java and JavaScript exceptions, this
-    /// field, the message and the frames describe the root cause.
+    /// The type of the error, such as `KeyError`. If Java or JavaScript exceptions are chained,
+    /// this field, the message and the frames describe the root cause.
     pub error: Option<&'a str>,
     /// The text that describes the error. Only its first or last line is included.
     pub message: Option<&'a str>,
@@ -71,9 +71,9 @@ pub(super) struct Frame<'a> {
 
 /// Returns `false` if `output` reports no panic or exception.
 ///
-/// All of a node's stderr is searched, and `regex_lite` is far slower than a substring search. Each
-/// pattern in [`starts_trace`] therefore has a marker here, which all of its matches contain. Of
-/// Go's goroutines, only a running one has a marker.
+/// This is a fast filter. All of a node's stderr is searched, and `regex_lite` is far slower than a
+/// substring search. Each pattern in [`starts_trace`] therefore has a marker here, which all of its
+/// matches contain. The heading of a goroutine has a marker only if the goroutine is running.
 pub(super) fn has_marker(output: &[u8]) -> bool {
     const MARKERS: &str = "(most recent call |Exception in thread |panicked at |panic: |\
         fatal error: |runtime error: |[running]|terminated with exception|:in |\
@@ -94,7 +94,8 @@ pub(super) fn parse<'a>(lines: &[&'a str]) -> impl Iterator<Item = Trace<'a>> {
             ..Trace::default()
         };
 
-        // Frames say more than a heading, because a message may quote an error of another language.
+        // Try the formats that are recognized by their frames first. A heading is less reliable,
+        // because a message may quote an error from another language.
         trace.language = python(lines, &mut trace)
             .or_else(|| at_frames(lines, &mut trace))
             .or_else(|| ruby(own_lines, &mut trace))
@@ -136,7 +137,8 @@ fn starts_goroutine(line: &str) -> bool {
 
 /// Reads a thread of a dump, or a traceback. The exception below the frames extends the span.
 fn python<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
-    // The members of an exception group have headings of their own, and a margin.
+    // Use the last heading, and strip the `| ` margin below. In an exception group, each member has
+    // its own heading and that margin.
     let format = regex!(PYTHON_HEADING);
     let heading = trace.span.clone().rfind(|&i| format.is_match(lines[i]))?;
     let frame = regex!(r#"^\s+File "(?<path>.*)", line (?<line>\d+)(?:,? in (?<function>.*))?"#);
@@ -166,7 +168,8 @@ fn at_frames<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
     let above = (0..last).rfind(|&index| !regex!(r"^\s+at |^\t- ").is_match(lines[index]))?;
     let stack = &lines[above + 1..trace.span.end];
 
-    // Without a line number, the frames of Java and C# look alike.
+    // Take the language from a frame with a line number. Without one, the frames of Java and C#
+    // look alike.
     let frames: Vec<_> = stack.iter().filter_map(|line| at_frame(line)).collect();
     let &(language, _) = frames.iter().find(|(_, frame)| frame.line.is_some())?;
     trace.frames = frames.into_iter().map(|(_, frame)| frame).collect();
@@ -190,7 +193,8 @@ fn at_frame(line: &str) -> Option<(Language, Frame<'_>)> {
     let java =
         regex!(r"^\s+at (?<function>[^(]*[^( ])\((?:[^()]*/)?(?<path>[^:()]+)(?::(?<line>\d+))?\)");
     let named = regex!(r"at (?<function>[^(]+?) ?\((?<path>[^()]+?):(?<line>\d+)(?::\d+)?\)");
-    // Rust's backtraces have this format too, but a panic names its own location.
+    // Require the extension of a JavaScript file, because Rust's backtraces have this format too.
+    // Their frames are not needed, since a panic names its own location.
     let anonymous = regex!(r"at (?:async )?(?<path>\S+\.[cm]?[jt]s):(?<line>\d+):\d+");
 
     let formats = [
@@ -225,11 +229,13 @@ fn go<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
     let later_lines = &lines[trace.span.end..];
     let lines = &lines[trace.span.clone()];
 
-    // The stacks of the race detector, which have no tabs, are not those of a panic.
+    // Require a tab before the location. The race detector indents its stacks with spaces, and they
+    // do not belong to a panic.
     for call in lines.windows(2).filter(|call| call[1].starts_with('\t')) {
         trace.frames.extend(go_frame(call[0], call[1]));
     }
-    // Other goroutines can log between a fatal error and the stacks.
+    // Accept a fatal error without frames if stacks follow later, because other goroutines can log
+    // in between.
     let precedes_stacks = lines[0].starts_with("fatal error: ")
         && later_lines.iter().any(|line| starts_goroutine(line));
     if trace.frames.is_empty() && !precedes_stacks {
@@ -290,7 +296,8 @@ fn read_frame<'a>(language: Language, found: &Captures<'a>) -> Frame<'a> {
     );
     let library_class =
         regex!(r"^(?:[\w.]+/)?(?:java|javax|jdk|sun|kotlin|scala|clojure|System)\.");
-    // The node may be an installed package.
+    // An installed package does not count as the standard library, because the node itself may be
+    // one.
     let is_installed = path.contains("-packages/") || path.contains("/gems/");
     let is_library = match language {
         Language::CSharp | Language::Java => library_class.is_match(function),
