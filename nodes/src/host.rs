@@ -1,4 +1,5 @@
-//! The driver-side interface of a node.
+//! Runs a [`Node`] on behalf of a driver, which is the code that delivers its messages and carries
+//! out its effects.
 //!
 //! Both drivers, the stdio runtime and the simulation, run nodes through a [`Host`], so a node
 //! behaves the same in both. The host performs the `init` handshake on the node's behalf.
@@ -22,8 +23,8 @@ use swelkie_protocol::{Body, ErrorCode, Message, NodeId, Seed, Time};
 use crate::node::{Context, Effect, Node, Timer};
 use crate::roster::Roster;
 
-/// The size in bits of an incarnation's first `msg_id`. Ids stay far below 2^53, so they are exact
-/// in every JSON library.
+/// The maximum size in bits of the random number at which an incarnation's `msg_id`s start. The ids
+/// stay far below 2^53, so they are exact in every JSON library.
 const MSG_ID_OFFSET_BITS: u32 = 40;
 
 /// One incarnation of a [`Node`], together with its [`Context`].

@@ -8,6 +8,9 @@
 //! performs no I/O and reads no clock. The same implementation can therefore run as a process that
 //! speaks JSON lines on stdio ([`stdio`]), or in-process in a deterministic simulation.
 //!
+//! A node can be killed and started again during a run. Each of its lives is called an
+//! *incarnation*, and only what the node has stored survives from one to the next.
+//!
 //! # Writing a node
 //!
 //! Implement [`Node`], and pass it to [`stdio::run`] to run it as a process. This node counts
@@ -110,7 +113,7 @@ pub use registry::Registry;
 pub use swelkie_protocol::{Body, ErrorCode, Header, Message, NodeId, Rng, Seed, Time};
 pub use {rand, serde_json};
 
-// What the drivers and the lab need besides.
+// Further items that the drivers and the lab need.
 #[doc(hidden)]
 pub use {
     node::Clocks,

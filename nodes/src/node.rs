@@ -49,8 +49,8 @@ pub struct Timer(pub u64);
 ///
 /// The driver calls [`Node::init`] once per incarnation, then [`Node::receive`] for each message
 /// and [`Node::timeout`] for each timer that expires. A handler only queues effects in its
-/// [`Context`]. The driver applies them in order after the handler returns, so a record is stored
-/// before an acknowledgment that was queued after it is sent.
+/// [`Context`]. The driver applies them in order after the handler returns, so if you store a
+/// record and then reply, the record is stored before the reply is sent.
 ///
 /// ```text
 ///   driver            node
@@ -69,8 +69,9 @@ pub trait Node: Send {
     /// method queues.
     fn init(&mut self, members: &[NodeId], cx: &mut Context);
 
-    /// Returns the operator actions that `init_ok` lists, which are none by default. Their requests
-    /// arrive like those of clients.
+    /// Returns the operator actions that the node supports, such as `add-node`. They are listed in
+    /// `init_ok`, and the default is none. Requests for these actions arrive like the requests of
+    /// clients.
     fn actions(&self, cx: &Context) -> &'static [&'static str] {
         let _ = cx;
         &[]
@@ -244,8 +245,8 @@ impl Context {
 
     /// Returns the records that earlier incarnations stored as JSON text, oldest first.
     ///
-    /// A last record that a kill truncated is omitted. The records are only available during
-    /// [`Node::init`].
+    /// If a kill has cut the last record short, that record is omitted. The records are only
+    /// available during [`Node::init`].
     pub fn stored(&self) -> impl Iterator<Item = &[u8]> {
         let last_newline = self.stored.iter().rposition(|&byte| byte == b'\n');
         let lines = &self.stored[..last_newline.unwrap_or(0)];

@@ -62,7 +62,8 @@ pub enum Kind {
     Period,
     /// A positive integer.
     Count,
-    /// A positive number of peers. A threshold search tries none beyond the size of the cluster.
+    /// A positive number of peers. When the lab searches for a threshold, it tries no value beyond
+    /// the size of the cluster.
     Peers,
     /// A non-negative integer.
     Number,
@@ -74,8 +75,8 @@ pub enum Kind {
 
 /// The conditions under which a node sends along the links of the topology.
 ///
-/// A result names a topology only if the node followed it, and otherwise says that it had no
-/// effect.
+/// Swelkie labels a result with a topology only if the node followed that topology. Otherwise it
+/// says that the topology had no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TopologyUse {
     /// The node makes no claim.
@@ -84,8 +85,8 @@ pub enum TopologyUse {
     Always,
     /// The node chooses its peers without regard to the topology.
     Never,
-    /// The node's [`among`](crate::strategy::Among) parameter decides. Naming a topology does not
-    /// change the default, on which the node's guarantees may depend.
+    /// The node's [`among`](crate::strategy::Among) parameter decides. Its default stays the same
+    /// if the user names a topology, because the node's guarantees may depend on that default.
     ByParameter,
     /// The node's [`among`](crate::strategy::Among) parameter decides, and is `neighbors` by
     /// default if the user names a topology.
@@ -239,7 +240,7 @@ impl Kind {
             Kind::Number => Setting::Number(text.parse().ok()?),
             Kind::Fraction => Setting::Fraction(parse_fraction(text, true).ok()?),
             Kind::Choice(choices) => {
-                // The British spelling is as common as ours.
+                // Accept the British spelling too, which is as common as ours.
                 let respelled = text.replace("neighbour", "neighbor");
                 let choice = choices
                     .iter()

@@ -204,7 +204,8 @@ pub(crate) fn reply_list(
     values: &str,
 ) {
     let Some(id) = msg_id else { return };
-    // Formatted as text, because a `RawValue` would validate the whole set again on every read.
+    // Format the reply as text, because creating a `RawValue` would validate the whole set again on
+    // every read.
     let json = format!(r#"{{"type":"read_ok","{field}":[{values}],"in_reply_to":{id}}}"#);
     cx.send_body(&request.src, Body::from_json(json.into()));
 }
@@ -237,7 +238,8 @@ pub(crate) fn unknown(cx: &mut Context, request: &Message) {
     reject(cx, request, ErrorCode::NotSupported, text);
 }
 
-/// Sends an error, but never to a peer or in response to a reply, which could start a loop.
+/// Sends an error to a client that expects a reply. Never sends one to a peer or in response to a
+/// reply, because the two sides could then exchange errors forever.
 fn reject(cx: &mut Context, request: &Message, code: ErrorCode, text: &str) {
     let expects_reply = request
         .body

@@ -9,9 +9,9 @@
 //! node updates only its own entry. Entries only grow, so merging by maximum tolerates reordering,
 //! duplication and delay. Every change is stored before it is acknowledged or read.
 //!
-//! An entry's key is the node's id plus a random suffix, which is saved in the first stored
-//! record. A node whose store was wiped therefore starts a new entry, instead of making updates
-//! that its old entry would mask.
+//! An entry's key is the node's id plus a random suffix, which is saved in the first stored record.
+//! A node whose store was wiped therefore starts a new entry. If it counted up from zero in its old
+//! entry, the higher sums that its peers remember would hide its new updates.
 //!
 //! - Cost: up to 2·n·(n−1) messages per `gossip` interval in which the counter changed, each with
 //!   the entries that the peer may lack. An idle cluster sends nothing. The store grows by one

@@ -133,8 +133,8 @@ enum ClientReply<'a> {
 struct ServiceReply {
     in_reply_to: u64,
     value: Option<Value>,
-    /// The code of an error. The service has no other errors for our requests than a missing key
-    /// in a read, and a conflict in a compare-and-set.
+    /// The code of an error. Our requests can fail in only two ways: a read finds no such key, or a
+    /// compare-and-set conflicts.
     code: Option<u64>,
 }
 
@@ -245,7 +245,7 @@ impl Kafka {
         }
     }
 
-    /// Takes the step that follows the one which `reply` answers.
+    /// Continues a task after the service has replied to one of its requests.
     fn on_service_reply(&mut self, reply: ServiceReply, cx: &mut Context) {
         // Ignore a reply that nothing waits for, such as a duplicate.
         let Some(Call { task_id, key, step }) = self.calls.remove(&reply.in_reply_to) else {

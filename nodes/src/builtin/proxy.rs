@@ -5,8 +5,8 @@
 //!   c4 ◄ write_ok ─ n1 ◄ write_ok ┘
 //! ```
 //!
-//! The only state is the set of pending requests. The node never retries: a write whose reply was
-//! lost has taken effect, and repeating it could overwrite a later write.
+//! The only state is the set of pending requests. The node never retries, because a write whose
+//! reply was lost has already taken effect, and repeating it could overwrite a later write.
 //!
 //! - Cost: two messages between the node and the service per request.
 //! - Fault tolerance: tolerates kills, partitions between nodes and loss, although clients may

@@ -1,11 +1,12 @@
-//! A bank or a queue, kept as a table of integers in one value of `lin-kv`.
+//! A node for the `bank` and `queue` workloads, which keeps a table of integers in one value of the
+//! `lin-kv` service.
 //!
 //! The rows of a bank are its accounts, and those of a queue are its positions. Each request reads
 //! the table, and commits its changes with a `cas`. After a conflict, it starts over.
 //!
-//! Under `read-committed`, a retry writes the rows that the first attempt computed, as an SQL
-//! transaction does that selects and then updates. A bank then creates or destroys money, and a
-//! queue loses and repeats items.
+//! Under `read-committed`, a retry writes the rows that the first attempt computed from its
+//! outdated read. An SQL transaction that selects and then updates has the same flaw. A bank then
+//! creates or destroys money, and a queue loses and repeats items.
 //!
 //! - Cost: four messages with `lin-kv` per attempt at a change. They contain the entire table.
 //! - Fault tolerance: tolerates kills, partitions between nodes and loss, although clients may

@@ -1,4 +1,5 @@
-//! The interface through which the lab runs a strategy on a whole cluster, with typed messages.
+//! The interface through which the gossip lab (`swelkie lab`) runs a strategy on a whole cluster.
+//! Messages stay Rust values, and are not encoded as JSON.
 //!
 //! Only [`TypedNodes`] is generic over the strategy. The lab reaches the nodes through [`Nodes`],
 //! and refers to a message by an integer handle. The author of a strategy does not need this
@@ -91,7 +92,7 @@ pub struct Shared {
     pub names: NumberedNames,
     /// The offsets of the nodes' clocks from `now`.
     pub clocks: Clocks,
-    /// The random stream from which all nodes draw.
+    /// The random number generator that all nodes share.
     pub rng: Rng,
     /// Scratch memory for sampling peers.
     pub scratch: Scratch,

@@ -67,8 +67,9 @@ impl<S: Strategy> TypedNodes<S> {
 
     /// Stores the messages that `from` sent, and moves their handles and its records to `shared`.
     fn publish_effects(&mut self, shared: &mut Shared, from: Peer) {
-        // There is usually one multicast, for which `drain` would cost more than everything else.
-        // Reversing makes `pop` return the multicasts in the order of their destinations.
+        // Reverse and `pop` instead of using `drain`. There is usually just one multicast, and
+        // `drain` would then cost more than everything else. The reversal keeps the multicasts in
+        // the same order as their destinations.
         self.payloads.multicasts.reverse();
         while let Some(multicast) = self.payloads.multicasts.pop() {
             let rumors = multicast.message.rumor_count() as u32;
@@ -172,8 +173,8 @@ impl<S: Strategy> Nodes for TypedNodes<S> {
         let adjacency = self.neighbors.as_deref();
         let mut batch = shared_context(shared, &self.config, &mut self.payloads);
 
-        // The nodes share one context, so delivery stops at the first node that has effects. They
-        // must be published in its name before the next node runs.
+        // The nodes share one context, so delivery stops at the first node that has effects. Those
+        // effects must be published as that node's before the next node runs.
         let mut count = 0;
         let mut acting_node = None;
         for &node in dests {

@@ -107,7 +107,8 @@ impl NodeEntry {
     #[must_use]
     #[doc(hidden)]
     pub fn is_builtin(&self) -> bool {
-        // A registry rejects a second node with the name of a built-in one.
+        // Comparing names is enough, because a registry does not let a user's node take the name of
+        // a built-in one.
         super::builtins().any(|builtin| builtin.name == self.name)
     }
 }

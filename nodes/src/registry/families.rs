@@ -9,7 +9,8 @@ use crate::strategy::Strategy;
 /// The name of the strategy whose parameters define a hierarchy.
 pub(super) const LEADER: &str = "leader";
 
-/// Returns the entry of the strategy `S`, which ignores priorities, with the metadata of listings.
+/// Returns the entry of a built-in strategy `S` that treats all priorities alike. `family` and
+/// `use_case` appear in listings.
 const fn entry<S: Strategy + 'static>(
     name: &'static str,
     family: &'static str,

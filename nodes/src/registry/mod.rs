@@ -97,8 +97,9 @@ pub struct ParsedSpec {
 }
 
 impl ParsedSpec {
-    /// Returns the parameter that sizes the node's sample of peers, if the sample is all of `peers`.
-    /// A value that asks for all, such as a share of 100%, does not count.
+    /// Returns the name of the parameter that sets the size of the node's random sample, if its
+    /// value is so large that the sample contains all `peers`. A value that explicitly asks for all
+    /// peers, such as a share of 100%, does not count.
     #[must_use]
     #[doc(hidden)]
     pub fn saturated_parameter(&self, peers: u32) -> Option<&'static str> {

@@ -15,10 +15,10 @@
 //! # Environment
 //!
 //! - `SWELKIE_DATA`: the data directory. Records are appended to `<node id>/store.jsonl` in it
-//!   before any later message is written. They survive a kill of the process, but a crash of the
-//!   machine only after [`Context::sync`](crate::Context::sync). The store is opened at `init`,
-//!   when the node learns its id. If the variable is unset, nothing is persisted, because other
-//!   harnesses start every node of every run in the same directory.
+//!   before any later message is written. They survive a kill of the process. To make them survive
+//!   a crash of the machine too, call [`Context::sync`](crate::Context::sync). The store is opened
+//!   at `init`, when the node learns its id. If the variable is unset, nothing is persisted,
+//!   because other harnesses start every node of every run in the same directory.
 //! - `SWELKIE_SEED`: an unsigned integer that seeds the node's random number generator. It must
 //!   differ between incarnations. By default, the seed comes from the operating system.
 //! - `SWELKIE_TRACE`: set by `swelkie test --trace flame`, to record the `tracing` spans of the node.
@@ -155,8 +155,8 @@ impl Clock {
     }
 }
 
-/// Waits for input like [`readable`]. A traced node flushes its trace first, and records the wait
-/// as idle time.
+/// Waits for input like [`readable`]. If the node records spans, this flushes them first, and
+/// records the wait as idle time.
 fn wait(
     input: BorrowedFd,
     timeout: Option<Duration>,
@@ -168,7 +168,8 @@ fn wait(
 
     let _span = info_span!(trace::IDLE).entered();
     recorder.flush()?;
-    // Block here even without a timer, so that the wait does not count as reading.
+    // Block here even without a timer. Otherwise the node would block in the following read, and
+    // the profile would count the wait as reading.
     readable(input, Some(timeout.unwrap_or(Duration::MAX)))
 }
 
@@ -312,7 +313,7 @@ fn report_invalid_line(number: u64, line: &[u8], error: &serde_json::Error) {
         ""
     };
 
-    // If stderr is closed, there is nowhere to report that.
+    // Ignore errors. If stderr is closed, there is nowhere to report them.
     let _ = writeln!(
         io::stderr(),
         "ignoring invalid message on line {number} of stdin: {error}; expected \

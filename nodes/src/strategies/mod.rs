@@ -1,4 +1,5 @@
-//! Dissemination strategies, with one module per family and one submodule per strategy.
+//! The built-in gossip strategies, with one module per family and one submodule per strategy. A
+//! *rumor* is a value that is being spread to all nodes.
 //!
 //! | family | approach |
 //! |---|---|

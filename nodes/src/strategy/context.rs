@@ -66,7 +66,8 @@ impl<'a, S: Strategy> SharedContext<'a, S> {
     /// Returns `true` if a handler has queued any effect.
     #[must_use]
     pub fn has_effects(&self) -> bool {
-        // A queued message always has destinations in `effects`.
+        // Messages need no check of their own, because a queued message always has destinations in
+        // `effects`.
         let parts = &self.cx.parts;
         !parts.effects.is_empty() || !parts.payloads.records.is_empty()
     }

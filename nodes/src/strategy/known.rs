@@ -67,8 +67,8 @@ impl KnownRumors {
         let mask = 1 << (bit % WORD_BITS);
         let new = *word & mask == 0;
 
-        // Most received rumors are duplicates. Skipping the write for them means that the next
-        // read does not have to wait for it.
+        // Write only if the bit changes. Most received rumors are duplicates, and an unnecessary
+        // write would delay the next read of the word.
         if new {
             *word |= mask;
         }

@@ -9,10 +9,10 @@
 //! ```
 //!
 //! A strategy refers to nodes as [`Peer`]s and to broadcast values as [`Rumor`]s. Both are small
-//! integers. The driver owns the set of rumors that each node knows. A strategy queries the set
-//! with [`Context::has`] and adds to it with [`Context::deliver`]. [`Strategy::Config`] holds the
-//! parameters, which all nodes share. The strategy value holds any other per-node state, and the
-//! simplest strategies have none.
+//! integers. The *driver*, which is the code that runs the strategy, owns the set of rumors that
+//! each node knows. A strategy queries the set with [`Context::has`] and adds to it with
+//! [`Context::deliver`]. [`Strategy::Config`] holds the parameters, which all nodes share. The
+//! strategy value holds any other per-node state, and the simplest strategies have none.
 //!
 //! [`Registry::strategy`](crate::Registry::strategy) gives a strategy a name, which then works
 //! wherever the name of a built-in strategy does.
@@ -142,9 +142,9 @@ pub struct Tag(pub u32);
 
 /// The priority and sensitivity of a rumor.
 ///
-/// In a process, they are parsed from a value that is an object with a `priority` field (`"bulk"`,
-/// `"normal"` or `"urgent"`) or a `sensitivity` field (`"team"`, `"department"`, `"everyone"` or a
-/// level number). In the lab, they have their default values.
+/// In a process, they are read from the broadcast value, if that is an object with a `priority`
+/// field (`"bulk"`, `"normal"` or `"urgent"`) or a `sensitivity` field (`"team"`, `"department"`,
+/// `"everyone"` or a level number). In the lab, they have their default values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attributes {
     /// The urgency of the rumor.

@@ -1,9 +1,10 @@
 //! Unbiased, allocation-free sampling of peers.
 //!
-//! The method depends on the sizes. For a population of at most 64, a bit mask detects duplicates.
-//! A small sample of a larger population uses rejection sampling and searches the short output
-//! list for duplicates. A large sample uses a partial Fisher-Yates shuffle (Knuth, TAOCP 2, 3.4.2,
-//! Algorithm P). The shuffled array is reused, because any permutation is a valid starting point.
+//! The method depends on the sizes of the sample and of the population. For a population of at most
+//! 64, a bit mask detects duplicates. A small sample of a larger population uses rejection sampling
+//! and searches the short output list for duplicates. A large sample uses a partial Fisher-Yates
+//! shuffle (Knuth, TAOCP 2, 3.4.2, Algorithm P). The shuffled array is reused, because any
+//! permutation is a valid starting point.
 
 use rand::Rng as _;
 use swelkie_protocol::Rng;
@@ -58,7 +59,7 @@ pub(super) fn distinct(
     } else if among.len() <= MAX_MASK_POPULATION {
         sample_with_mask(among, count, except, rng, out);
     } else if count <= MAX_REJECTION_SAMPLE.min(among.len() / 4) {
-        // At most a quarter of the candidates are duplicates.
+        // Rejection is cheap here, because at most a quarter of the random choices are duplicates.
         sample_by_rejection(among, count, except, rng, out);
     } else {
         sample_by_shuffle(among, count, except, rng, &mut scratch.permutation, out);
@@ -77,8 +78,9 @@ pub(super) fn distinct_excluding(
 ) {
     let len = among.len();
 
-    // Use rejection sampling if the sample is small and most of a large population is allowed. A
-    // sample of an eighth is then at most a quarter of the allowed peers, so few draws repeat.
+    // Use rejection sampling if the sample is small and most of a large population is allowed. The
+    // sample is then at most an eighth of the population, and so at most a quarter of the allowed
+    // peers, which makes duplicates rare.
     let is_small_sample = count <= MAX_REJECTION_SAMPLE.min(len / 8);
     let is_mostly_allowed = excluded.len() <= len as usize / 2;
     if len > MAX_MASK_POPULATION && is_small_sample && is_mostly_allowed {
@@ -174,7 +176,7 @@ struct SmallIndices {
 }
 
 impl SmallIndices {
-    /// The size of a lane, which is the random bits for one index.
+    /// The size of a *lane*, which is the part of a random word that yields one index.
     const LANE_BITS: u32 = 16;
     const LANE_MASK: u32 = (1 << Self::LANE_BITS) - 1;
 

@@ -80,7 +80,8 @@ struct FollowerProgress {
     sent: usize,
     /// The index of the last entry that the follower is known to have stored.
     stored: usize,
-    /// The time of the follower's last reply, or else of the election.
+    /// The time of the follower's last reply, or the time of the election if it has not replied
+    /// yet.
     last_reply: Time,
 }
 
@@ -279,8 +280,9 @@ impl Raft {
         self.propose(NodeId::default(), cx.id().clone(), no_op, cx);
     }
 
-    /// Steps down if no majority has replied for long. The heartbeats of a leader that can only send
-    /// would otherwise prevent elections forever (section 6.2 of Ongaro's dissertation).
+    /// Steps down if a majority has not replied for a long time. Otherwise a leader that can send
+    /// but not receive would prevent elections forever with its heartbeats (section 6.2 of Ongaro's
+    /// dissertation).
     fn check_quorum(&mut self, cx: &mut Context) {
         let RaftRole::Leader(followers) = &self.role else {
             return;
@@ -385,7 +387,8 @@ impl Raft {
         progress.last_reply = cx.now();
 
         if reply.rejected {
-            // A hint below the known match index comes from a stale reply or a wiped store.
+            // Ignore a rejection that claims less than the follower is known to have stored. It is
+            // either a stale reply, or comes from a wiped store.
             if reply.stored < progress.stored {
                 return;
             }
@@ -453,7 +456,8 @@ impl Raft {
 
         let result = self.registers.apply(&request);
 
-        // Earlier leaders replied to their own entries, or those clients have timed out.
+        // Reply only for the entries of this leader's term. For older entries, an earlier leader
+        // has replied, or the client has timed out.
         if self.is_leader() && entry.term == self.hard_state.term {
             let reply = result.with_field("in_reply_to", msg_id.get());
             self.send_reply(&entry.node, &entry.client, reply, cx);
@@ -500,7 +504,8 @@ impl Raft {
             return;
         }
 
-        // The outcome is indeterminate: a duplicate may have arrived while this node led.
+        // Reply with an indeterminate error. The request may still take effect, because a duplicate
+        // of it may have arrived while this node was the leader.
         let request = to_body(&forwarded.body);
         if let Some(msg_id) = msg_id(&request) {
             let reply = error_reply(ErrorCode::Crash, "the leader has changed")

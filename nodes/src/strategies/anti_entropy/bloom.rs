@@ -7,10 +7,10 @@
 //!   A ──── rumors that B lacks ───► B
 //! ```
 //!
-//! The digest takes `bits` bits per rumor. The peer certainly lacks a rumor that is not in its
-//! filter. A false positive (0.8% with 10 bits) hides a missing rumor, but every filter has a new
-//! salt, so no rumor stays hidden. The filter includes a hash of its keys, which ends the exchange
-//! early if the sets are equal.
+//! The digest takes `bits` bits per rumor. If a rumor is not in the peer's filter, the peer
+//! certainly lacks it. A false positive (0.8% with 10 bits) hides a missing rumor, but every filter
+//! has a new salt, so no rumor stays hidden. The filter includes a hash of its keys, which ends the
+//! exchange early if the sets are equal.
 //!
 //! The filter is implemented here because its bit layout is part of the wire protocol, and existing
 //! Bloom filter crates keep their layout private.
@@ -105,7 +105,7 @@ impl Filter {
     fn positions(&self, key: u64) -> impl Iterator<Item = usize> + use<> {
         let mixed = mix(key ^ self.salt);
         let start = mixed as u32;
-        // An odd step does not repeat a point.
+        // Make the step odd, so that the progression does not visit a point twice.
         let step = (mixed >> 32) as u32 | 1;
         let bit_count = self.bits.len() as u64 * 8;
 

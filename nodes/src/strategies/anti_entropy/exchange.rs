@@ -227,8 +227,8 @@ impl<D: Digest> AntiEntropy<D> {
     }
 }
 
-/// Truncates `items` to at most `bound`, starting at a random offset so that peers that answer the
-/// same request send different items.
+/// Keeps at most `bound` of the `items`, starting at a random offset. Peers that answer the same
+/// request then send different items.
 fn truncate_randomly<D: Digest, T>(
     mut items: Vec<T>,
     bound: usize,

@@ -1,4 +1,5 @@
-//! Key lists: the exact digest, and the last step of more compact digests.
+//! Exact lists of keys, and their comparison. Such a list is the whole digest of `full-set`, and
+//! the last step of the Merkle tree's exchange.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 

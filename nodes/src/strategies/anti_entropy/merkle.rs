@@ -194,7 +194,8 @@ impl Merkle {
 
     /// Returns the keys and rumors in a bucket, sorted by hashed key.
     fn entries(&self, level: u32, bucket: u64) -> impl Iterator<Item = Entry> {
-        // The peer's tree may have another depth, so the bucket is part of a leaf or many leaves.
+        // The peer's tree may have another depth, so the bucket may be part of one leaf, or span
+        // many leaves.
         let is_part_of_leaf = level > self.depth();
         let shift = BITS_PER_LEVEL * level.abs_diff(self.depth());
         let leaves = if is_part_of_leaf {
@@ -217,7 +218,8 @@ impl Merkle {
             return self.levels[level as usize - 1][bucket as usize];
         }
 
-        // Only levels 1 to `depth` have stored hashes, and the tree of the peer may be deeper.
+        // Compute the hash from the entries. Only levels 1 to `depth` have stored hashes, and the
+        // peer's tree may be deeper.
         let summary: Summary = self.entries(level, bucket).map(|entry| entry.key).collect();
         summary.hash
     }

@@ -4,9 +4,9 @@
 //! differ and transfer them. [`exchange`] implements the rounds, peer selection, transfer direction
 //! and message size limit. The strategies differ in their [`Digest`], which describes a node's set.
 //!
-//! Rounds never stop, because a node cannot know that no other node has a new rumor. In each round,
-//! the fraction p of nodes that lack a rumor shrinks to p·e^(p−1) with push and to p² with pull.
-//! Push-pull combines both factors.
+//! Rounds never stop, because a node cannot know that no other node has a new rumor. If a fraction
+//! p of the nodes lacks a rumor, one round shrinks that fraction to p·e^(p−1) with push, and to p²
+//! with pull. Push-pull combines both factors.
 //!
 //! # Parameters
 //! - `interval` (100ms): the time between a node's rounds.

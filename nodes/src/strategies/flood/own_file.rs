@@ -9,7 +9,7 @@
 //! A node appends each new rumor to its own file, and then forwards the rumor once to all of its
 //! neighbors except the sender. No other node opens the file, so no locking is needed. After a
 //! restart, a node sends everything in its file to its neighbors once. This covers any rumors that
-//! it was killed before forwarding.
+//! the node had stored, but not yet forwarded, when it was killed.
 //!
 //! # Parameters
 //! - `batch` (1000): the maximum number of rumors per message after a restart.

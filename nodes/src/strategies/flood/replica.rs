@@ -15,8 +15,8 @@
 //! counts as an acknowledgment. Retries to an unresponsive peer back off from one interval to two
 //! and then four.
 //!
-//! A node keeps state only for peers with unacknowledged rumors, so an idle node keeps none. A peer
-//! has an entry exactly as long as its retry timer is pending.
+//! A node keeps state only for peers with unacknowledged rumors, so an idle node keeps none. The
+//! state for a peer exists for exactly as long as that peer's retry timer is pending.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -30,7 +30,7 @@ use crate::strategy::{Context, Neighbors, NoRecord, Peer, Rumor, Strategy, Strat
 
 /// The choices that distinguish the strategies built on [`Replica`].
 pub trait Policy: fmt::Debug + Send + 'static {
-    /// The strategy's name, parameters and guarantees.
+    /// The strategy's description, parameters and guarantees.
     const INFO: StrategyInfo;
 
     /// The name of the parameter that sets [`Config::interval`].
@@ -164,7 +164,8 @@ impl<M: Policy> Replica<M> {
     fn on_gossip(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         let new = cx.deliver_all(rumors);
 
-        // The sender evidently has these rumors. Only already known ones can be in its backlog.
+        // The sender evidently has these rumors, so remove them from its backlog. Skip that if all
+        // of them are new, because a backlog contains only rumors that this node already knew.
         if new.len() < rumors.len()
             && let Ok(index) = self.find(from)
         {
@@ -182,7 +183,7 @@ impl<M: Policy> Replica<M> {
     fn resync(&mut self, cx: &mut Context<Self>) {
         let peers = Self::peers(cx);
 
-        // A former peer's emptied backlog is removed when its timer fires.
+        // Empty the backlogs of former peers. Each is removed when its timer fires.
         for backlog in &mut self.backlogs {
             if !peers.contains(backlog.peer) {
                 backlog.missing.clear();

@@ -23,10 +23,10 @@ pub(crate) struct Config {
     pub(super) hunt: u32,
 }
 
-/// The cycles that reduce a node's interest in a rumor.
+/// The rule for which cycles reduce a node's interest in a rumor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Interest {
-    /// The cycles with only unnecessary contacts.
+    /// The cycles in which every contact was unnecessary, because the peer already knew the rumor.
     Feedback,
     /// All cycles with a contact.
     Blind,

@@ -1,4 +1,5 @@
-//! The hot rumors that a node is still spreading, each with its own counter.
+//! The *hot* rumors of a node, which are those that it is still spreading. Each has its own
+//! counter.
 
 use rand::RngExt as _;
 use swelkie_protocol::Rng;
@@ -15,7 +16,8 @@ struct HotRumor {
     rumor: Rumor,
     /// The cycle in which the node learned the rumor. Spreading starts in the next cycle.
     learned_in: u64,
-    /// The number of consecutive cycles with only unnecessary contacts (if blind, any contacts).
+    /// The number of consecutive cycles in which all contacts were unnecessary. With
+    /// `interest=blind`, it counts all cycles with a contact.
     count: u32,
     /// The contacts of the current cycle.
     contacts: Contacts,
@@ -91,7 +93,7 @@ impl HotList {
         pulled
     }
 
-    /// Discounts this cycle's call, because the peer rejected it.
+    /// Forgets this cycle's call, because the peer rejected it.
     pub(crate) fn cancel_call(&mut self) {
         for hot in &mut self.0 {
             hot.contacts.called = false;
@@ -142,7 +144,7 @@ impl HotRumor {
 
         match config.loss {
             Loss::Never => true,
-            // A draw of 0, which has probability 1/k, ends the interest.
+            // Lose interest if the random number is 0, which has probability 1/k.
             Loss::Coin { k } => rng.random_range(0..k) > 0,
             Loss::Counter { k } => {
                 self.count += 1;

@@ -29,17 +29,18 @@
 //! - `hunt` (0): the number of other peers to try in the same cycle if a call is rejected.
 //!
 //! # Cost
-//! With any push variant, a traffic of m rumors per node leaves a residue (the fraction of nodes
-//! never reached) of e^(−m). Pull leaves less. Push with k = 4 has m = 5.6 and a residue of 0.0036,
-//! and pull with k = 2 has m = 4.5 and a residue of 6e-4. Spreading takes about ln n + log2 n
-//! cycles. Feedback adds one message without rumors per contact. Push sends nothing while no rumor
-//! is hot, but pull always sends one message per node and cycle.
+//! The *residue* is the fraction of nodes that a rumor never reaches. With any push variant, the
+//! residue is e^(−m) if each node sends the rumor m times on average. Pull leaves less. Push with k
+//! = 4 has m = 5.6 and a residue of 0.0036, and pull with k = 2 has m = 4.5 and a residue of 6e-4.
+//! Spreading takes about ln n + log2 n cycles. Feedback adds one message without rumors per
+//! contact. Push sends nothing while no rumor is hot, but pull always sends one message per node
+//! and cycle.
 //!
 //! # Fault tolerance
 //! Repetition masks message loss and dead peers, but there are no guarantees. A node that is
-//! partitioned until the others lose interest misses the rumor, and the residue misses it even
-//! without faults. The paper therefore backs rumor mongering with anti-entropy. With k = 0, the
-//! protocol is the SI epidemic, which reaches every node and never stops.
+//! partitioned until the others lose interest misses the rumor, and the nodes in the residue miss
+//! it even without faults. The paper therefore backs rumor mongering with anti-entropy. With k = 0,
+//! the protocol is the SI epidemic, which reaches every node and never stops.
 //!
 //! # References
 //! Demers et al., CSL-89-1, section 1.4, for the variants and their residues (tables 1–3),
@@ -130,7 +131,8 @@ impl Strategy for Monger {
         self.hunts_left = config.hunt;
         self.call(cx);
 
-        // A node that pulls calls in every cycle, because it cannot know what it lacks.
+        // A node that pulls must call in every cycle, because it cannot know whether it lacks a
+        // rumor.
         if config.pull || !self.hot.is_empty() {
             self.arm_timer(cx);
         }
@@ -216,8 +218,8 @@ impl Monger {
                 continue;
             }
 
-            // The contacts of a cycle count as simultaneous, so every sender is needed in the cycle
-            // in which this node learns the rumor.
+            // The contacts of one cycle count as simultaneous. If this node has learned the rumor
+            // in this cycle, it therefore tells every sender that its contact was needed.
             let is_learned_this_cycle = is_first_copy || self.hot.is_new(rumor, cycle);
             if is_learned_this_cycle {
                 feedback.needed.push(cx.key(rumor));

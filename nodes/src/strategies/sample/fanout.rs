@@ -89,7 +89,8 @@ impl SampleSize {
 
 /// Returns `share` of `peers`, rounded up.
 pub(crate) fn share_of(peers: u32, share: f64) -> u32 {
-    // Decimal fractions are inexact in binary: 0.28 × 25 is slightly more than 7.
+    // Subtract a tolerance before rounding up, because decimal fractions are inexact in binary. For
+    // example, 0.28 × 25 is slightly more than 7.
     const TOLERANCE: f64 = 1e-12;
 
     (share * f64::from(peers) * (1.0 - TOLERANCE)).ceil() as u32

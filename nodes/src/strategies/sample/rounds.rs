@@ -6,8 +6,8 @@
 //!     │                     ▼ [3, 8] to both  ▼ no message, no timer
 //! ```
 //!
-//! A node collects new rumors during a round. At the end of the round, it draws one sample of
-//! `fanout` peers, and sends each peer all of the collected rumors or a random subset of them.
+//! A node collects new rumors during a round. At the end of the round, it chooses one random sample
+//! of `fanout` peers, and sends each peer all of the collected rumors or a random subset of them.
 //!
 //! # Parameters
 //! - `fanout` (4): the number of peers per round.

@@ -16,9 +16,9 @@
 //!
 //! # Phase locking
 //! With `up=timed`, the hub flushes at multiples of `down` on its own clock. A node includes the
-//! send time on its own clock in each batch. The hub's next batch reports the latest send time that
-//! would still have made the flush. This needs no extra messages, and no knowledge of the latency
-//! or of the other node's clock:
+//! send time on its own clock in each batch. With its next flush, the hub tells the node the latest
+//! time at which it could have sent that batch and still have caught the flush. This needs no extra
+//! messages, and no knowledge of the latency or of the other node's clock:
 //!
 //! ```text
 //!   node  ─┬ sent at 1000 ────────────────────── reported: 1120 ─► next at 1120 + k·down − 5 ms
@@ -91,8 +91,9 @@ struct BatchTimes {
 }
 
 impl BatchTimes {
-    /// Returns the sender's deadline for a flush at time `flushed`: it could have sent the batch
-    /// later by as long as the batch waited.
+    /// Returns the latest time, on the sender's clock, at which the batch could have been sent to
+    /// catch the flush at time `flushed`. That is its send time plus the time that it waited at the
+    /// hub.
     fn deadline(self, flushed: u64) -> Deadline {
         let waited = flushed.saturating_sub(self.arrived);
         Deadline {
@@ -135,7 +136,7 @@ pub(crate) enum Message {
     },
 }
 
-/// The latest time at which a node could have sent a batch that made the hub's flush.
+/// The latest time at which a node could have sent its batch and still have caught the hub's flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Deadline {
     node: Peer,

@@ -1,4 +1,5 @@
-//! The `add-node` action. A spare exchanges no gossip until it has been added.
+//! Handles the operator action `add-node`. A *spare* is a node that runs from the start but is not
+//! yet a member, and it exchanges no gossip until it has been added.
 //!
 //! ```text
 //!   operator ─ add-node ─► member ─ admit ─► spare ─ add-node_ok ─► operator

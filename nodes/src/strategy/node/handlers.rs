@@ -143,7 +143,8 @@ impl<S: Strategy> Handlers for TypedHandlers<S> {
             }
         }
 
-        // Most messages are duplicates, which cause no effects.
+        // Skip the encoding in the common case. Most messages are duplicates, which cause no
+        // effects.
         if !payloads.multicasts.is_empty() || !payloads.records.is_empty() {
             self.encode_payloads(state);
         }

@@ -59,7 +59,7 @@ struct NodeState {
     scratch: Scratch,
     /// `true` if delivered rumors are stored.
     durable: bool,
-    /// `true` if the node is a spare that has not been added.
+    /// `true` if the node is a spare (`--spares`) that has not been added to the cluster yet.
     is_spare: bool,
 }
 
@@ -190,7 +190,7 @@ impl NodeState {
         let now = cx.now();
         strategy.handle(self, now, cx.rng(), event);
 
-        // Most messages are duplicates, which cause no effects.
+        // Return early in the common case. Most messages are duplicates, which cause no effects.
         let effects = &self.effects;
         if effects.delivered.is_empty() && effects.withdrawn.is_empty() && self.records.is_empty() {
             return;
@@ -377,7 +377,8 @@ impl NodeState {
         self.call(strategy, cx, StrategyInput::Start);
         self.send(cx);
 
-        // The topology was restored, and the harness may not send it again.
+        // If the topology was restored from the store, tell the strategy now, because the harness
+        // may not send it again.
         if self.topology != Topology::Unknown {
             self.notify_neighbors(strategy, cx);
         }

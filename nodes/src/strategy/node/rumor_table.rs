@@ -1,4 +1,5 @@
-//! The table that maps a node's values and members to rumors and peers.
+//! Translates between JSON values and the small integers (rumors) by which a strategy refers to
+//! them, and likewise between node ids and peers.
 //!
 //! A value is interned as soon as it appears in a message. It becomes visible to clients only when
 //! the strategy delivers it.
@@ -44,7 +45,7 @@ impl RumorTable {
         let mut keys = self.keys.borrow_mut();
         let first_missing = keys.by_rumor.len() as u32;
         for index in first_missing..self.values.len() {
-            // Deriving a seed is a stable hash, so all nodes compute the same key.
+            // `Seed::child` serves as a stable hash function, so all nodes compute the same key.
             let Seed(key) = Seed(0).child(&canonical(self.values.text(index)));
             keys.by_rumor.push(key);
             keys.by_key.insert(key, Rumor(index));

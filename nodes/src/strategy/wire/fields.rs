@@ -101,8 +101,8 @@ pub mod bytes {
     }
 }
 
-/// A list of 64-bit keys or hashes, as little-endian [`bytes`]. Many JSON libraries
-/// round numbers above 2^53.
+/// A list of 64-bit keys or hashes, as little-endian [`bytes`]. They are not sent as numbers,
+/// because many JSON libraries round numbers above 2^53.
 pub mod keys {
     use super::{Deserializer, Serializer, de};
 

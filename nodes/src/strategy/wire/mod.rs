@@ -4,8 +4,8 @@
 //! `Deserialize`, and the name of the struct or enum variant becomes the `type`. Do not add
 //! `#[serde(tag = "type")]`: serde would buffer the fields, which loses the text of values.
 //!
-//! A [`Rumor`](super::Rumor) or a [`Peer`](super::Peer) is an index that only one node
-//! understands. On the wire, a rumor is the client's value and a peer is a node id, so any program
+//! A [`Rumor`](super::Rumor) or a [`Peer`](super::Peer) is an index that has meaning only within
+//! one node. On the wire, a rumor is the client's value and a peer is a node id, so any program
 //! that speaks the protocol can take part. The `#[serde(with)]` modules here translate them.
 //!
 //! ```

@@ -45,7 +45,7 @@ pub(crate) fn tag_of(json: &str) -> Result<Cow<'_, str>, Error> {
         r#type: Cow<'a, str>,
     }
 
-    // Built-in nodes write the tag first, which saves a pass over the other fields.
+    // If the tag comes first, as built-in nodes write it, read it without parsing the other fields.
     if let Some(rest) = json.strip_prefix(r#"{"type":"#) {
         let Str(tag) = Str::deserialize(&mut serde_json::Deserializer::from_str(rest))?;
         return Ok(tag);

@@ -12,8 +12,8 @@
 //!
 //! An origin must never reuse a sequence number after a restart or wiped storage, because nodes
 //! would take the second rumor for one that they already have. An origin is therefore one
-//! *incarnation* of a node, identified by a random 64-bit id that it draws for its first rumor. The
-//! id and the sequence number are stored before anything is sent:
+//! *incarnation* of a node. It is identified by a random 64-bit id, which it chooses when it
+//! receives its first rumor. The id and the sequence number are stored before anything is sent:
 //!
 //! ```text
 //!   incarnation 9f…: 0 1 2 │ killed │ incarnation 31…: 0 1 │ wiped │ incarnation c4…: 0 …
@@ -61,7 +61,7 @@ use crate::strategy::{Context, Rumor, StrategyInfo, Wire, wire};
 pub(crate) struct Scuttlebutt {
     /// The log of each incarnation: a gap-free prefix of its rumors, in sequence order.
     logs: BTreeMap<u64, Vec<Rumor>>,
-    /// This incarnation's id, drawn when it numbers its first rumor.
+    /// This incarnation's id, chosen at random when it numbers its first rumor.
     incarnation: Option<u64>,
 }
 
@@ -405,7 +405,8 @@ impl Digest for Scuttlebutt {
         };
 
         if !reply.is_empty() {
-            // The reply keeps the requested direction, which is reversed from this node's side.
+            // Keep the direction that the peer requested. It is reversed here because a flow is
+            // always described from the sender's point of view.
             out.digests.push((flow.reversed(), Versions::Deltas(reply)));
         }
     }

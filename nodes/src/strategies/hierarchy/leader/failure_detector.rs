@@ -1,4 +1,4 @@
-//! Failure detection: retries, deadlines, suspicion and pings.
+//! Detects failed peers for the `leader` strategy, through retries, deadlines and pings.
 
 use super::{Config, Leader, Message, hierarchy};
 use crate::strategy::{Context, Peer, Priority};
@@ -18,7 +18,7 @@ impl Leader {
             link.next_ping = None;
             let missed = link.unacknowledged();
             self.send_reliably(peer, &missed, cx);
-            // The peer may lead again, and then needs every rumor.
+            // The peer may now be a leader again, in which case it needs every rumor.
             self.forward_known(cx);
         }
     }
@@ -79,7 +79,7 @@ impl Leader {
         let now = cx.now();
         let Config { timeout, watch, .. } = *cx.config();
 
-        // A member of the team that this node leads has nobody to forward to.
+        // If the peer is a member of a team that this node leads, it has nobody to forward to.
         let team = hierarchy(cx).unit(cx.id(), TEAM_LEVEL);
         let is_own_follower = team.contains(peer) && self.leader(team) == cx.id();
 
@@ -87,7 +87,8 @@ impl Leader {
         let mut must_forward = false;
         for rumor in keys.iter().filter_map(|&key| cx.find(key)) {
             link.mark_acked(rumor);
-            // The origin of an urgent rumor sends it to the whole audience.
+            // The peer need not forward an urgent rumor, because its origin sends it to the whole
+            // audience.
             if !is_own_follower && cx.attributes(rumor).priority != Priority::Urgent {
                 must_forward = true;
             }

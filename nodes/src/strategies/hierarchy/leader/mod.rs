@@ -18,12 +18,12 @@
 //!   sent outside that unit.
 //!
 //! # Failover
-//! Each node takes the first member of a unit that it does not suspect to be the unit's leader. A
-//! node suspects a peer that owes it a reply and has sent nothing for `timeout`. The successor
-//! learns of the suspicion, and then waits at most `retry` for the leader. Suspected peers are
-//! pinged repeatedly, and any message from a peer clears the suspicion, so a leader that returns
-//! leads again. Two simultaneous leaders only cause duplicates, because a node resends a rumor
-//! until it is acknowledged, regardless of leadership.
+//! A node *suspects* a peer that owes it a reply and has sent nothing for `timeout`. For each node,
+//! the leader of a unit is the first member that it does not suspect. When the leader's successor
+//! learns of a suspicion, it pings the leader, and takes over if there is no reply within `retry`.
+//! Suspected peers are pinged repeatedly, and any message from a peer clears the suspicion, so a
+//! leader that returns leads again. Two simultaneous leaders only cause duplicates, because a node
+//! resends a rumor until it is acknowledged, regardless of leadership.
 //!
 //! ```text
 //!   n2  gossip ──► n0 ✗  retry ──► n0 ✗  retry ──► n0 ✗   the timeout expires
@@ -118,8 +118,9 @@ impl Leader {
         unit.members().find(is_trusted).unwrap_or(Peer(unit.first))
     }
 
-    /// Returns the peers to which this node forwards a rumor whose audience is its unit of `level`:
-    /// the leaders of the children of each unit that it leads, and then its own leader.
+    /// Returns the peers to which this node forwards a rumor that is meant for its unit at `level`.
+    /// For each unit that this node leads, those are the leaders of the child units. The last
+    /// target is the leader of the first unit that this node does not lead.
     fn forwarding_targets(&self, level: u8, cx: &Context<Self>) -> Vec<Peer> {
         let hierarchy = hierarchy(cx);
         let me = cx.id();
@@ -127,7 +128,8 @@ impl Leader {
         let mut targets = Vec::new();
         for unit in (1..=level).map(|level| hierarchy.unit(me, level)) {
             let leader = self.leader(unit);
-            // The leader of the first unit that this node does not lead covers the higher levels.
+            // Stop at the first unit that this node does not lead. Its leader covers the higher
+            // levels.
             if leader != me {
                 targets.push(leader);
                 break;
@@ -167,7 +169,8 @@ impl Leader {
                 match attributes.priority {
                     Priority::Normal => send_now.entry(peer).or_default().push(rumor),
                     Priority::Bulk => link.enqueue(rumor, now),
-                    // The origin sends an urgent rumor to the whole audience, so this is a backup.
+                    // The origin has already sent an urgent rumor to the whole audience, so this
+                    // copy is only a backup, and can wait for the next batch.
                     Priority::Urgent if peer > cx.id() => link.enqueue(rumor, now),
                     // A peer with a lower number is a leader of this node. Wait longer before
                     // sending to it, because its own copy usually makes this one unnecessary.

@@ -7,10 +7,11 @@
 //!                                       to the other end once
 //! ```
 //!
-//! Each node picks `picks` random peers, and forwards each new rumor to its whole view except the
-//! sender. The node announces each link to the other end so that the link is used in both
-//! directions, which puts every node in some other node's view. A joining node receives all rumors
-//! that the other end already knows.
+//! Each node picks `picks` random peers. Those peers and the ones that picked the node form its
+//! *view*. The node forwards each new rumor to its whole view, except for the sender. The node
+//! announces each link to the other end so that the link is used in both directions, which puts
+//! every node in some other node's view. A joining node receives all rumors that the other end
+//! already knows.
 //!
 //! # Parameters
 //! - `picks` (2): the number of peers that each node picks.

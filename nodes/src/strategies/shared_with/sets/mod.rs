@@ -1,4 +1,5 @@
-//! Direct mail with a stored set, for each rumor, of the peers that have it.
+//! Direct mail: a node sends each rumor to every peer itself. For each rumor, it stores the set of
+//! peers that have it.
 //!
 //! ```text
 //!   storage of n0          round 1                    round 2
@@ -82,7 +83,8 @@ const ROUND: Tag = Tag(0);
 /// The parameters of [`SharedWith`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Config {
-    /// `true` if a set grows when its rumor is acknowledged, and `false` if when it is sent.
+    /// `true` if a peer joins a rumor's set when it acknowledges the rumor, and `false` if it joins
+    /// as soon as the rumor is sent.
     wait_for_ack: bool,
     fanout: u32,
     interval: Duration,
@@ -150,7 +152,8 @@ impl SharedWith {
         cx.config().among.peers(cx)
     }
 
-    /// Reopens the sets of all known rumors, because any of them may need to be sent.
+    /// Marks the sets of all known rumors as incomplete, because any of those rumors may still need
+    /// to be sent.
     fn reopen_known(&mut self, cx: &mut Context<Self>) {
         for rumor in cx.known() {
             self.incomplete.entry(rumor).or_default();

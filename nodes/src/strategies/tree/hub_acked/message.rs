@@ -56,7 +56,7 @@ pub(crate) struct Down {
     pub rumors: Vec<Rumor>,
     /// The position before which the hub has sent all entries to every node.
     pub flushed: u64,
-    /// `true` for a resend to one node, which has acknowledged everything before `from`.
+    /// `true` if this is a resend to one node. That node has acknowledged everything before `from`.
     #[serde(rename = "again")]
     pub resent: bool,
 }

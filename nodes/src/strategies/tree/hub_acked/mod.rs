@@ -12,15 +12,17 @@
 //!
 //! Some node is always responsible for each rumor. The origin is responsible until it sees the
 //! rumor in a hub's batch. That hub is then responsible until all nodes have acknowledged the
-//! rumor. A node releases a rumor only when another node already knew it or is spreading it, so the
-//! other node is responsible or got the rumor from a node that is. Two nodes cannot release a rumor
-//! to each other, because a node's hub never comes after the node in member order.
+//! rumor. A node *releases* a rumor, which ends its responsibility, only when another node is
+//! spreading the rumor or already knew it. That other node is then either responsible itself, or
+//! got the rumor from a node that is. Two nodes cannot release a rumor to each other, because a
+//! node's hub never comes after the node in member order.
 //!
 //! # Failover
 //! The hub is initially the first member. After two consecutive timeouts, a node moves on to the
-//! next member. A node that reaches itself becomes its own hub, so it can always make progress. Any
-//! node acts as a hub for any node that asks. A node switches back as soon as it receives a message
-//! from an earlier member, and periodically tries the first member in addition to its current hub.
+//! next member. If the next member is the node itself, it becomes its own hub, so it can always
+//! make progress. Any node acts as a hub for any node that asks. A node switches back as soon as it
+//! receives a message from an earlier member, and periodically tries the first member in addition
+//! to its current hub.
 //!
 //! # Parameters
 //! - `down` (180ms): the time for which a hub collects rumors.
@@ -94,7 +96,8 @@ pub(crate) struct HubAcked {
     timeouts: u32,
     /// This node's own log, used when it acts as a hub.
     log: HubLog,
-    /// The id of this incarnation as a hub, which is drawn when it first appends to `log`.
+    /// The id of this incarnation as a hub, which is chosen at random when it first appends to
+    /// `log`.
     epoch: Option<u64>,
     /// `true` if this node has acted as a hub, in this incarnation or an earlier one.
     was_hub: bool,
@@ -138,7 +141,8 @@ impl Cursor {
         }
     }
 
-    /// Returns the position for an acknowledgment that is being sent, so that none is pending.
+    /// Returns the position to put in an acknowledgment that is about to be sent, and records that
+    /// none is pending anymore.
     fn acknowledge(&mut self) -> LogPosition {
         self.ack_pending_since = None;
         self.position
@@ -298,7 +302,8 @@ impl HubAcked {
         }
     }
 
-    /// Handles a hub's batch: delivers its rumors, and acknowledges it or requests a gap.
+    /// Handles a hub's batch. Delivers its rumors, and either acknowledges the batch or requests
+    /// the entries that are missing before it.
     fn on_down(&mut self, hub: Peer, down: &Down, cx: &mut Context<Self>) {
         for &rumor in &down.rumors {
             cx.deliver(rumor);
@@ -445,8 +450,9 @@ impl Strategy for HubAcked {
             return;
         }
 
-        // Other nodes have released the rumors that a hub took over. A former hub cannot hand them
-        // to another hub, which may already know them and would then not spread them.
+        // A former hub spreads its rumors itself, because other nodes have released them to it. It
+        // cannot hand them to another hub, which may already know them and would then not spread
+        // them.
         if self.was_hub {
             self.append_to_log(known, cx);
         } else {

@@ -58,7 +58,7 @@ pub(crate) enum Message {
         #[serde(with = "wire::peer")]
         origin: Peer,
     },
-    /// Rumors that repair an omission, after a graft or an inventory.
+    /// Rumors that the receiver has missed, sent in response to a graft or an inventory.
     Missed {
         /// The rumors.
         #[serde(with = "wire::rumors")]

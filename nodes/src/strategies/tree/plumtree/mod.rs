@@ -14,9 +14,9 @@
 //! rumor and makes that link eager.
 //!
 //! All origins share one tree. Concurrent rumors from different origins would prune different links
-//! of a cycle, so the tree would break and be repaired endlessly. Therefore only one origin's
-//! rumors prune: those of the lowest-numbered origin seen in the last ten ticks. (The paper
-//! measures one origin at a time.)
+//! of a cycle, so the tree would break and be repaired endlessly. Therefore only the rumors of one
+//! origin, the *root*, cause pruning. The root is the lowest-numbered origin that was seen in the
+//! last ten ticks. (The paper measures one origin at a time.)
 //!
 //! # Parameters
 //! - `active` (5) and `passive` (12): the sizes of HyParView's two views.
@@ -63,8 +63,8 @@ const TICK: Tag = Tag(0);
 const ANNOUNCE: Tag = Tag(1);
 const GRAFT: Tag = Tag(2);
 
-/// The number of ticks without a new rumor after which a node is quiet. A difference between two
-/// quiet nodes means that a rumor was lost, and is not merely in flight.
+/// The number of ticks without a new rumor after which a node is quiet. If two quiet nodes have
+/// different sets, a rumor was lost, and is not merely in flight.
 const QUIET_TICKS: u32 = 2;
 /// The number of ticks without a rumor from the root after which another origin replaces it.
 const ROOT_TIMEOUT_TICKS: u32 = 10;
@@ -201,7 +201,7 @@ impl Plumtree {
         }
     }
 
-    /// Delivers the rumors that repair an omission, and forwards the new ones.
+    /// Delivers rumors that this node had missed, and forwards the new ones.
     fn on_missed(&mut self, from: Peer, rumors: &[Rumor], cx: &mut Context<Self>) {
         let new = cx.deliver_all(rumors);
         if !new.is_empty() {
@@ -220,7 +220,8 @@ impl Plumtree {
         Plumtree::send_missed(from, &cx.find_known(keys), cx);
     }
 
-    /// Records that `from` has these keys, and schedules a graft after `wait` for unknown ones.
+    /// Records that `from` has the rumors with these keys. For each unknown rumor, schedules a
+    /// graft after `wait`, in case the rumor has not arrived by then.
     fn expect_rumors(&mut self, from: Peer, keys: &[u64], wait: Duration, cx: &mut Context<Self>) {
         let due = cx.now() + wait;
         for &key in keys {
@@ -255,7 +256,8 @@ impl Plumtree {
         self.graft_armed = false;
         let now = cx.now();
 
-        // Each source is asked once. Later announcements and inventories add sources again.
+        // Forget the overdue rumors whose sources have all been asked. A later announcement or
+        // inventory can add them again.
         self.missing
             .retain(|missing| missing.due > now || !missing.sources.is_empty());
 

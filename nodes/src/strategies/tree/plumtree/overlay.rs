@@ -19,7 +19,8 @@ use crate::strategy::{Context, Peer};
 
 /// The length of a join's or shuffle's random walk (the paper's active random walk length).
 const ACTIVE_WALK_LENGTH: u64 = 6;
-/// The remaining steps at which a joining node enters the passive view (passive walk length).
+/// A joining node is added to the passive view of the node at which its random walk has this many
+/// steps left (the paper's passive random walk length).
 const PASSIVE_WALK_LENGTH: u64 = 3;
 /// The number of ticks after which an unresponsive neighbor is dropped.
 const NEIGHBOR_TIMEOUT_TICKS: u32 = 5;
@@ -270,7 +271,8 @@ impl Plumtree {
         }
     }
 
-    /// Repairs an asymmetric link, and starts a reconciliation if the two quiet sets differ.
+    /// Repairs an asymmetric link. Starts a reconciliation if both nodes are quiet and their sets
+    /// differ.
     pub(super) fn on_heartbeat(
         &mut self,
         from: Peer,
