@@ -1,6 +1,8 @@
-//! The circumstances under which even correct nodes may fail.
+//! Records circumstances of a run under which even correct nodes may fail, such as a node that
+//! never restarted.
 //!
-//! The engine only reports them. [`swelkie_checkers::excuses`] decides what they excuse.
+//! The engine only records circumstances. [`swelkie_checkers::excuses`] decides which anomalies
+//! they excuse.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -18,7 +20,8 @@ use crate::lifecycle::Fleet;
 use crate::process::{ProcessId, ProcessKind};
 use crate::quorum::Redundancy;
 
-/// Repetitions of a circumstance within this time become one period, which bounds their number.
+/// Two periods of the same circumstance are merged if the gap between them is at most this long.
+/// Merging limits the number of periods that a run stores.
 const MAX_GAP: Duration = Duration::from_secs(1);
 
 const RESTART_ALL: &str = "let every node restart to find out whether the cluster recovers";
@@ -72,7 +75,8 @@ impl Circumstances {
         self.periods.contains_key(&(kind, Some(node)))
     }
 
-    /// Returns `true` if a circumstance so far would excuse that `node` is silent during `period`.
+    /// Returns `true` if a circumstance that has been recorded so far excuses `node` for not
+    /// answering during `period`.
     pub(crate) fn excuse_silence(&self, node: usize, period: RangeInclusive<Nanos>) -> bool {
         let mut silence = Anomaly::new(AnomalyKind::Unresponsive, "");
         silence.scope = Scope::of_node(node, period);
@@ -82,7 +86,9 @@ impl Circumstances {
 
     /// Returns all circumstances of a run that has ended.
     pub(crate) fn finish(cx: &Context, fleet: &Fleet) -> Vec<Circumstance> {
-        // Only simulation drivers report stored data, and fully only after the run.
+        // `survey` records `StoresNothing` for every restarted node. Keep it only where it is known
+        // to be true: only a simulation can tell whether a node has stored data, and its last
+        // reports arrive after the run.
         let stores_nothing = |node| cx.circumstances.is_simulated && !fleet.keeps_state(node, cx);
         cx.circumstances
             .periods
@@ -117,7 +123,7 @@ fn note(
 
 /// Records that the simulator has slowed down a process.
 pub(crate) fn note_throttled(now: Time, process: ProcessId, cx: &mut Context) {
-    // The nodes do not wait for a client program.
+    // A slow client program excuses nothing, because the nodes do not wait for it.
     let kind = cx.directory.kind(process);
     if matches!(kind, ProcessKind::Client(_)) {
         return;
@@ -161,7 +167,9 @@ pub(crate) fn note_damage(
     let corrupted = Circumstance::new(CircumstanceKind::Corrupted, nanos(period.clone()), &text);
     cx.circumstances.add(corrupted.with_node(node));
 
-    // The advice is about what would be left if the user required a majority.
+    // Choose the advice by what would still prevent a verdict if the user passed
+    // `--availability majority`. If the user has passed it and nothing does, the damage is no
+    // excuse for the other nodes.
     let alone = BTreeSet::from([node]);
     let by_role = fleet.quorum_with(Redundancy::EachRole);
     let help = if !by_role.can_spare(&alone) {
@@ -249,7 +257,8 @@ pub(crate) fn note_silent_adapter(period: RangeInclusive<Time>, node: usize, cx:
     );
 }
 
-/// Records the present state of the nodes. Call this whenever a failure of liveness is concluded.
+/// Records the circumstances that follow from the current state of the nodes, such as a member that
+/// is still down. Call this whenever the engine concludes that the cluster has stopped working.
 pub(crate) fn survey(now: Time, history: &History, fleet: &Fleet, cx: &mut Context) {
     let membership = fleet.membership();
     for node in membership.uncertain() {
@@ -268,7 +277,8 @@ pub(crate) fn survey(now: Time, history: &History, fleet: &Fleet, cx: &mut Conte
         );
     }
 
-    // The members may also depend on a lost node whose own membership is uncertain.
+    // Include the lost nodes whose membership is uncertain, because the members may depend on them
+    // too.
     let down = membership.members().filter(|&node| !fleet.is_up(node));
     for node in down.chain(fleet.lost_members()).collect::<BTreeSet<_>>() {
         let text = format!("{} stayed down", cx.directory.node_name(node));

@@ -10,7 +10,8 @@ use crate::nemesis::{DiskPoint, Nemesis, Network, Target};
 use crate::sockets::Transport;
 use crate::stage::Stage;
 
-/// The nodes, the network and the nemesis. Clients can only look at it.
+/// The nodes, the network and the nemesis. The clients get only a shared reference to the cluster,
+/// so they cannot change it directly.
 pub(crate) struct Cluster {
     pub fleet: Fleet,
     pub network: Network,

@@ -69,7 +69,8 @@ impl Config {
         if !self.simulated {
             return recovery;
         }
-        // Exponential backoff can pause for about as long as the faults have lasted.
+        // Wait for twice the time limit, because a node with exponential backoff can pause for
+        // about as long as the faults have lasted.
         let longest_backoff = self.time_limit.saturating_mul(2);
         longest_backoff.max(recovery.saturating_mul(RECOVERY_TIMEOUTS))
     }
@@ -83,14 +84,21 @@ pub struct EngineOptions {
     pub max_operations: usize,
     /// The number of [events](crate::EventCount) after which the run is cut short.
     pub max_events: Option<u64>,
-    /// A limit on the retries of the progress phase, and on its load. With it, a lack of progress is
-    /// unconfirmed, until a run without the limit shows it too. See
+    /// An upper limit on how long the progress phase retries its requests, and on how long it
+    /// applies a steady load.
+    ///
+    /// If this limit ends a wait, the cluster might still have recovered later, so a run without
+    /// the limit must confirm the failure. See
     /// [`FinishedRun::was_shortened`](crate::FinishedRun::was_shortened).
     pub max_progress_wait: Duration,
-    /// The time into recovery from which a write that seems lost no longer keeps a run from
-    /// [ending at a violation](Self::ends_at_violation). The loss is then unconfirmed too.
+    /// How long a run that should [end at a violation](Self::ends_at_violation) keeps waiting for a
+    /// write that seems lost, counted from the start of recovery.
+    ///
+    /// If this limit ends the wait, a run without the limit must confirm the loss.
     pub max_loss_wait: Duration,
-    /// `true` to stop the load, or else to skip the progress phase, after a violation of safety.
+    /// `true` to stop invoking operations if a violation of safety is found early in the main
+    /// phase. If the violation is found later, the run skips its majority phase or its progress
+    /// phase.
     pub stops_early: bool,
     /// `true` to end a run that has violated safety, instead of waiting for its nodes to recover.
     /// Searches set this, because they need only one reason for which a run has failed.
@@ -106,8 +114,8 @@ pub struct EngineOptions {
     pub spawn_limit: usize,
     /// `true` to require progress of a majority of the nodes before the final heal.
     pub majority_phase: bool,
-    /// The number of nodes, counted from the last, that are not members at the start. At least one node
-    /// must be a member.
+    /// The number of spares, which are nodes that are not members of the cluster at the start. The
+    /// spares are the last nodes. At least one node must be a member.
     pub spares: usize,
     /// `true` to start a node again when it exits by itself, as a service manager does.
     pub restart: bool,
@@ -120,7 +128,7 @@ pub struct NodeConfig {
     pub name: NodeId,
     /// The way in which messages reach the node.
     pub interface: Interface,
-    /// `true` if the node receives client operations, and so also final reads and probes.
+    /// `true` if clients send their requests to this node, including final reads and probes.
     pub is_frontend: bool,
     /// The names of the node's roles.
     pub roles: Vec<String>,
@@ -145,7 +153,7 @@ pub enum Interface {
     Stdio,
     /// The node is a server, for which an adapter on another host speaks the protocol.
     Adapter,
-    /// The node is a server, and gets no messages.
+    /// The node is a server without an adapter, and receives no messages.
     None,
 }
 
@@ -172,9 +180,9 @@ impl Default for EngineOptions {
 /// The rate at which operations are invoked, summed over all clients.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Rate {
-    /// A mean number of operations per second. Intervals are uniform between 0 and `2 / rate`, and
-    /// only a slightly late timer is made up for. With a rate of zero, only the final reads are
-    /// performed.
+    /// A mean number of operations per second. The intervals between operations are uniformly
+    /// distributed between 0 and `2 / rate`. If a timer fires slightly late, the next intervals are
+    /// shortened to keep the rate. With a rate of zero, only the final reads are performed.
     PerSecond(f64),
     /// An operation is invoked as soon as a client is free.
     Max,

@@ -1,7 +1,8 @@
-//! The only way in which a part of the engine affects the rest of the run.
+//! The [`Context`], through which each part of the engine affects the rest of the run.
 //!
-//! A part writes its records directly, and requests everything else as an [`Effect`]. The engine
-//! applies the effects in order as soon as the part returns.
+//! A part, such as the clients or the nemesis, writes directly to the records in the context. It
+//! requests everything else, such as sending a message, as an [`Effect`]. The engine applies the
+//! effects in order as soon as the part returns.
 
 use std::ops::RangeInclusive;
 
@@ -40,9 +41,10 @@ pub(crate) enum Effect {
     NodeUp { node: usize },
     /// The node is down for good.
     NodeLost { node: usize },
-    /// The node was written off, and is no longer down for good.
+    /// The node had been written off because of damaged files, but is being wiped and will restart.
     NodeBack { node: usize },
-    /// The node is damaged, and has failed its requests after the faults.
+    /// Count the node as down for good, because its files are damaged and it has failed its
+    /// requests after the faults.
     WriteOff { node: usize },
     /// The node may have become a member, or ceased to be one.
     MembershipChanged { node: usize },
@@ -52,7 +54,7 @@ pub(crate) enum Effect {
     StartedPaused { node: usize },
     /// Reset the connections that this activation of a `reset` fault selects.
     ResetConnections { activation: usize },
-    /// The node has given up on a disk error. It is held down until the nemesis releases it.
+    /// The node has stopped because of a disk error. It stays down until the nemesis releases it.
     GaveUp {
         node: usize,
         /// The index of the activation that caused the error.

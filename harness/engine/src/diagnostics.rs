@@ -1,4 +1,5 @@
-//! Emits [`tracing`] events about processes and stages. Doing so here covers all drivers.
+//! Emits [`tracing`] events about processes and stages. The engine emits them so that each driver
+//! need not.
 
 use std::time::Duration;
 

@@ -36,8 +36,8 @@ pub enum Input {
         /// The wall-clock duration.
         duration: Duration,
     },
-    /// The reaper, which starts and kills the nodes, was terminated externally and the nodes with
-    /// it. Ends the run.
+    /// The reaper, which is the helper process that starts and kills the nodes, was terminated from
+    /// outside. The nodes were terminated with it. Ends the run.
     ReaperExited {
         /// The reaper's exit status.
         exit: Exit,
@@ -89,8 +89,8 @@ pub enum ProcessInput {
     /// The driver discarded output that may have contained assertions, so the run cannot be valid.
     /// The text is a verb phrase whose subject is the process.
     AssertionsLost(String),
-    /// The runtime has reported the first death of a thread or a task in this incarnation. The driver
-    /// repeats the input as more of the report arrives.
+    /// The language runtime has reported that a thread or a task died. Only the first death in each
+    /// incarnation is passed on. The driver repeats this input as more of the report arrives.
     ThreadDied(Box<LoggedPanic>),
     /// Go's race detector has reported a data race.
     DataRace(Box<DataRace>),
@@ -115,7 +115,8 @@ pub enum ProcessInput {
     CrashPoint {
         /// The kind of crash point. Never [`CrashPoint::Any`] or [`CrashPoint::Call`].
         point: CrashPoint,
-        /// The phase of a disk call. An unsynced send has always completed.
+        /// Whether the disk call is starting or has completed. For an unsynced send, the phase is
+        /// always `Completed`.
         phase: CallPhase,
         /// The file of a disk call, relative to the data directory and escaped for display. Empty
         /// for the directory itself.
@@ -131,7 +132,7 @@ pub enum ProcessInput {
         /// The call and its error.
         call: FailedCall,
     },
-    /// The process has ended, and the writes that a failed sync did not store have vanished.
+    /// The process has ended, and has lost the writes that an earlier failed sync did not store.
     FailedWritesLost {
         /// The `fault` of the [`Output::FailDiskCall`] for the sync.
         fault: usize,
@@ -178,7 +179,8 @@ pub struct ExitReport {
     pub status: Exit,
     /// The last few lines of stderr.
     pub stderr_tail: String,
-    /// The identity that the exit has if it is a crash, if the driver can tell.
+    /// The signature by which this exit is recognized if it counts as a crash, or `None` if the
+    /// driver cannot tell.
     pub crash: Option<Crash>,
     /// `true` if stderr shows that a panic of Rust or Go has ended the process.
     pub has_panicked: bool,
@@ -196,13 +198,13 @@ impl ExitReport {
         }
     }
 
-    /// Returns the class that the exit has as an anomaly.
+    /// Returns the class of anomaly that this exit belongs to, which decides what can excuse it.
     #[must_use]
     pub fn class(&self) -> Class {
         /// `SIGHUP`, `SIGINT` and `SIGTERM`, which ask a program to stop.
         const POLITE_SIGNALS: [i32; 3] = [1, 2, 15];
-        /// `SIGBUS`, `SIGFPE` and `SIGSEGV` on Linux. No program raises them in order to stop, not
-        /// even after an error.
+        /// `SIGBUS`, `SIGFPE` and `SIGSEGV` on Linux. These always indicate a bug, because no
+        /// program raises them on purpose, not even to stop after an error.
         const FAULT_SIGNALS: [i32; 3] = [7, 8, 11];
 
         match self.status.signal() {
@@ -273,8 +275,8 @@ pub enum Output {
     Kill {
         /// The process.
         process: ProcessId,
-        /// The fate of unsynced changes, if this is a power failure. The process may then already be
-        /// down.
+        /// What happens to unsynced changes if the kill simulates a power failure, and otherwise
+        /// `None`. A power failure can also strike a process that is already down.
         power_loss: Option<Unsynced>,
     },
     /// Skew the process's clocks, for the current and all later incarnations.
@@ -287,8 +289,9 @@ pub enum Output {
         /// Greater than -1.
         drift: f64,
     },
-    /// Make the write or sync fail whose start was the process's latest [`ProcessInput::CrashPoint`], and then
-    /// report [`ProcessInput::DiskCallFailed`]. Do nothing if the call cannot fail in this way.
+    /// Fail the write or sync that the process is about to make, which it reported in its latest
+    /// [`ProcessInput::CrashPoint`]. Then report [`ProcessInput::DiskCallFailed`]. Do nothing if
+    /// the call cannot fail in this way.
     FailDiskCall {
         /// The process.
         process: ProcessId,
@@ -350,8 +353,8 @@ pub enum Output {
         /// The message body.
         body: Body,
     },
-    /// Pass an event to the sockets of the process, even if it is paused. Only follows
-    /// an [`ProcessInput::Socket`].
+    /// Pass an event to the sockets of the process, even if it is paused. The engine sends this
+    /// only in a run that has had a [`ProcessInput::Socket`].
     Socket {
         /// The process.
         process: ProcessId,

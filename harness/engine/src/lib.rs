@@ -60,11 +60,42 @@
 //! }
 //! ```
 //!
-//! # Structure
-//! The engine consists of parts that each own their state and know nothing of the [`Engine`]. A
-//! part affects the others only by requesting effects through a `Context`. The module `engine`
-//! passes events to the parts and applies those effects.
+//! # Main types
+//! The [`Engine`] is made of *parts*, which each own their state and know nothing of the engine:
 //!
+//! ```text
+//!   Engine
+//!   ├── Operations      the clients and the workload, and the history of their operations
+//!   ├── Cluster         the system under test, which the clients cannot change directly
+//!   │   ├── Fleet       the state of every process: starting, up, paused, down or failed
+//!   │   ├── Network     the messages in flight, and the faults on links
+//!   │   ├── Transport   the TCP connections and UDP ports of simulated programs
+//!   │   └── Nemesis     the fault schedule, which acts on the fleet and the network
+//!   ├── Router          message ids, services such as lin-kv, and the detection of storms
+//!   ├── Stages          the current stage, such as the main phase or the final reads
+//!   └── Context         the journal and other shared records, and the pending effects
+//! ```
+//!
+//! The methods of a part take the `Context` as an argument named `cx`. A part writes to the records
+//! in it directly. For anything else, such as sending a message or killing a process, the part adds
+//! an `Effect` to the context. When the part returns, the engine calls `Engine::settle`, which
+//! applies the effects and then moves to the next [`Stage`] if the current one is complete.
+//!
+//! For example, when the nemesis kills n1, the `Fleet` marks n1 as dying and requests three effects.
+//! The engine passes the first to the driver as [`Output::Kill`], drops the messages that are queued
+//! for n1, and has `Operations` complete the operations that were waiting for n1.
+//!
+//! # Terms
+//! - An *incarnation* is one life of a process, from a start to the next exit.
+//! - A *frontend* is a node to which clients send requests. In most tests, every node is one.
+//! - A *member* is a node that belongs to the cluster. A *spare* is a node that may be added later.
+//! - A *server* is a node that does not speak the JSON protocol, such as a real database. Its
+//!   *adapter* is a separate process that translates the clients' requests for it.
+//! - A node is *lost* if it is down for good, for example after a crash or a permanent kill.
+//! - An *activation* is one start of a fault. A fault with a trigger can have several.
+//! - A *probe* is a request that tests whether the cluster works again after the faults.
+//!
+//! # Modules
 //! | module | responsibility |
 //! |---|---|
 //! | `engine` | routes inputs, timers and messages to the parts, and moves between stages |
@@ -77,8 +108,8 @@
 //! | [`journal`] | formats operations and messages as JSON lines |
 //! | [`storm`], `schema`, `violations` | detect message storms and protocol violations |
 //! | `circulation` | detects messages that the nodes pass around forever |
-//! | `circumstances` | records what may excuse an anomaly |
-//! | `quorum` | defines how many nodes are enough |
+//! | `circumstances` | records circumstances that may excuse an anomaly |
+//! | `quorum` | defines how many nodes a cluster needs in order to work |
 //! | `diagnostics` | emits [`tracing`] events, which do not affect the run |
 //! | `config`, `io`, `process`, `stage`, `outcome` | define the types that a driver passes in and receives |
 

@@ -52,7 +52,7 @@ pub struct FinishedRun {
     pub frontends: Vec<usize>,
     /// The membership at the end of the run.
     pub membership: Membership,
-    /// The members at the end of the run, which tell how many of them are enough.
+    /// The members at the end of the run, and how many of them the cluster needs.
     pub quorum: Quorum,
     /// The neighbors that the nodes were assigned, if the workload has a topology.
     pub topology: Option<Topology>,
@@ -68,7 +68,8 @@ pub struct FinishedRun {
     pub progress: Option<ProgressRecord>,
     /// `true` if the run had no progress phase, because it had violated safety.
     pub has_skipped_progress: bool,
-    /// The reason why Maelstrom might not have seen the nodes converge, if there is one.
+    /// The reason why Maelstrom might have failed this run although the nodes converged, if there
+    /// is one.
     pub late_convergence: Option<LateConvergence>,
     /// The network statistics, up to the progress phase.
     pub traffic: Traffic,
@@ -84,7 +85,8 @@ pub struct FinishedRun {
     pub races: DataRaces,
     /// The outcome of each activation of a fault, followed by the faults that never started.
     pub faults: Vec<FaultRecord>,
-    /// The faults whose trigger, `match` or dynamic targets never fired before the time limit.
+    /// The faults that waited until the time limit for a trigger, for a message that fits their
+    /// `match`, or for their targets to become known.
     pub unfired: Vec<UnfiredFault>,
     /// The types of the messages sent in the main phase. Empty unless the schedule has a pattern.
     pub message_types: MessageTypes,

@@ -1,4 +1,4 @@
-//! The identity of the processes that a driver runs.
+//! The types that identify a process and its incarnations, and say what part it plays in a run.
 
 use std::ops::{Index, IndexMut};
 

@@ -1,20 +1,23 @@
-//! The definition of "enough nodes": those without which a correct cluster need not work.
+//! Defines how many nodes a cluster needs. If fewer remain, even a correct cluster may stop
+//! working.
 //!
-//! The members form groups, and enough nodes remain only if that holds in every group. A group needs
-//! a majority, except that one of two frontends suffices if there are backends behind them.
+//! The members are divided into groups, such as the nodes that have the same role, and enough nodes
+//! must remain in every group. A group normally needs a majority of its nodes. The exception is a
+//! group of two frontends (nodes that receive client requests) with backends behind them, where one
+//! frontend is enough.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::NodeConfig;
 
-/// The assumption about nodes that differ.
+/// The rule by which the members of a cluster are divided into groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Redundancy {
     /// The frontends are one group. All other nodes are needed, because each may be the only one of
     /// its kind.
     Frontends,
-    /// Each role is a group, and so are the frontends and the other nodes that no role names.
-    /// `--availability majority` claims this.
+    /// Each role is a group, and so are the frontends and the other nodes that no role names. A
+    /// test selects this rule with `--availability majority`.
     EachRole,
 }
 
@@ -24,7 +27,8 @@ pub struct Quorum {
     nodes: BTreeSet<usize>,
     /// The groups that consist of frontends come first. Roles may overlap.
     groups: Vec<Group>,
-    /// All frontends. One must remain, even if a role could do without them.
+    /// All frontends as one more group. At least one frontend must remain, even if each of the
+    /// other groups could spare its frontends.
     frontends: Group,
 }
 
@@ -32,7 +36,7 @@ pub struct Quorum {
 struct Group {
     /// The members of the group that are in the quorum.
     nodes: BTreeSet<usize>,
-    /// The least size of `nodes`.
+    /// The minimum number of `nodes` that must remain.
     needed: usize,
 }
 
@@ -68,7 +72,8 @@ impl Quorum {
             let needed = match nodes.len() {
                 0 => continue,
                 all if has_backends && redundancy == Redundancy::Frontends => all,
-                // Without any backends, two frontends hold the data, and may need each other.
+                // One of two frontends is enough only if there are backends. Otherwise the
+                // frontends hold the data themselves, and may need each other.
                 2 if !has_backends && !backends.is_empty() => 1,
                 all => all / 2 + 1,
             };
@@ -97,7 +102,8 @@ impl Quorum {
         self.groups.iter().map(|group| &group.nodes)
     }
 
-    /// Returns `true` if enough nodes remain without those of `lost`, which need not be in the quorum.
+    /// Returns `true` if enough nodes remain after removing those in `lost`. `lost` may include
+    /// nodes that are not in the quorum.
     #[must_use]
     pub fn can_spare(&self, lost: &BTreeSet<usize>) -> bool {
         let mut groups = self.groups.iter().chain([&self.frontends]);

@@ -23,7 +23,7 @@ pub enum Stage {
     Recovering,
     /// The progress phase: clients retry the basic operations until they succeed.
     Probing,
-    /// A node has exited and been restarted, and must show that it stays up.
+    /// A node has exited by itself and was restarted. The run waits to see whether it stays up.
     Stabilizing,
     /// The run has ended.
     Finished,
@@ -78,8 +78,9 @@ pub enum EndReason {
     },
     /// The run exceeded its [limit](crate::EngineOptions::max_events) of events.
     EventLimit,
-    /// The run had violated safety, and was to [stop its load](crate::EngineOptions::stops_early),
-    /// or [not to wait](crate::EngineOptions::ends_at_violation) for its nodes.
+    /// The run violated safety, and was configured to [stop
+    /// early](crate::EngineOptions::stops_early) or to [end at a
+    /// violation](crate::EngineOptions::ends_at_violation).
     SafetyViolated,
     /// A client program or an adapter crashed, broke the protocol or missed a deadline.
     ClientFailed {
@@ -87,7 +88,8 @@ pub enum EndReason {
         description: String,
         /// The last few lines of the client's stderr.
         stderr_tail: String,
-        /// The last few lines of the log of a server for which an adapter has waited in vain.
+        /// If an adapter failed before its server was ready, the last few lines of that server's
+        /// log.
         server_tail: String,
     },
     /// The nodes caused a [message storm](crate::storm).
@@ -159,8 +161,9 @@ pub struct Milestones {
 }
 
 impl Milestones {
-    /// Returns the number of bytes of `messages.jsonl` that explain the final reads. Later messages
-    /// may have delivered a value that a final read lacks.
+    /// Returns the length of the part of `messages.jsonl` that precedes the progress phase, in
+    /// bytes. Only that part can explain a final read, because later messages may have delivered a
+    /// value that the read lacks.
     #[must_use]
     pub fn journal_size_before_probes(&self) -> u64 {
         self.probed_offset.unwrap_or(u64::MAX)

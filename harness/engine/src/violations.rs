@@ -31,7 +31,7 @@ pub struct Violation {
     /// The end of the node's stderr if the violation is fatal, or the trace of a dead thread.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub stderr_tail: String,
-    /// The identity of a crash or of a dead thread.
+    /// The signature by which a crash or a dead thread is recognized.
     #[serde(skip)]
     pub crash: Option<Box<Crash>>,
     /// `true` if the description of the node's startup timeout quotes this violation.
@@ -44,7 +44,7 @@ pub struct Violation {
 pub struct LoggedPanic {
     /// The text, with a long stack trace abbreviated.
     pub excerpt: String,
-    /// The identity of the panic, if its format is known.
+    /// The signature by which the panic is recognized, if its format is known.
     pub crash: Option<Crash>,
 }
 
@@ -53,7 +53,8 @@ pub struct LoggedPanic {
 pub struct UnreadInput {
     /// The number of messages.
     pub count: u64,
-    /// A time from which the node has read nothing, although input was waiting, if any is.
+    /// The time since which the node has read nothing although input was waiting, or `None` if no
+    /// input is waiting.
     pub since: Option<Time>,
     /// An excerpt of the last line that the node has read in full, escaped for display.
     pub last_line: String,
@@ -61,7 +62,7 @@ pub struct UnreadInput {
     pub reply: Option<UnreadReply>,
 }
 
-/// A reply that lay in the stdin of a node, which sent nothing meanwhile.
+/// A reply that waited unread in the stdin of a node, while the node sent nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnreadReply {
     /// The node or service that replied.
@@ -76,7 +77,8 @@ pub struct UnreadReply {
 #[derive(Clone, Debug, Default)]
 pub struct ViolationLog {
     entries: BTreeMap<(ViolationKind, usize), Violation>,
-    /// The violations to which no later occurrence is added.
+    /// The violations that `close` has set aside. A later occurrence of the same kind starts a new
+    /// entry.
     closed: Vec<Violation>,
 }
 
@@ -122,8 +124,8 @@ impl ViolationLog {
         });
     }
 
-    /// Returns the description of a violation that may have lost a reply of `node`, and marks the
-    /// violation as quoted.
+    /// Looks for a violation that may explain a missing reply of `node`, such as a line that is not
+    /// JSON. Returns its description, and marks it as quoted.
     pub(crate) fn quote_lost_reply(&mut self, node: usize) -> Option<&str> {
         let violation = self
             .entries
@@ -144,7 +146,7 @@ impl ViolationLog {
         }
     }
 
-    /// Attaches its identity to the crash of `node`, if the node has crashed.
+    /// Attaches the signature `crash` to the `Crashed` violation of `node`, if there is one.
     pub(crate) fn identify_crash(&mut self, node: usize, crash: Option<Crash>) {
         if let Some(violation) = self.entries.get_mut(&(ViolationKind::Crashed, node)) {
             violation.crash = crash.map(Box::new);

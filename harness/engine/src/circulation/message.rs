@@ -1,4 +1,5 @@
-//! Follows the copies of one message from node to node.
+//! Follows the copies of one message from node to node, and counts the *laps* in which a copy
+//! returns to a link that it has crossed before.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -61,8 +62,9 @@ pub(super) struct TrackedMessage {
 
 /// The copies of a message that one node has received.
 struct Receipt {
-    /// The arrival of the first copy that the node had not followed with a copy of its own. A node
-    /// that hears many heartbeats has always just received one, but has ignored the earlier ones.
+    /// The time at which the first copy arrived since the node last sent a copy itself. The latest
+    /// arrival would not show a pause, because a node that gets many heartbeats has always just
+    /// received one.
     time: Time,
     /// `true` if the node has sent a copy since the last one arrived.
     is_forwarded: bool,
@@ -114,7 +116,8 @@ impl TrackedMessage {
         if let Some(receipt) = self.receipts.get_mut(&packet.src) {
             receipt.is_forwarded = true;
             received_id = receipt.latest_id;
-            // Every request of a client may cause the same message, such as a query for a quorum.
+            // A send that follows a client's request does not count as a reaction to a copy. Every
+            // request may cause the same message, such as a query for a quorum.
             is_prompted = !sender.has_new_request
                 && part_after(&sender.short_pause, receipt.time) < SHORT_PAUSE;
             if part_after(&sender.long_pause, receipt.time) < LONG_PAUSE {
@@ -128,7 +131,9 @@ impl TrackedMessage {
         let link = self.links.entry((packet.src, packet.dest)).or_default();
         let has_returned = match link.latest_id_at_delivery.take() {
             None => false,
-            // A node's copy to itself returns by being delivered. With latency, that works as a timer.
+            // A copy that a node sends to itself has returned as soon as it is delivered. Count
+            // that as a lap only if it was quick, because a node can use the latency of such a
+            // message as a timer.
             Some(_) if packet.src == packet.dest => now.since(link.sent_at) < SHORT_PAUSE,
             Some(id) => received_id > id,
         };
@@ -181,7 +186,8 @@ impl TrackedMessage {
     /// Returns the evidence that the nodes kept forwarding the message, unless it had clearly
     /// stopped by `end`.
     pub(super) fn circulation(&self, end: Time) -> Option<Circulation> {
-        // With timers, about half of the senders or more have to wait.
+        // Require that three quarters of the copies were sent without a long pause. If timers
+        // caused the sends, about half of the senders or more would have had to wait.
         let is_mostly_forwarded = self.forwards >= self.sends - self.sends / 4;
         if !is_mostly_forwarded {
             return None;

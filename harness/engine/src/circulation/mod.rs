@@ -13,16 +13,17 @@
 //!
 //! A message is reported if two conditions hold:
 //!
-//! 1. At some time, a single copy of a message of its type completed [`MIN_LAPS`] laps in a row, in
-//!    which no sender paused for [`SHORT_PAUSE`]. A busy machine or a throttled simulation causes
-//!    such pauses too, so this is required only once. It may be another message of that type, because
-//!    a message that carries a node's state changes with every write.
-//! 2. The message itself crossed one link at least [`MIN_DELIVERIES`] times and until the end of the
-//!    run, and its senders rarely paused for [`LONG_PAUSE`].
+//! 1. At some time, a single copy of a message of the same type completed [`MIN_LAPS`] laps in a
+//!    row, in which no sender paused for [`SHORT_PAUSE`]. This needs to happen only once, because a
+//!    busy machine or a throttled simulation causes such pauses too. Any message of the same type
+//!    counts, because a message that carries a node's state changes with every write.
+//! 2. The message itself crossed one link at least [`MIN_DELIVERIES`] times, and was still crossing
+//!    it at the end of the run. Its senders rarely paused for [`LONG_PAUSE`].
 //!
-//! Timers of different nodes can fire in step, so that each message arrives just before its
-//! recipient's own tick. That is why a lap counts only if the sender waited for its copy to return.
-//! Such timers have further copies on the way.
+//! The timers of different nodes can fire in step, so that each message arrives just before its
+//! recipient's own tick, and the recipient seems not to pause. To rule that out, a lap counts only
+//! if the sender waited for its copy to return before it sent the next one. Nodes that are driven
+//! by timers do not wait, and have several copies in flight.
 //!
 //! In a live run on a busy machine, every lap may have a short pause. The first condition then also
 //! holds if a single copy makes many laps [at an uneven pace](pace).
@@ -44,11 +45,12 @@ use crate::messaging::{Directory, Packet};
 use crate::storm::fingerprint::fingerprint;
 use message::{Activity, TrackedMessage};
 
-/// The number of consecutive laps that are too many for a coincidence of timers.
+/// The number of consecutive laps without a pause that timers are unlikely to produce by chance.
 const MIN_LAPS: u64 = 10;
 /// The number of deliveries on one link that are worth a warning.
 const MIN_DELIVERIES: u64 = 100;
-/// A pause that may be a wait for a timer. Of two nodes with timers of 1 ms, one waits this long.
+/// The shortest pause that may be a wait for a timer. If two nodes have timers of 1 ms, one of them
+/// waits at least this long between receiving and sending.
 const SHORT_PAUSE: Duration = Duration::from_micros(500);
 /// A pause that even a busy machine or a throttled simulation rarely causes.
 const LONG_PAUSE: Duration = Duration::from_millis(25);
@@ -64,7 +66,7 @@ pub struct Circulation {
     pub src: Endpoint,
     /// The recipient on that link.
     pub dest: Endpoint,
-    /// The number of deliveries on that link. It lacks those before the message was noticed.
+    /// The number of deliveries on that link since the detector began to track the message.
     pub deliveries: u64,
     /// The time of the last delivery on that link.
     pub last_delivery: Time,
@@ -72,8 +74,9 @@ pub struct Circulation {
     pub recipients: BTreeSet<usize>,
 }
 
-/// Selects the messages between nodes that are examined: the first ones, and then a window of about
-/// one in 16. The windows grow with the run, because a lap takes longer the more messages circulate.
+/// Selects the messages between nodes that the detector examines. It examines the first messages of
+/// a run, and then windows of consecutive messages that cover about one in 16. The windows grow
+/// with the run, because a lap takes longer when more messages circulate.
 struct Sampler {
     /// The number of messages so far.
     count: u64,
@@ -175,7 +178,8 @@ impl CirculationDetector {
             self.circulating_types.insert(message_type(body));
             self.sampler.keep_open_for(u64::MAX);
         } else if lap.streak > 0 || self.is_live {
-            // The next lap is longer if more messages have started to circulate.
+            // Keep examining messages for four times the length of this lap. The next lap takes
+            // longer if more messages have started to circulate.
             self.sampler.keep_open_for(lap.messages.saturating_mul(4));
         }
     }

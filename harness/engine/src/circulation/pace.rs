@@ -1,12 +1,14 @@
-//! Tells a circulating message from timers by the pace of its laps.
+//! Distinguishes a circulating message from messages that timers send, by how evenly it makes its
+//! laps around the nodes.
 //!
-//! Nodes with independent timers take turns only as long as all of them keep their rate. If a busy
-//! machine slows them down, one of them soon sends twice in a row. Nodes that wait for each other's
-//! message take turns at any pace.
+//! Nodes with independent timers appear to take turns only while all of them keep a steady rate. If
+//! a busy machine slows them down, one of them soon sends twice in a row. Nodes that really wait
+//! for each other's message keep taking turns at any pace, so many turns at an uneven pace rule out
+//! timers.
 
 use std::time::Duration;
 
-/// The number of laps that are timed together, which evens out the jitter of a timer.
+/// The number of laps in a *block*. Laps are timed in blocks to even out the jitter of a timer.
 const BLOCK_LAPS: u64 = 10;
 /// The number of laps for which the nodes must have taken turns.
 const MIN_LAPS: u64 = 100;

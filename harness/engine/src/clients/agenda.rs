@@ -1,4 +1,7 @@
-//! Decides what a progress phase asks of which nodes.
+//! Plans the progress phase, which checks after the faults that the cluster works again.
+//!
+//! The phase is a sequence of [`Trial`]s. Each trial sends some requests, called *probes*, to some
+//! nodes, and has one [`Goal`]. The goals come in this order:
 //!
 //! Each step is a [`Trial`] with one [`Goal`]. A run skips the trials that it does not need.
 //!
@@ -11,8 +14,9 @@
 //! 7. `MemberAnswers`, for each member that may have [stopped answering](super::answers) a kind of
 //!    request. If that fails, `OthersServe` and `MemberAnswersAfterOthers` confirm the suspicion.
 //!
-//! One serving node shows that the cluster works, but says nothing about the others. They are asked
-//! only afterwards, when a missing leader no longer explains their silence or their errors.
+//! The `Progress` trial passes as soon as any one node serves each probe, which shows that the
+//! cluster works. The individual members are tested only after that, because until then a missing
+//! leader could explain their silence or their errors.
 
 use std::collections::BTreeSet;
 
@@ -47,7 +51,8 @@ impl Trial {
     }
 }
 
-/// Returns the trials that precede `main`, the trial of the cluster's progress.
+/// Returns the trials that precede `main`, which is the [`Goal::Progress`] trial. They read keys
+/// through each member that joined during the run and is not silent.
 pub(super) fn before(main: &Trial, is_silent: &[bool], cluster: &Cluster) -> Vec<Trial> {
     let mut reads = main.probes.clone();
     reads.retain(|probe| probe.key().is_some() && !probe.kind.writes());
@@ -59,8 +64,9 @@ pub(super) fn before(main: &Trial, is_silent: &[bool], cluster: &Cluster) -> Vec
         .collect()
 }
 
-/// Returns the trials that end a run. So far, each key has been read through only one member, but the
-/// last fault may have left another one with old values.
+/// Returns trials that read the most recently written keys through every member. The earlier trials
+/// have read each key through only one member, but the last fault may have left another member with
+/// old values.
 pub(super) fn last(main: &Trial, operations: &Operations, cluster: &Cluster) -> Vec<Trial> {
     let workload = operations.workload();
     let Some(&read) = main
@@ -70,12 +76,14 @@ pub(super) fn last(main: &Trial, operations: &Operations, cluster: &Cluster) -> 
     else {
         return Vec::new();
     };
-    // A final state has been read through every member.
+    // These reads are not needed in a run without faults, or if the workload checks a final state,
+    // which the final reads have already fetched from every member.
     if cluster.nemesis.first_start().is_none() || workload.properties().final_state.is_some() {
         return Vec::new();
     }
 
-    // A member that is behind lacks the latest writes.
+    // Choose the keys that were written last, because those are the writes that a lagging member
+    // lacks.
     let history = operations.history();
     let writes = history.operations.iter().rev().filter(|operation| {
         operation.phase == Phase::Main
@@ -101,8 +109,8 @@ pub(super) fn last(main: &Trial, operations: &Operations, cluster: &Cluster) -> 
         .collect()
 }
 
-/// Returns the trials that follow once `main`, the trial of the cluster's progress, has succeeded.
-/// `first_operation` is the index of the first operation of the phase.
+/// Returns the trials that follow once `main`, which is the [`Goal::Progress`] trial, has
+/// succeeded. `first_operation` is the index of the first operation of the phase.
 pub(super) fn after(
     now: Time,
     main: &Trial,
@@ -144,8 +152,9 @@ fn roll_call(
         .collect();
     let is_silent = liveness::suspects(history);
 
-    // A node may have dropped its requests only because there was no leader yet. If the final state
-    // is checked, no later reply makes up for a final read.
+    // Give a silent node another chance if the cluster did not work at once, because the node may
+    // have dropped its requests only for lack of a leader. Do not do so if the workload checks a
+    // final state, because no later reply makes up for a missed final read.
     let worked_at_once = probes.iter().all(|probe| is_success(probe, workload));
     let has_final_state = workload.properties().final_state.is_some();
     let deserves_recheck = !worked_at_once && !has_final_state;
@@ -192,8 +201,9 @@ fn service_trials(
     operations: &Operations,
     cluster: &Cluster,
 ) -> Vec<Trial> {
-    // A member may depend on one that is gone, and may rightly refuse once it has lost its data.
-    // The table of excuses expects that, so a trial could only make the run longer.
+    // Skip these trials if a member is down for good, because the others may depend on it. Also
+    // skip each member whose data was wiped, which may rightly refuse requests. A failure would be
+    // excused in both cases, so a trial would only make the run longer.
     let fleet = &cluster.fleet;
     if fleet.lost_members().next().is_some() {
         return Vec::new();
@@ -269,8 +279,9 @@ fn still_serving(probe: &Probe, since: Time, operations: &Operations) -> BTreeSe
     serving
 }
 
-/// Returns a trial for each kind of request that all `members` have answered, and each member that has
-/// not shown since the last fault that it still does. The `unresponsive` members need no more proof.
+/// Returns the [`Goal::Answer`] trials. They cover each kind of request that all `members` have
+/// answered before, and each member that has not shown since the last fault that it still answers
+/// that kind. The `unresponsive` members are left out, because they have already failed.
 pub(super) fn answer_trials(
     now: Time,
     members: &[usize],
@@ -278,7 +289,8 @@ pub(super) fn answer_trials(
     operations: &Operations,
     cluster: &Cluster,
 ) -> Vec<Trial> {
-    // A member may wait for one that is gone, or may itself have been removed.
+    // Skip these trials if a member is down for good, because the others may be waiting for it.
+    // Also skip them if the membership is uncertain, because a member may have been removed.
     let fleet = &cluster.fleet;
     let membership = fleet.membership();
     if fleet.lost_members().next().is_some() || membership.uncertain().next().is_some() {
@@ -302,12 +314,14 @@ pub(super) fn answer_trials(
             continue;
         }
         for &probe in &probes {
-            // A joiner that has never served such a request may have a role of its own.
+            // Skip a node that joined during the run and has never served such a request. It may
+            // have a role in which it is not meant to.
             if !membership.is_founder(node) && !answers.has_served(&probe, node) {
                 continue;
             }
             let standing = answers.standing(&probe, node);
-            // The final reads have sent all the follow-up requests that a member gives occasion for.
+            // Do not start a trial just to test a follow-up request. The final reads have already
+            // sent every follow-up request that the member's replies called for.
             let is_untested = standing.working_at < last_fault && probe.kind != ProbeKind::FollowUp;
             if is_untested || !standing.ignored.is_empty() {
                 trials.extend(Trial::new(Goal::MemberAnswers, vec![probe], vec![node]));
@@ -345,7 +359,8 @@ pub(super) fn has_reply(operation: &Operation, operations: &Operations) -> bool 
     match operation.cause_kind() {
         _ if operation.outcome == Outcome::Ok => true,
         Some(CauseKind::NodeDown) => false,
-        // A `timeout` error from the node precedes the client's own timeout.
+        // A `timeout` error that the node itself sent is a reply. It can be recognized because it
+        // completes the operation before the client's own timeout.
         Some(CauseKind::Timeout) => {
             Time(operation.end_time()) - Time(operation.invoked) < operations.timeout()
         }

@@ -37,7 +37,7 @@ pub(crate) struct ConvergenceMonitor {
     last_wrong_round: Option<Time>,
 }
 
-/// The times at which some kind of message was sent.
+/// What has been observed about one kind of traffic during recovery.
 #[derive(Debug, Default)]
 struct Activity {
     /// `true` if such a message was sent that no final read caused.
@@ -101,7 +101,8 @@ impl ConvergenceMonitor {
     pub(crate) fn conclusion(&self, healed: Time) -> Option<LateConvergence> {
         let wrong_for = self.last_wrong_round?.since(healed);
 
-        // Heartbeats between nodes do not refresh what a node reads from a service.
+        // Check the traffic of services separately. Nodes may exchange heartbeats in the
+        // background, but still fetch from a service only when they are read.
         if self.all_traffic.is_caused_by_reads() || self.service_traffic.is_caused_by_reads() {
             Some(LateConvergence::NeededReads)
         } else if wrong_for >= MAELSTROM_WAIT {

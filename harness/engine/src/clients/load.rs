@@ -1,8 +1,10 @@
-//! Steady load on a cluster whose probes have failed until the timeout.
+//! Applies a steady load to a cluster that seems stuck, as a last attempt before the progress phase
+//! gives up.
 //!
-//! Single requests with long pauses can be the very cause of a stall: a node may elect a leader,
-//! repair a follower or flush a batch only while it is in use. The load has the clients, the rate and
-//! the length of the main phase. It consists of probes, which cannot justify earlier results.
+//! The progress phase normally sends one request at a time, with long pauses. That can itself cause
+//! a stall, because a node may elect a leader, repair a follower or flush a batch only while it is
+//! busy. The load uses about as many clients as the main phase, and has a similar rate and length.
+//! Its requests are probes, so they cannot change the verdict on earlier operations.
 
 use std::time::Duration;
 
@@ -15,9 +17,11 @@ use crate::cluster::Cluster;
 use crate::config::{Config, Rate};
 use crate::context::Context;
 
-/// The lowest rate, so that shrinking cannot produce a stall by removing operations.
+/// The lowest rate, in operations per second. Without this minimum, `swelkie shrink` could produce
+/// a stall merely by removing the operations of the main phase.
 const MIN_RATE: f64 = 10.0;
-/// The highest rate, and the most operations without a success. They bound the cost of a stall.
+/// The highest rate, and the maximum number of operations in a row without a success. These limits
+/// bound the cost of simulating a cluster that is really stuck.
 const MAX_RATE: f64 = 1000.0;
 const MAX_OPERATIONS: f64 = 10_000.0;
 
@@ -25,7 +29,7 @@ const MAX_OPERATIONS: f64 = 10_000.0;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LoadConfig {
     rate: Rate,
-    /// The time without the success of a pending probe after which the load ends.
+    /// The load ends if no pending probe has succeeded for this long.
     duration: Duration,
     seed: Seed,
 }
@@ -54,7 +58,8 @@ pub(super) struct Load {
     rng: Rng,
     /// The probes that have yet to succeed.
     pending: Vec<Probe>,
-    /// The write is part of the load even if it has succeeded, because reads may depend on writes.
+    /// A write that stays part of the load even after it has succeeded, because a cluster may serve
+    /// reads only after new writes.
     write: Option<Probe>,
     free_slots: Vec<usize>,
     in_flight: Vec<Attempt>,
@@ -137,7 +142,8 @@ impl Load {
 
     /// Evaluates the attempts that have completed. Returns `true` if the load is over.
     ///
-    /// `has_passed` tells whether the attempt with a given index is all that its probe needs.
+    /// `has_passed` takes the index of an attempt and its probe, and tells whether the attempt
+    /// counts as a success.
     pub(super) fn advance(
         &mut self,
         now: Time,

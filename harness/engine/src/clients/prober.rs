@@ -1,4 +1,5 @@
-//! The retry policy of the progress phase.
+//! Decides when, and through which node, the progress phase retries its *probes*, which are the
+//! requests that test whether the cluster works again after the faults.
 //!
 //! One operation is in flight at a time, so contention cannot make a probe fail. A *sweep* tries
 //! one probe through each node in turn, starting with the node that succeeded last. A probe whose
@@ -22,18 +23,19 @@ const MIN_BACKOFF: Duration = Duration::from_millis(5);
 /// The pause after a failed sweep is the time since the latest success, divided by this number.
 const BACKOFF_DIVISOR: u32 = 4;
 
-/// The condition on which a [`Prober`] gives up.
+/// The rule for when a [`Prober`] gives up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Persistence {
-    /// At the first failure after the timeout, because real time is expensive.
+    /// Give up at the first failure after the timeout. This keeps live runs short.
     UntilTimeout,
-    /// When the remaining probes have failed through every node after the timeout, and this many
-    /// sweeps have failed in a row.
+    /// Give up once the remaining probes have failed through every node after the timeout, and this
+    /// many sweeps have failed in a row.
     Sweeps(u32),
 }
 
 impl Persistence {
-    /// Slow timeouts must not leave a cluster that works intermittently only a few chances.
+    /// Requires ten failed sweeps. If each attempt takes long to time out, the timeout alone would
+    /// give a cluster that works intermittently only a few chances.
     pub(super) const THOROUGH: Persistence = Persistence::Sweeps(10);
 }
 
@@ -187,7 +189,8 @@ impl Prober {
     /// Moves the current probe to the back of the queue.
     ///
     /// Some systems serve reads only after a write, such as a Raft leader that has yet to commit an
-    /// entry of its term. The write therefore does not wait behind any number of failing reads.
+    /// entry of its term. After any other probe has failed, a pending write therefore moves to the
+    /// front of the queue.
     fn requeue_current_probe(&mut self) {
         let failed = self.probe();
         self.pending.rotate_left(1);

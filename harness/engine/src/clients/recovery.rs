@@ -46,7 +46,8 @@ use crate::violations::ViolationKind;
 const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
 /// The maximum backoff between rounds while the nodes have not converged.
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
-/// The divisor of the time since the phase began that replaces [`MAX_BACKOFF`] in a long recovery.
+/// In a long recovery, the maximum backoff is the time since the phase began divided by this
+/// number, if that exceeds [`MAX_BACKOFF`].
 const LATE_BACKOFF_DIVISOR: u32 = 100;
 /// The maximum time by which messages in flight can extend recovery.
 const MAX_EXTENSION: Duration = Duration::from_secs(60);
@@ -79,12 +80,13 @@ pub(crate) struct RecoveryPhase {
     convergence: ConvergenceMonitor,
 }
 
-/// The time at which a silent node gets its request.
+/// When to send a request to a node that has timed out before in this phase.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pace {
-    /// When no other request is in flight, but soon enough that all start within one timeout.
+    /// Send it when no other request is in flight, or else after a short wait, so that all requests
+    /// of the step start within one timeout.
     Staggered,
-    /// When no other request is in flight. A simulation tries this before it gives up.
+    /// Send it only when no other request is in flight. A simulation tries this before it gives up.
     Alone,
 }
 
@@ -122,7 +124,8 @@ impl RecoveryPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) -> Option<RecoveryPhase> {
-        // A user's checker may expect the nodes to have had the time to converge.
+        // With a fixed recovery and no built-in checker, wait even if there is nothing to read. The
+        // user's own checker may expect the nodes to have had time to converge.
         let must_wait = config.fixed && !operations.workload().schema().is_checked();
         if nodes_to_read(operations, cluster).is_empty() && !must_wait {
             return None;
@@ -159,8 +162,8 @@ impl RecoveryPhase {
         self.rounds
     }
 
-    /// Returns `true` during the pause after a repeated round that has not satisfied the workload.
-    /// The first round alone cannot tell a loss from a stale read.
+    /// Returns `true` between two rounds if the latest reads were not correct. The first round does
+    /// not count, because one round cannot tell a lost write from a stale read.
     pub(crate) fn awaits_convergence(&self) -> bool {
         let is_between_rounds = self.next_reads.is_some() && self.round.rejected.is_empty();
         self.rounds > 1 && is_between_rounds && self.recovered.is_none()
@@ -373,7 +376,8 @@ impl RecoveryPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
-        // This ends, because a node that keeps exiting crashes at the supervisor's deadline.
+        // Repeat the round if a node was restarted during it. This cannot go on forever, because a
+        // node that keeps exiting eventually counts as crashed.
         if cluster.fleet.is_restarting_since(self.round.start) {
             self.next_reads = Some(now + MAX_BACKOFF);
             return;
@@ -387,7 +391,8 @@ impl RecoveryPhase {
         };
 
         let timed_out = self.timed_out_nodes(operations);
-        // A single silent node has already had its turn after all others had completed.
+        // Requests cannot have blocked each other if there is only one node, or if the only node
+        // that timed out was already being asked after all the others had replied.
         let was_alone =
             self.readers.len() == 1 || (self.silent.len() == 1 && timed_out == self.silent);
         let may_have_collided = !timed_out.is_empty() && !was_alone && !is_storm;
@@ -402,7 +407,8 @@ impl RecoveryPhase {
             self.next_reads = Some(now);
         }
 
-        // A damaged node need not answer. The others are then read once more, and judged without it.
+        // A node with damaged files is allowed to fail its reads. Write it off, and read the other
+        // nodes once more, so that they are judged without it.
         if self.next_reads.is_none() && has_final_reads(operations.workload()) {
             for node in cluster.fleet.up_nodes() {
                 if cluster.fleet.is_damaged(node) && is_failing(operations.history(), node) {
@@ -471,7 +477,8 @@ impl RecoveryPhase {
         // One extra round is needed, because the first may have overlapped the end of a fault.
         let has_enough_rounds = self.rounds as usize > liveness::MIN_UNANSWERED;
         let is_conclusive = has_enough_rounds || !liveness::is_inconclusive(operations.history());
-        // The node that was asked first must have had the time until the deadline too.
+        // Keep going until a round's first request times out at or after the deadline. Otherwise
+        // the node that was asked first would get less than the full recovery time.
         let first_timeout = self.round.start + operations.timeout();
         if is_conclusive && now.min(first_timeout) >= self.deadline {
             return None;
@@ -490,7 +497,8 @@ impl RecoveryPhase {
         let is_correct = !is_storm && workload.recovered(operations.history());
         let is_behind = is_correct && !workload.has_caught_up(operations.history());
 
-        // Maelstrom accepts a replica that is only behind.
+        // The monitor asks what Maelstrom would have seen, and Maelstrom accepts a replica that is
+        // merely behind. It therefore gets `is_correct`, regardless of `is_behind`.
         self.convergence.on_round_end(self.round.start, is_correct);
         if is_correct && !is_behind {
             self.recovered.get_or_insert(now);
@@ -502,8 +510,8 @@ impl RecoveryPhase {
             self.backoff = self.backoff.min(limit);
         }
 
-        // A single round cannot tell a stale read from a replica that stays behind, even if it has
-        // used up the recovery time.
+        // If a replica is behind after the first round, read again even if the recovery time is
+        // over. A single round cannot tell a stale read from a replica that stays behind.
         let needs_second_round = is_behind && self.rounds == 1 && !self.config.fixed;
         self.schedule_round(now)
             .or(needs_second_round.then_some(now))
@@ -521,8 +529,10 @@ impl RecoveryPhase {
             return None;
         }
 
-        // Reads from before the retries are too old to show the state at the deadline. So are the
-        // first steps of a long round: what they missed may have arrived during the later ones.
+        // Allow one more round after the deadline if this round's reads are too old to show the
+        // state at the deadline. That is the case if some reads had to be retried. It is also the
+        // case if a round with several steps was not correct, because what its first steps missed
+        // may have arrived during the later ones.
         let round = &self.round;
         let may_have_missed = self.recovered.is_none() && round.step_start > round.start;
         let is_outdated = (round.is_delayed || may_have_missed) && round.start < self.deadline;
@@ -558,7 +568,8 @@ fn deadline(now: Time, timeout: Duration, operations: &Operations, cluster: &Clu
         _ => now,
     };
 
-    // A node whose clock has stepped back may be silent until the clock has caught up.
+    // Extend the deadline after a clock fault, because a node whose clock has stepped back may be
+    // silent until the clock has caught up.
     let catch_up = if operations.workload().properties().final_state.is_some() {
         Duration::ZERO
     } else {

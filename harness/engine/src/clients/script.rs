@@ -1,4 +1,4 @@
-//! The operations that a schedule lists, which replace those of the generator.
+//! Invokes the operations that a schedule file lists, in place of randomly generated ones.
 
 use std::collections::VecDeque;
 

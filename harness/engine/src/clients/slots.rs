@@ -1,9 +1,9 @@
 //! Client slots: the assignment of clients to nodes, and the operations in flight.
 //!
-//! A slot is bound to one node while that is a member, and has at most one operation in flight. After an
-//! `info` completion, the slot's process number increases by the concurrency, as in Jepsen. The
-//! slot also gets a fresh client id, so that a late reply cannot be taken for a reply to a new
-//! request.
+//! A *slot* is a place for one sequential client. It is bound to one node for as long as that node
+//! is a member, and has at most one operation in flight. After an `info` completion, the slot's
+//! process number increases by the concurrency, as in Jepsen. The slot also gets a fresh client id,
+//! so that a late reply cannot be taken for a reply to a new request.
 //!
 //! The slot of a [client program](super::programs) instead keeps its client id, and moves to the
 //! node of each request.
@@ -264,7 +264,8 @@ impl Slots {
         if index < self.concurrency {
             self.slots[index].process += self.concurrency as u64;
         } else {
-            // Adding the concurrency could give the number of another added slot.
+            // Take an unused number for a slot that was added after the main phase. Adding the
+            // concurrency could give it the number of another such slot.
             self.slots[index].process = self.unused_process() + self.slots[index].node as u64;
         }
     }

@@ -30,7 +30,8 @@ impl Engine {
     /// whether the call fails.
     pub(super) fn on_crash_point(&mut self, now: Time, node: usize, point: DiskPoint) {
         self.cluster.observe_crash_point(now, node, point, &self.cx);
-        // The faults that this call starts or ends already count for the call itself.
+        // Execute the triggered steps first, so that a fault that this call starts or ends already
+        // applies to the call itself.
         self.advance(now);
 
         let (Some(call), CallPhase::Started) = (FallibleCall::at(point.kind), point.phase) else {

@@ -1,4 +1,5 @@
-//! The majority phase: at the time limit, the cluster must work without each member that its
+//! The majority phase, which checks that the cluster keeps working while a minority of its members
+//! is impaired. It starts at the time limit, and covers each member that the cluster's
 //! [`Quorum`](crate::Quorum) can spare.
 //!
 //! ```text
@@ -7,8 +8,9 @@
 //!              Recovering ◄─ Healing
 //! ```
 //!
-//! A single minority would miss a fixed primary in most runs. The phase therefore has rounds, and
-//! the next one starts only when the previous minority is back, so that no two minorities add up.
+//! The phase has several rounds, each with a different minority, because a single random minority
+//! would usually miss a node that is always the primary. A round starts only when the previous
+//! minority is back, so that two minorities are never impaired at once.
 
 use std::collections::VecDeque;
 
@@ -25,7 +27,8 @@ use crate::context::Context;
 pub struct MajorityRecord {
     /// The rounds that were completed, in order.
     pub rounds: Vec<MajorityRound>,
-    /// The reason why further rounds were left out, unless it is that a round has failed.
+    /// The reason why the remaining rounds were left out. `None` if all rounds ran, or if the phase
+    /// ended because a round failed.
     pub obstacle: Option<MajorityObstacle>,
 }
 
@@ -43,7 +46,8 @@ pub struct MajorityRound {
 pub enum MajorityObstacle {
     /// The node with this index may or may not be a member.
     UncertainMember(usize),
-    /// The members that are neither down for good nor damaged are no [quorum](crate::Quorum).
+    /// Too few members remain for a [quorum](crate::Quorum), because the others are down for good
+    /// or have damaged files.
     NoMajority,
     /// The cluster cannot spare any member.
     TooFewMembers,
@@ -111,7 +115,8 @@ impl MajorityPhase {
     ) -> bool {
         let is_complete = match &mut self.step {
             Step::Settling => cluster.nemesis.settle_membership(now, &cluster.fleet),
-            // Restarts are not waited for, because a node may need the minority to finish its `init`.
+            // Do not wait for nodes that are restarting, because such a node may need the impaired
+            // minority to finish its `init`.
             Step::Impairing => {
                 cluster.nemesis.next_deadline() > now && operations.slots().is_idle()
             }
@@ -146,8 +151,9 @@ impl MajorityPhase {
             return Err(MajorityObstacle::Crash);
         }
 
-        // A cluster may stop working only once its timers have detected the fault, and a node that
-        // is back may need as long to catch up.
+        // Wait for the recovery time before probing. A cluster may stop working only once its
+        // timers have detected the fault, and a node that has come back may need just as long to
+        // catch up.
         let start = now + self.config.recovery_timeout();
         match completed {
             Step::Settling => {

@@ -1,9 +1,10 @@
 //! The [`Engine`]: its interface to the driver, and its event loop.
 //!
-//! The engine only connects its parts. [`routing`] carries messages between them, [`segments`] does
-//! the same for sockets, [`disk`] passes on the events of simulated disks, and [`stages`] decides
-//! which part runs the clients. [`majority`] is the stage that also injects faults. [`safety`]
-//! ends a run that has already failed.
+//! The engine itself only connects its parts, which the [crate documentation](crate) introduces.
+//! [`routing`] carries messages between them, [`segments`] does the same for socket traffic, and
+//! [`disk`] passes on the events of simulated disks. [`stages`] moves the run from one stage to the
+//! next, and [`majority`] is the stage that tests the cluster without a minority of its nodes.
+//! [`safety`] ends a run that has already failed.
 
 mod disk;
 mod events;
@@ -160,7 +161,8 @@ impl Engine {
             (ProcessInput::Log(line) | ProcessInput::AntithesisRecord(line), _) => {
                 let origin = self.origin(now, id);
                 let kind = self.assertions.record(&origin, line);
-                // The other records of an SDK are for the Antithesis platform.
+                // Do not log an SDK's records unless they are assertions. The others are meant for
+                // the Antithesis platform.
                 if kind != LineKind::Log || matches!(event, ProcessInput::Log(_)) {
                     self.cx.journal.record_log(id.process, &origin, line, kind);
                 }
@@ -377,7 +379,8 @@ impl Engine {
             .journal
             .record_activity(&origin, Activity::Exit { status });
 
-        // An incarnation is no longer current once it has failed, but its exit brings its stderr.
+        // Use `is_latest` instead of `is_current`. An incarnation that has failed is no longer
+        // current, but its exit must still be handled, because the report contains its stderr.
         let cluster = &mut self.cluster;
         if !cluster.fleet.is_latest(id) {
             return;
@@ -400,8 +403,8 @@ impl Engine {
         self.update_stage(now);
     }
 
-    /// Applies the effects that a part has just requested. The effects of each one are applied
-    /// before the next one.
+    /// Applies the effects that a part has just requested, in order. If an effect requests further
+    /// effects, those are applied before the next one in the list.
     fn apply_effects(&mut self, now: Time) {
         for effect in self.cx.take_effects() {
             match effect {

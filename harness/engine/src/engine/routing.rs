@@ -1,4 +1,5 @@
-//! Carries each message from its sender, through the simulated network, to its recipient.
+//! Carries each message from its sender, through the simulated network, to its recipient. The
+//! [crate documentation](crate#main-types) introduces the types that this module connects.
 //!
 //! A line that a node writes to stdout passes through these methods:
 //!
@@ -41,7 +42,8 @@ const NOTABLE_HOLD: Duration = Duration::from_millis(100);
 /// The state that only routing needs.
 pub(super) struct Router {
     next_message_id: u64,
-    /// Counts down, so that the ids in the journal have no gaps.
+    /// The next id for a packet that the journal does not show. These ids count down from
+    /// `u64::MAX`, so that the ids in the journal have no gaps.
     next_unrecorded_id: u64,
     /// The services, in endpoint order.
     services: Vec<Box<dyn Service>>,
@@ -229,8 +231,9 @@ impl Engine {
     /// Returns `true` if `client` is one whose messages to and from `peer` arrive at once, regardless
     /// of faults.
     ///
-    /// `init`, `topology` and an operator's requests are not part of the test. For a node with an
-    /// adapter, the links of clients carry the adapter's sockets instead.
+    /// The control client and the operator bypass the network, because their requests are not part
+    /// of the test. So do the clients of a node that has an adapter. The client links of such a
+    /// node carry the socket traffic between the adapter and the server instead.
     fn bypasses_network(&self, client: Endpoint, peer: Endpoint) -> bool {
         let directory = &self.cx.directory;
         directory.role(client) == Role::Client
@@ -317,7 +320,7 @@ impl Engine {
         };
         let directory = &self.cx.directory;
 
-        // Equal writes to a stream are not copies of a message.
+        // Leave out socket traffic, because equal writes to a stream are not copies of a message.
         let in_network = self
             .cluster
             .network

@@ -1,16 +1,19 @@
-//! Ends a run that has violated safety, which nothing that follows can repair.
+//! Ends a run early once it has violated safety, because nothing that happens later can make the
+//! run valid.
 //!
 //! Checking the history is expensive, so it happens only at a few points:
 //!
-//! - A run that [stops early](crate::EngineOptions::stops_early) is checked early in its load, and
-//!   before a majority phase or a progress phase. After a later violation it still has its recovery,
-//!   whose final reads tell a loss from a stale read.
-//! - A run that [does not wait](crate::EngineOptions::ends_at_violation) is checked after the second
-//!   round of final reads that has failed, and then whenever its length has doubled. It does wait
-//!   while a write seems lost, because the reads may only be stale.
+//! - A run that [stops early](crate::EngineOptions::stops_early) is checked a few times early in
+//!   its *load*, which is the main phase. It is also checked before a majority phase and before a
+//!   progress phase. If a violation occurs later in the load, the run still goes through recovery,
+//!   because the final reads distinguish a lost write from a stale read.
+//! - A run that [ends at a violation](crate::EngineOptions::ends_at_violation) is checked while it
+//!   waits for its nodes to recover: once when a repeated round of final reads has failed, and
+//!   whenever the length of the run has doubled. If a write seems lost, the run keeps waiting,
+//!   because the reads may only be stale.
 //!
-//! A check sets no timer, and follows the first event after it is due. Up to its end, a run is
-//! therefore the same with and without checks.
+//! A check runs at the first event after it is due, and sets no timer of its own. The checks
+//! therefore change nothing about a run, except for when it ends.
 
 use std::time::Duration;
 
@@ -21,20 +24,21 @@ use super::Engine;
 use crate::config::Config;
 use crate::stage::{EndReason, Stage};
 
-/// The time into the load of the first check, which covers the replies to its first second.
+/// The time of the first check, counted from the start of the load. It is late enough to include
+/// the replies to the operations of the first second.
 const FIRST_CHECK: Duration = Duration::from_millis(1250);
 /// The factor between the times of consecutive checks of the load.
 const CHECK_GROWTH: u32 = 4;
 /// The load is checked up to the time limit divided by this number. These checks together then
 /// cover less than half as many operations as the check of the whole history.
 const LAST_CHECK_DIVISOR: u32 = 3;
-/// The length of the longest history that a live run checks before its end. The nodes keep running
-/// during a check, but get no messages.
+/// The maximum number of operations that a live run checks before its end. A check must be short,
+/// because the nodes keep running during it but get no messages.
 const MAX_LIVE_OPERATIONS: usize = 10_000;
 
 /// The state of the checks of safety.
 pub(super) struct SafetyChecks {
-    /// `true` while the load is checked, and so is the history before a progress phase.
+    /// `true` if the history is checked during the load, and before a majority or progress phase.
     stops_early: bool,
     max_operations: usize,
     /// The time into the load at which the next check is due.
@@ -67,7 +71,8 @@ impl SafetyChecks {
     }
 }
 
-/// Returns `true` if a write seems lost, unless it is an element of a set that has provably vanished.
+/// Returns `true` if `verdict` reports a lost write. A lost element of a set does not count if it
+/// is also reported as `vanished`, because that is already proved.
 fn has_separate_loss(verdict: &Verdict) -> bool {
     let has_vanished = |lost: &Anomaly| {
         let mut anomalies = verdict.anomalies.iter();
@@ -106,7 +111,7 @@ impl Engine {
 
     /// Checks the history of a run that stops early. Returns `true` if it has violated safety.
     ///
-    /// Every checker takes a pending operation for an indeterminate one.
+    /// Pending operations do no harm, because every checker treats them as indeterminate.
     pub(super) fn should_stop_early(&mut self, now: Time) -> bool {
         let checks = &mut self.safety_checks;
         let history = self.operations.history();
@@ -115,7 +120,8 @@ impl Engine {
         }
 
         let verdict = self.operations.workload().check(history);
-        // Each longer history would use up the budget again.
+        // Stop checking once the checker has run out of budget, because it would do so again on
+        // every longer history.
         checks.stops_early = !verdict.is_out_of_budget;
         self.is_unsafe(now, &verdict)
     }
@@ -148,7 +154,8 @@ impl Engine {
             return false;
         }
 
-        // A search is also after lost writes, which only the rest of the wait can confirm.
+        // If a write seems lost, keep waiting until `max_loss_wait`. A search wants to find lost
+        // writes too, and only the rest of the wait can confirm the loss.
         if has_separate_loss(&verdict) {
             self.cx.was_shortened |= is_loss_overdue;
             return is_loss_overdue;
@@ -158,8 +165,8 @@ impl Engine {
 
     /// Returns `true` if the workload's `verdict` or an assertion shows a violation of safety.
     fn is_unsafe(&self, now: Time, verdict: &Verdict) -> bool {
-        // An assertion that fails at the last instant of a run counts as one about the final state,
-        // which an early end excuses.
+        // Ignore an assertion that failed at this very instant. If the run ended now, the failure
+        // would count as one about the final state, and the early end would excuse it.
         let is_earlier = |failure: &Anomaly| failure.time.is_some_and(|time| time < now.nanos());
         let failures = self.assertions.check().anomalies;
 

@@ -204,7 +204,7 @@ impl Engine {
     }
 
     fn record_segment_delivery(&mut self, now: Time, packet: &Packet) {
-        // Only simulations have segments, and those are never late.
+        // The lateness is zero, because segments exist only in simulations, where nothing is late.
         self.cx.traffic.record_delivery(packet.src, packet.dest, 0);
         self.cx.journal.record_delivery(now, packet.id);
     }

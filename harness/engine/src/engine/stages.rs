@@ -317,7 +317,8 @@ impl Engine {
         slot
     }
 
-    /// Heals all nodes, or only a majority if the run has a majority phase.
+    /// Ends the main phase and heals its faults. The run continues with the majority phase if it
+    /// has one, and otherwise waits for the operations in flight.
     fn end_main_phase(&mut self, now: Time) {
         if self.stages.has_majority_phase && self.should_stop_early(now) {
             self.finish(now, EndReason::SafetyViolated);
@@ -469,8 +470,8 @@ impl Engine {
             in_flight: self.cluster.messages_in_flight(),
         });
 
-        // Settle now which nodes are responsive: a reply to a probe must not make up for a final
-        // read that went unanswered.
+        // Freeze the record of which nodes are responsive, because a reply to a probe must not make
+        // up for a final read that went unanswered.
         if self
             .operations
             .workload()

@@ -61,8 +61,9 @@ pub struct SentMessage<'a> {
     pub body: Option<&'a [u8]>,
     /// The size of the body in bytes, even if it was omitted.
     pub size: usize,
-    /// `true` for a TCP segment or a UDP datagram. Its body is not something that the node wrote,
-    /// but a description with a preview, from which nothing about the protocol may be concluded.
+    /// `true` for a TCP segment or a UDP datagram. The body is then Swelkie's own description of
+    /// the segment, with a preview of its data, and must not be interpreted as a message of the
+    /// node.
     pub is_segment: bool,
 }
 
@@ -125,7 +126,8 @@ impl fmt::Display for Omitted {
 
 impl<'a> Record<'a> {
     /// Appends the record to `out` as one line, including its newline.
-    // Every caller knows its event, so inlining removes the match from the hot path.
+    // This is inlined because every caller knows the type of its event, which lets the compiler
+    // remove the `match` from the hot path.
     #[inline(always)]
     pub fn write(&self, out: &mut Vec<u8>) {
         match &self.event {

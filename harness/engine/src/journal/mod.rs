@@ -86,7 +86,7 @@ impl Batch {
     }
 }
 
-/// The part of the event log that the lines of one process take.
+/// How much of the event log one process has used.
 #[derive(Clone, Copy, Default)]
 struct LogUsage {
     bytes: u64,

@@ -58,7 +58,7 @@ impl ControlClient {
         ]);
 
         if is_client {
-            // 31 bits fit the integers of every language.
+            // Keep 31 bits of the seed, so that it fits the integer type of every language.
             let seed = self.seed.child("client").child(name.as_str()).0 >> 33;
             body = body.with_field("seed", &seed.to_string());
         } else if let Some(members) = &self.members {

@@ -1,7 +1,9 @@
-//! Nodes whose files are damaged. Such a node may detect the damage at any later time, and stop.
+//! Handles nodes whose files a fault has damaged. Such a node is allowed to detect the damage at
+//! any later time, and to stop working.
 //!
-//! It is then *written off*: it counts as down for good, like the target of a permanent kill. If its
-//! process still runs, it is left running, because it must not harm the healthy nodes either.
+//! A node that stops is *written off*: it counts as down for good, like the target of a permanent
+//! kill. If its process is still running, the engine leaves it running, in order to test that it
+//! does not harm the healthy nodes.
 //!
 //! A fault that wipes the node brings it back, as when an operator replaces a disk. From its next
 //! start on, the damage excuses nothing that the node does.
@@ -33,8 +35,8 @@ pub struct WriteOff {
 }
 
 impl WriteOff {
-    /// Returns `true` if `operation` was sent to the node before any wipe brought it back. What the
-    /// node has stored for such an operation is gone.
+    /// Returns `true` if `operation` was sent to this node before a wipe brought the node back, or
+    /// if no wipe did. Whatever the node stored for such an operation is gone.
     #[must_use]
     pub fn includes(&self, operation: &Operation) -> bool {
         operation.node == self.node
@@ -83,12 +85,13 @@ impl Fleet {
     /// Forgets the damage of a node that is starting with an empty data directory.
     pub(super) fn forget_damage(&mut self, now: Time, node: usize, cx: &mut Context) {
         if let Some(since) = self.nodes[node].damaged_since.take() {
-            // What the new incarnation does in this instant has no excuse.
+            // End the period 1 ns early, so that it does not excuse what the new incarnation does
+            // at `now`.
             let end = Time(now.nanos().saturating_sub(1)).max(since);
             circumstances::note_damage(since..=end, node, self, cx);
 
-            // Only the first violation of each kind is judged, and an excused one must not hide those
-            // of the new incarnation.
+            // Close the violations since the damage. Only the first occurrence of each kind is
+            // judged, so an excused one would otherwise hide those of the new incarnation.
             cx.violations.close(node, since);
             self.forget_dead_thread_since(since, node);
         }
@@ -145,7 +148,8 @@ impl Fleet {
         true
     }
 
-    /// Records a line of the node's log, of which a damaged node's last is reported.
+    /// Remembers the latest log line of a damaged node, which is reported if the node is written
+    /// off.
     pub(crate) fn note_log(&mut self, node: usize, line: &[u8]) {
         if self.is_damaged(node) && !line.trim_ascii().is_empty() {
             self.nodes[node].last_line = Some(String::from_utf8_lossy(line).into_owned());

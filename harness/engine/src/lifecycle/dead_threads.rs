@@ -1,4 +1,4 @@
-//! Threads and tasks that die with an uncaught error, while their process lives on.
+//! Records threads and tasks that die with an uncaught error while their process keeps running.
 
 use std::time::Duration;
 
@@ -41,7 +41,8 @@ impl Fleet {
         }
     }
 
-    /// Forgets the death of a thread if it was the way in which the process came to exit at `now`.
+    /// Forgets a thread that died shortly before its process exited at `now`. That death is part of
+    /// the exit, and not a separate violation.
     pub(super) fn forget_dying_thread(&mut self, now: Time, node: usize) {
         /// The time that a runtime may take to exit after its main thread has died.
         const EXIT_PERIOD: Duration = Duration::from_secs(1);
@@ -59,7 +60,8 @@ impl Fleet {
             .take_if(|dead| dead.time >= since);
     }
 
-    /// Records the deaths as violations. Only the end of the run shows which processes lived on.
+    /// Records the dead threads as violations, unless their process went on to crash. Call this at
+    /// the end of the run, when that is known.
     pub(crate) fn report_dead_threads(&self, cx: &mut Context) {
         for (node, state) in self.nodes.iter().enumerate() {
             let Some(dead) = &state.dead_thread else {

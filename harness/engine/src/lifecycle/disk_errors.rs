@@ -5,9 +5,10 @@
 //!   │◄──────────────── an exit is caused by the error ───────────►│◄── an exit is a crash
 //! ```
 //!
-//! A program may notice an error late, for example when a request needs the thread that got it. A
-//! process that has used its disk again and keeps running, however, has coped with the error. The
-//! next incarnation starts without an excuse: it must be able to read what its predecessor left.
+//! A program may notice an error late, for example when a request needs the thread that got the
+//! error. An exit is therefore attributed to the error until shortly after the next successful
+//! write or sync. A process that keeps running beyond that has coped with the error. The error
+//! never excuses the next incarnation, which must be able to read what its predecessor left.
 
 use std::time::Duration;
 
@@ -73,7 +74,8 @@ impl Fleet {
         error.is_some_and(|error| now < error.time + self.init_timeout)
     }
 
-    /// Restarts the shutdown period of a node that was paused at `paused`, unless it was over.
+    /// Restarts the [`SHUTDOWN_PERIOD`] of a node that resumes at `now`, unless the period had
+    /// already ended when the node was paused at `paused`.
     pub(super) fn extend_shutdown_period(&mut self, now: Time, node: usize, paused: Time) {
         if let Some(error) = &mut self.nodes[node].disk_error
             && error.recovered.is_some()

@@ -1,11 +1,12 @@
 //! The exits and failures of processes, and the restarts of nodes that exit by themselves.
 //!
-//! A node that fails before all have been up ends the run. One that fails later stays down. The failure
-//! of an adapter or a client program ends the run at any time.
+//! If a node fails during the first startup, the run ends. If it fails later, it stays down and the
+//! run continues. The failure of an adapter or a client program ends the run at any time.
 //!
-//! A node is *supervised* with [`restart`](crate::EngineOptions::restart), and while it is a server
-//! that joins, which may give up if it cannot reach the members. Such a node may exit on purpose, but
-//! must become stable once the faults are over.
+//! A *supervised* node is started again when it exits by itself. With
+//! [`restart`](crate::EngineOptions::restart), all nodes are supervised. A server is also
+//! supervised while it joins the cluster, because it may give up if it cannot reach the members. A
+//! supervised node may exit on purpose, but must stay up once the faults are over.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -37,7 +38,7 @@ pub struct NodeExit {
     pub node: usize,
     /// The time of the exit.
     pub time: Time,
-    /// The status and the last words of the process.
+    /// The exit status and the end of stderr.
     pub report: ExitReport,
     /// `true` if the node had not yet sent `init_ok`, or the server was not yet ready.
     pub is_before_init: bool,
@@ -45,15 +46,16 @@ pub struct NodeExit {
     pub excuse: Option<CircumstanceKind>,
 }
 
-/// A failure that ends the run, once its evidence has arrived.
+/// A failure that ends the run. The run ends only once the processes in `exiting` have exited.
 pub(super) struct FatalFailure {
     /// The first process that failed.
     process: ProcessId,
     kind: Option<ViolationKind>,
     description: String,
-    /// The processes whose stderr is evidence, and arrives with their exit.
+    /// The processes that have yet to exit. The report of each exit brings the stderr that explains
+    /// the failure.
     exiting: BTreeSet<ProcessId>,
-    /// The server for which an adapter has waited in vain.
+    /// If an adapter failed during its initialization, the server that it was waiting for.
     unready_server: Option<ProcessId>,
 }
 
@@ -81,7 +83,8 @@ impl Fleet {
         }
 
         match (status, kind) {
-            // A process that has failed was killed by the engine.
+            // There is nothing to do if the process is already down, or if it has failed and the
+            // engine has killed it.
             (Status::Waiting | Status::Down | Status::Failed, _) => {}
             (Status::Dying, _) => {
                 self.set_status(process, Status::Down);
@@ -179,7 +182,8 @@ impl Fleet {
         }
     }
 
-    /// Restarts a supervised node after the exit with this `index`, unless the node has had its time.
+    /// Restarts a supervised node after the exit with this `index`. If the node should have become
+    /// stable by now, records a crash instead.
     fn supervise(&mut self, index: usize, last_fault: Time, cx: &mut Context) {
         let NodeExit { node, time, .. } = self.exits[index];
         let unstable_since = *self.nodes[node].unstable_since.get_or_insert(time);
@@ -196,7 +200,9 @@ impl Fleet {
             return;
         }
 
-        // Of several nodes that keep exiting, the first to miss the deadline need not be the cause.
+        // The node may be exiting only because it needs a peer that is down for good, so record
+        // that as an excuse. A peer that kept exiting itself does not count: it may merely have
+        // been the first to miss the deadline.
         let kept_exiting = |peer: usize| {
             self.process(peer).has_failed() && self.nodes[peer].unstable_since.is_some()
         };
@@ -219,7 +225,8 @@ impl Fleet {
         self.crash(index, &problem, cx);
     }
 
-    /// Starts to time a node that has just come up, if it has exited by itself.
+    /// Starts the timer after which a node counts as stable again. Call this when the node has come
+    /// up. It does nothing for a node that is already stable.
     pub(super) fn await_stability(&mut self, now: Time, node: usize) {
         if !self.is_stable(node) {
             self.set_deadline(ProcessId::of_node(node), now + STABLE_UPTIME);
@@ -297,8 +304,9 @@ impl Fleet {
         self.fail_with(now, process, Some(kind), description, cx);
     }
 
-    /// Stops a process for good, and kills it unless the failure of this `kind` has ended it. Only the
-    /// failure of a node is a violation, and needs a kind.
+    /// Marks a process as failed for good, and kills it unless `kind` says that it is not running.
+    /// The failure of a node is recorded as a violation of this `kind`. Other processes need no
+    /// kind.
     pub(super) fn fail_with(
         &mut self,
         now: Time,
@@ -317,7 +325,8 @@ impl Fleet {
         };
         let node = state.kind.node();
 
-        // The violation has an excuse, so the run must go on as it does after a permanent kill.
+        // A node with damaged files is allowed to fail its startup. Write it off, so that the run
+        // continues as it does after a permanent kill.
         if let (Some(node), Some(kind)) = (node, kind)
             && self.is_damaged(node)
             && state.status.is_starting()
@@ -357,7 +366,8 @@ impl Fleet {
             return self.spawn_queued(cx);
         }
 
-        // The exit of a server brings its log, which may show why it was not ready.
+        // If an adapter failed while it waited for its server, kill the server too. The report of
+        // its exit contains its log, which may show why it was not ready.
         if let Some(server) = unready_server
             && self.is_alive(server)
         {

@@ -104,7 +104,8 @@ impl Fleet {
             TakedownResult::AlreadyDown
         };
 
-        // An earlier incarnation may have left unsynced changes.
+        // Pass on a power failure even though the node is down, because an earlier incarnation may
+        // have left unsynced changes.
         let power_loss = takedown.termination.power_loss();
         if power_loss.is_some() && self.process(node).starts > 0 {
             cx.output(Output::Kill {

@@ -1,4 +1,4 @@
-//! What the harness knows about the members of the cluster.
+//! Tracks which nodes are members of the cluster, while an operator adds and removes nodes.
 //!
 //! ```text
 //!   Spare ─ add-node ─► Joining ─ ok ─► Member ─ remove-node ─► Leaving ─ ok ─► Removed
@@ -6,8 +6,9 @@
 //!     └───── refused ──────┘             └─────── refused ────────┘
 //! ```
 //!
-//! A request without a definite answer may take effect at any later time. From then on, only a
-//! success ends the uncertainty.
+//! A request to add or remove a node may get no definite answer, and can then take effect at any
+//! later time. The node's membership stays uncertain until another request succeeds. A refusal does
+//! not settle it, because the first request may still take effect.
 
 use serde::Deserialize;
 use swelkie_faults::{Change, Request, Termination};
@@ -148,7 +149,8 @@ impl Membership {
 
         let mut nodes: Vec<usize> = (0..self.entries.len()).collect();
         nodes.retain(|&node| self.obstacle(change, node).is_none());
-        // A late `add-node` could undo the removal of its node.
+        // Do not remove a member that has an unconfirmed change, because an `add-node` that takes
+        // effect late could undo the removal. Also keep the cluster from getting too small.
         nodes.retain(|&node| {
             !self.contains(node) || (can_shrink && self.entries[node].unconfirmed.is_none())
         });
@@ -201,8 +203,9 @@ impl Fleet {
         &self.membership
     }
 
-    /// Returns `true` for a server that has not been added, and for its adapter. They must not start.
-    /// A spare that speaks the protocol can be told in `init` that it is not a member.
+    /// Returns `true` if `process` must not start yet, because it is a server that has not been
+    /// added to the cluster, or the adapter of such a server. An ordinary spare node does start,
+    /// because `init` tells it that it is not a member.
     pub(super) fn is_withheld(&self, process: ProcessId) -> bool {
         match self.processes[process].kind {
             ProcessKind::Server(node) | ProcessKind::Adapter(node) => {
@@ -217,14 +220,16 @@ impl Fleet {
         !self.membership.is_founder(node) && self.awaits_adapter(node)
     }
 
-    /// Returns `true` if the node is a frontend and a member, unless its server has yet to become ready.
+    /// Returns `true` if clients send requests to the node. It must be a frontend and a member, and
+    /// not a newly added server that has yet to become ready.
     pub(crate) fn has_clients(&self, node: usize) -> bool {
         self.nodes[node].is_frontend
             && self.membership.contains(node)
             && !self.is_joining_server(node)
     }
 
-    /// Returns the node of the client in `slot`. The members share the clients of the other frontends.
+    /// Returns the node to which the client in `slot` sends its requests. If the client's usual
+    /// node [has no clients](Fleet::has_clients) at the moment, it is one of the nodes that do.
     pub(crate) fn node_of_client(&self, slot: usize) -> usize {
         let usual = self.frontends[slot % self.frontends.len()];
         if self.has_clients(usual) {
@@ -279,7 +284,8 @@ impl Fleet {
 
         match self.membership.entries[node].standing {
             Standing::Joining | Standing::Leaving => {}
-            // The process keeps running, because a removed node may still disturb the members.
+            // `keep_down` only prevents restarts. The process keeps running, in order to test that
+            // a removed node does not disturb the members.
             Standing::Removed => self.keep_down(node, cx),
             Standing::Member | Standing::Spare => {
                 if let Some(index) = self.nodes[node].departure.take() {

@@ -1,4 +1,5 @@
-//! The life cycle of every process: a node, a server, an adapter or a client program.
+//! Tracks every process of a run from its start to its exit, in the [`Fleet`]. A process is a node,
+//! a server, an adapter or a client program.
 //!
 //! One state machine serves them all. [`ProcessKind`] says how they differ.
 //!
@@ -10,7 +11,7 @@
 //! - [`faults`] kills and pauses nodes on behalf of the nemesis.
 //! - [`exits`] handles exits and failures, and restarts supervised nodes.
 //! - [`disk_errors`] tells an exit on a disk error from a crash.
-//! - [`damage`] writes off the nodes that stop working after their files were damaged.
+//! - [`damage`] handles the nodes that stop working after their files were damaged.
 //! - [`membership`] tracks the nodes that an operator adds and removes.
 
 mod control;
@@ -78,7 +79,8 @@ pub(crate) struct Fleet {
     boot_time: Duration,
     /// `true` if every node that exits on purpose is restarted.
     is_supervised: bool,
-    /// The time after the main phase and the last fault for which a supervised node may keep exiting.
+    /// How long a supervised node may keep exiting before that counts as a crash, counted from the
+    /// end of the main phase or of the last fault, whichever is later.
     restart_patience: Duration,
     /// [`Time::MAX`] until the main phase is over.
     main_phase_end: Time,
@@ -98,7 +100,8 @@ pub(crate) struct Fleet {
     fatal_failure: Option<FatalFailure>,
 
     exits: Vec<NodeExit>,
-    /// The write-offs, in order. Those of nodes that are still down lack their last line.
+    /// The nodes that stopped working after their files were damaged, in order. For a node that is
+    /// still down, `last_line` is filled in only by `Fleet::write_offs`.
     write_offs: Vec<WriteOff>,
     queued_bytes: u64,
     restarts: u64,
@@ -135,7 +138,8 @@ impl Fleet {
             init_timeout: config.init_timeout,
             boot_time: Duration::ZERO,
             is_supervised: config.options.restart,
-            // The node that another one waits for may itself take a while to restart.
+            // Add the startup timeout, because a node may keep exiting until a peer is back, and
+            // that peer needs time to restart.
             restart_patience: config
                 .progress_timeout()
                 .saturating_add(config.init_timeout),
@@ -218,8 +222,9 @@ impl Fleet {
         }
     }
 
-    /// Records that `node` talks to its peers through sockets. Such a node may delay its `init_ok`
-    /// until it has reached them, so they can no longer be made to wait for a spawn slot.
+    /// Records that `node` talks to its peers through sockets, and lifts the spawn limit. Such a
+    /// node may delay its `init_ok` until it has reached its peers, so they must not wait for a
+    /// spawn slot.
     pub(crate) fn note_peer_socket(&mut self, node: usize, cx: &mut Context) {
         self.nodes[node].has_peer_sockets = true;
         self.spawn_limit = usize::MAX;
@@ -334,7 +339,8 @@ impl Fleet {
 
     /// Returns `true` if too few members remain without the [lost ones](Fleet::lost_members).
     pub(crate) fn has_lost_quorum(&self) -> bool {
-        // At worst, an uncertain node is a member exactly if it is lost.
+        // Assume the worst about the nodes whose membership is uncertain: the lost ones are
+        // members, and the working ones are not.
         let lost: BTreeSet<usize> = self.lost_members().collect();
         let members = self.membership.members().chain(lost.iter().copied());
         !Quorum::new(&self.configs, members, self.redundancy).can_spare(&lost)
@@ -391,8 +397,8 @@ impl Fleet {
         frontends.filter(|&node| self.is_due_to_work(node) && self.is_up(node))
     }
 
-    /// Returns `true` if an adapter speaks for the node. It takes requests while its server is down,
-    /// because its client library may wait or fail over.
+    /// Returns `true` if an adapter speaks for the node. An adapter takes requests even while its
+    /// server is down, because its client library may wait or fail over.
     pub(crate) fn has_adapter(&self, node: usize) -> bool {
         self.nodes[node].adapter.is_some()
     }
@@ -481,7 +487,8 @@ impl Fleet {
                 return true;
             }
 
-            // Sockets tell a call from its answer, so a database does not count on its clients' files.
+            // For a node that uses sockets, follow only the connections that it opened. A database
+            // also sends data to its clients, but does not keep its state in their files.
             let callees = if state.has_peer_traffic {
                 state.callees.clone()
             } else {

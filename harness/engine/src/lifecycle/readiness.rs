@@ -1,12 +1,13 @@
-//! The readiness of a server, which answers no `init`.
+//! Decides when a server is ready. A server is an unmodified program that does not speak Swelkie's
+//! protocol, so it cannot answer `init`. An adapter translates the requests of clients for it:
 //!
 //! ```text
 //!   client ─ request ─► adapter on its own host ─ sockets, over client links ─► server on n0
 //! ```
 //!
-//! A server is first up once its adapter has answered `init`, or at once if it has no adapter. A
-//! restarted server is up once it has had as much time as the first startup took, and listens again
-//! on a port that its adapter has used.
+//! At its first start, a server is up once its adapter has answered `init`, or immediately if it
+//! has no adapter. After a restart, the server is up once it has had as much time as the first
+//! startup took, and listens again on a port that its adapter has used.
 
 use std::collections::BTreeSet;
 
@@ -87,15 +88,17 @@ impl Fleet {
         self.nodes[node].ports.last_attempt = Some(now);
     }
 
-    /// Returns the time since which a restarted server has been open, if its adapter has made attempts
-    /// to connect, but all of them earlier.
+    /// Returns the time since which a restarted server has been listening, if its adapter has not
+    /// tried to connect since then. Returns `None` if the adapter has tried since, or has never
+    /// tried at all.
     pub(crate) fn ignored_by_adapter_since(&self, node: usize) -> Option<Time> {
         let ports = &self.nodes[node].ports;
         let open_since = ports.open_since?;
         (ports.last_attempt? < open_since).then_some(open_since)
     }
 
-    /// Returns `true` if one process of the server has been open to its adapter since `time`.
+    /// Returns `true` if the server has been listening for its adapter since `time`, without a
+    /// restart.
     pub(crate) fn has_served_since(&self, node: usize, time: Time) -> bool {
         let open_since = self.nodes[node].ports.open_since;
         open_since.is_some_and(|since| since <= time)

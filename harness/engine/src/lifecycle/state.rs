@@ -98,8 +98,8 @@ pub(super) struct ProcessState {
     pub starts: u32,
     /// The time at which the current stage next needs attention. A change of status cancels it.
     ///
-    /// A process that is starting may then have timed out, one that is up has become stable, and one
-    /// that is down may restart.
+    /// At the deadline, a process that is starting may time out, a process that is up becomes
+    /// stable, and a process that is down may restart.
     pub deadline: Option<Time>,
     /// The time from which the timeout of the current stage of its startup counts.
     pub waiting_since: Time,
@@ -196,7 +196,8 @@ pub(super) struct NodeState {
 
     /// `true` if the node is held down until its membership is known.
     pub is_suspended: bool,
-    /// The index among the fleet's exits of the exit during a request to remove the node.
+    /// If the node exited while it was being removed from the cluster, the index of that exit in
+    /// `Fleet::exits`.
     pub departure: Option<usize>,
     /// The time of the first exit after which the node was restarted, unless it has since been stable.
     pub unstable_since: Option<Time>,
@@ -214,12 +215,12 @@ pub(super) struct NodeState {
     pub dead_thread: Option<DeadThread>,
     /// The time of the first damage to the node's current files.
     pub damaged_since: Option<Time>,
-    /// The last line of the node's log since then.
+    /// The latest line that the node has logged since its files were damaged.
     pub last_line: Option<String>,
     /// `true` if the node stays down only because it was written off.
     pub is_replaceable: bool,
 
-    /// `true` if the node has ever had a socket that a peer could reach, or that reached for one.
+    /// `true` if the node has ever listened on a port that peers can reach, or opened a connection.
     pub has_peer_sockets: bool,
     /// `true` if a connection or a datagram has ever been addressed from or to the node.
     pub has_peer_traffic: bool,

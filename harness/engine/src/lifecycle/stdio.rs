@@ -1,4 +1,4 @@
-//! What a process writes to stdout, and what it does with its pipes.
+//! Checks how a process uses its stdin and stdout, and reports incomplete lines and closed pipes.
 
 use std::time::Duration;
 
@@ -24,7 +24,8 @@ impl Fleet {
         let state = &mut self.processes[process];
         state.partial_line = None;
 
-        // An SDK prints its banner and a blank line only because the driver asks for its records.
+        // Ignore the banner of an Antithesis SDK and the blank line after it. The node is not to
+        // blame for them, because the SDK prints them only when the driver asks for its records.
         let is_banner = wire::is_antithesis_banner(line);
         let follows_banner = std::mem::replace(&mut state.is_after_banner, is_banner);
         if is_banner || (follows_banner && line.is_empty()) {
@@ -89,8 +90,8 @@ impl Fleet {
         }
     }
 
-    /// Handles a line of `len` bytes that exceeded the length limit, or else in the middle of which
-    /// stdout ended.
+    /// Handles a line of `len` bytes that the driver has discarded, either because it was too long
+    /// or because stdout ended in the middle of it.
     pub(crate) fn on_discarded_line(
         &mut self,
         now: Time,
@@ -119,7 +120,8 @@ impl Fleet {
                 cx.record_violation(now, node, kind, || problem);
             }
             Some(_) => {}
-            // The lost line may have been a request.
+            // The process is a client program. It cannot continue, because the lost line may have
+            // been a request.
             None => self.fail(now, process, kind, &problem, cx),
         }
     }
@@ -147,8 +149,9 @@ impl Fleet {
         }
     }
 
-    /// Returns the index of the node, if `process` is one that needs its pipes and has no reason to
-    /// exit. An adapter or a client without its pipes leaves the run inconclusive by itself.
+    /// Returns the index of the node if `process` is an ordinary node that has no reason to exit,
+    /// so that closing a pipe is a violation. Adapters and client programs are not checked, because
+    /// the run is inconclusive anyway if they close a pipe.
     fn must_keep_pipes(&self, now: Time, process: ProcessId) -> Option<usize> {
         match self.processes[process].kind {
             ProcessKind::Node(node) if !self.may_exit(now, node) => Some(node),

@@ -22,7 +22,7 @@ pub(crate) fn author(packet: &Packet) -> Endpoint {
 pub(crate) struct Payload {
     /// The body of a message, or the description of a segment.
     pub body: Body,
-    /// `None` for an ordinary message. Boxed to keep the packets of those small.
+    /// `None` for an ordinary message. Boxed to keep ordinary packets small.
     special: Option<Box<Special>>,
 }
 

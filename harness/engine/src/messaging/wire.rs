@@ -247,7 +247,8 @@ fn diagnose(line: &[u8]) -> InvalidLine {
         };
     };
 
-    // Parsing the line as a stream tells several values and one value apart from invalid JSON.
+    // Parse the line as a stream of JSON values, to distinguish several values on one line, a
+    // single value that is not a message, and invalid JSON.
     let mut values = serde_json::Deserializer::from_slice(line).into_iter::<&RawValue>();
     match (values.next(), values.next()) {
         (Some(Ok(_)), Some(Ok(_))) => InvalidLine {
@@ -277,7 +278,8 @@ fn diagnose(line: &[u8]) -> InvalidLine {
             }
         }
         _ => {
-            // A line that starts like a message, or like a line of an indented one, is not a log.
+            // Advise the user to log to stderr, unless the line starts like a message or like a
+            // line of an indented message.
             let is_meant_as_json = match line.trim_ascii() {
                 [b'{', rest @ ..] => rest.trim_ascii_start().starts_with(b"\""),
                 [b'"' | b'}' | b']', ..] => true,

@@ -53,7 +53,8 @@ impl Nemesis {
                 .expect("permanent faults have no count");
             let fault = &self.schedule.faults[self.activations[index].record.index];
 
-            // Ending a hold would release its messages before `for` or `until` says so.
+            // Do not end a `hold` that has its own `for` or `until`, because that would release the
+            // held messages too early.
             let is_hold =
                 matches!(&fault.action, Action::Link { fault, .. } if *fault == LinkFault::Hold);
             let has_own_end = fault.duration.is_some() || fault.reactive.until.is_some();
@@ -82,7 +83,8 @@ impl Nemesis {
 
         let watch = Watch::new(fault, None);
         if let Some(within) = on.within {
-            // A node that has never used its disk would only delay the fault.
+            // Start the fault at once if none of the nodes that its trigger watches has ever used
+            // its disk. Waiting for the trigger would then only delay the fault.
             if !self.watches_disk_user(now, &watch) {
                 return true;
             }

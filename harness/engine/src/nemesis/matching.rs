@@ -43,7 +43,7 @@ impl<'a> Fields<'a> {
             (Some(segment), "port") => {
                 *expected == segment.from.port || *expected == segment.to.port
             }
-            // The description has only the start of the data.
+            // Search the segment's own data, because its description contains only the first bytes.
             (Some(segment), "text") => segment
                 .data()
                 .zip(expected.as_str())
@@ -126,7 +126,8 @@ struct Selection {
     filter: Option<MessageFilter>,
     /// The number of messages that have matched, including skipped ones.
     matched: u64,
-    /// The answers that the pattern alone does not determine, by message id.
+    /// The decisions that cannot be recomputed from the pattern, by message id. These concern
+    /// messages that are exempt, or that counted toward `skip` or `count`.
     decided: FxHashMap<u64, bool>,
 }
 
@@ -183,7 +184,8 @@ impl Filter<Payload> for Selections {
             return false;
         }
 
-        // The user cannot see acknowledgments, so they must not use up `skip` or `count`.
+        // Do not count TCP acknowledgments and the like toward `skip` or `count`, because the user
+        // cannot see them. They are affected only if the fault has neither key.
         if packet
             .payload
             .segment()
@@ -197,7 +199,8 @@ impl Filter<Payload> for Selections {
             self.exhausted.push(fault);
         }
 
-        // Without a `count`, the messages after the skipped ones need no entry: they all apply.
+        // Remember the decision in case the network asks again. That is unnecessary for a fault
+        // without a `count`, which applies to all messages after the skipped ones.
         let is_skipped = selection.matched <= filter.skip;
         if is_skipped || filter.count.is_some() {
             selection.decided.insert(packet.id, !is_skipped);

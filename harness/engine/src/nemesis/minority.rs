@@ -1,7 +1,7 @@
 //! Impairs one minority of the members after another, for the majority phase.
 //!
-//! The faults cannot be planned, because each minority must include the nodes that are down for good
-//! or damaged.
+//! These faults are created during the run, and not in the schedule, because each minority must
+//! include the nodes that are by then down for good or damaged.
 
 use std::collections::BTreeSet;
 
@@ -15,11 +15,14 @@ use crate::lifecycle::Fleet;
 use crate::quorum::Quorum;
 
 impl Nemesis {
-    /// Draws minorities that together contain each node that the quorum of the `reliable` members can
-    /// spare. Each has the unreliable members, and as many nodes of one group as possible. Returns none
-    /// if there is no minority at all.
+    /// Chooses random minorities so that each node that `reliable` can spare is in at least one of
+    /// them. `reliable` is the quorum of the members that are neither lost nor damaged.
+    ///
+    /// Each minority contains every lost or damaged member, and as many nodes of one group of the
+    /// quorum as can be spared. Returns an empty list if there is no minority at all.
     pub(crate) fn draw_minorities(&self, reliable: &Quorum, fleet: &Fleet) -> Vec<Vec<usize>> {
-        // A server that has never been ready has no clients yet, so it can neither be asked nor missed.
+        // Leave out the servers that have never been ready. They have no clients yet, so they
+        // cannot be probed, and impairing them would test nothing.
         let frontends = fleet.frontends().iter().copied();
         let (askable, idle): (BTreeSet<usize>, BTreeSet<usize>) = frontends
             .filter(|node| reliable.nodes().contains(node))
@@ -38,7 +41,8 @@ impl Nemesis {
 
             // Roles may overlap, so a node may have had its turn with an earlier group.
             while let Some(first) = candidates.iter().position(|node| !impaired.contains(node)) {
-                // The last minority is filled up with nodes of the first.
+                // Start at the first node that has not had its turn. The list wraps around, so the
+                // last minority is filled up with nodes of the first.
                 candidates.rotate_left(first);
                 let mut minority = lost.clone();
                 for &node in &candidates {
@@ -68,8 +72,10 @@ impl Nemesis {
         fleet: &Fleet,
         cx: &Context,
     ) {
-        // Each member gets its turn, so kills would erase all state that is kept only in memory.
-        // Unless the user's faults have killed a node, that may be true even if it writes files.
+        // Kill the minority only if each of its nodes has been killed and restarted before, and
+        // keeps its state somewhere. Every member gets its turn, so kills would erase all state
+        // that is kept only in memory. Writing files is not enough to show that a node is meant to
+        // survive a kill.
         let mut alive = minority.iter().filter(|&&node| !fleet.is_lost(node));
         let may_kill =
             alive.all(|&node| fleet.has_restarted_after_kill(node) && fleet.keeps_state(node, cx));

@@ -85,7 +85,8 @@ enum Step {
     Arm(usize),
     /// Starts the activation with this index, whose trigger has fired.
     Start(usize),
-    /// Starts the fault with this index, unless its trigger has fired `within` its time.
+    /// Starts the fault with this index because its `within` time has passed, unless its trigger
+    /// has already fired.
     Timeout(usize),
     /// Continues the operator's request of the activation with this index.
     Call(usize),
@@ -232,8 +233,8 @@ impl Nemesis {
         }
     }
 
-    /// Returns the network's id for an activation. The ids of permanent faults lie between those of
-    /// the first and the later activations.
+    /// Returns the network's id for an activation. The ids are assigned in this order: the first
+    /// activation of each planned fault, the permanent faults, and then all other activations.
     fn fault_id(&self, activation: usize) -> FaultId {
         let is_later = activation >= self.planned_fault_count;
         FaultId(
@@ -450,7 +451,8 @@ impl Nemesis {
             Vec::new()
         };
         for fault in &unfired {
-            // A failure to find targets or files was noted when it occurred.
+            // Do not add a second note if the fault found no targets or no files. That was noted
+            // when it happened.
             if self.states[fault.index].binding_error.is_none()
                 && self.explain_harmless(fault.index).is_none()
             {

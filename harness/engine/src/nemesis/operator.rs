@@ -1,10 +1,12 @@
-//! Sends the requests of `operator` faults, and records their outcomes.
+//! Executes `operator` faults, which send administrative requests such as `add-node`, and records
+//! their outcomes.
 //!
 //! An activation lasts until its request is answered or times out, even beyond the final heal. Each
 //! message comes from a new client and bypasses the network, as if the operator had logged in.
 //!
-//! The actions and the members are known only during the run. A request that the schedule leaves open
-//! is therefore drawn here, from a random stream that depends only on the name of the activation.
+//! The actions that the nodes support and the members of the cluster are known only during the run.
+//! If the schedule does not specify the request, it is therefore chosen here at random. The random
+//! stream depends only on the seed and the name of the activation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,7 +30,7 @@ const MIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause between two attempts at a change after the final heal.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// The requests of a run.
+/// The state of the administrative requests of a run.
 pub(crate) struct Operator {
     timeout: Duration,
     /// The time for which a change is retried after the final heal.
@@ -53,7 +55,7 @@ struct Call {
     awaited: BTreeMap<Endpoint, usize>,
     /// The nodes to ask after a refusal, from last to first.
     alternatives: Vec<usize>,
-    /// The strongest answer so far.
+    /// The greatest answer so far, in the order refused, unknown, accepted.
     answer: Answer,
     /// `true` while every answer has been that the action is not supported.
     is_unsupported: bool,
@@ -155,7 +157,8 @@ impl Nemesis {
         let mut alternatives = Vec::new();
         if nodes.is_empty() {
             asked.shuffle(&mut self.operator_rng(index, "order"));
-            // An adapter whose server is down would leave the outcome unknown.
+            // Ask the nodes that are up first. An adapter takes a request even if its server is
+            // down, but the outcome would then be unknown.
             asked.sort_by_key(|&node| !fleet.is_up(node));
             alternatives.extend(asked.drain(1..).rev());
         }
@@ -251,7 +254,7 @@ impl Nemesis {
         if silent.is_empty() {
             if call.alternatives.is_empty() {
                 call.alternatives = recipients(&[], fleet);
-                // The node that is being removed may be the leader.
+                // Also ask the node that is being removed, because it may be the leader.
                 if let Some((Change::Remove, node)) = call.change
                     && fleet.is_up(node)
                 {
@@ -327,7 +330,8 @@ impl Nemesis {
                 .get_or_insert(reason);
         }
         if call.answer == Answer::Accepted && !call.has_targets {
-            // The search for a member that accepts the request is of no interest.
+            // Drop the notes about members that refused the request before one accepted it. They
+            // are of no interest to the user.
             record.notes.retain(|note| {
                 !matches!(
                     note,

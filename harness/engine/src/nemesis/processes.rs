@@ -44,7 +44,8 @@ impl Nemesis {
                 }
                 ProcessFault::Corrupt(corruption) => {
                     fleet.hold_down(node, self.takedown(index, fault), cx);
-                    // A node that is merely down will find the damage when it restarts.
+                    // Corrupt the files unless the node is down for good. A node that is down only
+                    // for now will find the damage when it restarts.
                     if fleet.is_lost(node) {
                         self.note_no_effect(index, node, NoEffectReason::DownForGood);
                     } else {
@@ -67,7 +68,8 @@ impl Nemesis {
                 ProcessFault::DiskError(_) => {}
             }
 
-            // A wipe has an effect even on a node that was already down, if it ends its write-off.
+            // A wipe brings back a node that was written off. That counts as an effect, even though
+            // the node was already down.
             if fleet.bring_back_if_wiped(now, node, cx) {
                 let name = self.cluster.nodes[node].as_str();
                 let notes = &mut self.activations[index].record.notes;

@@ -1,4 +1,4 @@
-//! The stored outcome of a fault.
+//! The record of what a fault did in a run, as it is stored in the results.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -248,7 +248,8 @@ pub enum FaultNote {
     },
 }
 
-/// The outcome of an operator's request. If several nodes were asked, the greatest answer counts.
+/// The outcome of an operator's request. If several nodes were asked, the greatest answer counts,
+/// in the order of the variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {

@@ -1,4 +1,5 @@
-//! Tracks who sends what, in order to resolve dynamic names such as `busiest`.
+//! Resolves the targets of faults that depend on the run, such as `busiest`, by tracking which
+//! nodes send which messages.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};

@@ -1,5 +1,5 @@
-//! Evaluates `on` and `until` against messages, log lines and crash points, and explains triggers
-//! that never fired.
+//! Evaluates the triggers with which a fault starts (`on`) or ends (`until`) at a message, a log
+//! line or a crash point. Also explains why a trigger never fired.
 //!
 //! A trigger that fires only queues a step for the current instant. The engine executes the step
 //! when it has finished with the event, and before it delivers another message.
@@ -14,7 +14,8 @@ use super::{FaultNote, Nemesis, Step, Target};
 use crate::messaging::{Directory, Packet};
 use crate::stage::Stage;
 
-/// A fault that tested less than the schedule asked for, because it waited in vain.
+/// A fault that did not run as the schedule asked, because a condition that it waited for was never
+/// met.
 #[derive(Clone, Debug)]
 pub struct UnfiredFault {
     /// The fault's index in the schedule.
@@ -226,7 +227,8 @@ impl Nemesis {
             return false;
         }
 
-        // The first crash point of a node shows that it uses its disk.
+        // Watch each node until its first crash point, in order to learn whether it uses its disk
+        // at all.
         !self.disk_users.contains(&node)
             || self
                 .watches
@@ -240,7 +242,7 @@ impl Nemesis {
         events.any(|event| matches!(event, TriggerEvent::Disk(_, CallPhase::Completed)))
     }
 
-    /// Returns `true` if the watch's trigger allows a node that has made a disk call.
+    /// Returns `true` if any of the nodes that the watch's trigger applies to has made a disk call.
     pub(super) fn watches_disk_user(&self, now: Time, watch: &Watch) -> bool {
         self.disk_users
             .iter()
@@ -277,8 +279,9 @@ impl Nemesis {
         }
 
         let is_between_nodes = directory.is_node(packet.src) && directory.is_node(packet.dest);
-        // A follower that relays the log can be busier among the nodes, but client libraries prefer
-        // the leader.
+        // Messages to adapters count too, so that `busiest` finds the leader. A follower that
+        // relays the log may send more to other nodes, but client libraries prefer to talk to the
+        // leader.
         if let Some(activity) = &mut self.senders.activity
             && directory.is_node(packet.src)
             && packet.src != packet.dest
@@ -402,7 +405,8 @@ impl Nemesis {
         let notes = &mut self.activations[activation].record.notes;
         notes.push(FaultNote::Ended { event });
 
-        // The fault ends only after the network has seen this message.
+        // Exempt the message that ends the fault. The end is only queued, so the fault is still
+        // active when the network sees this message.
         if let Some(message) = occurrence.message {
             let fault = self.fault_id(activation);
             target.network.filter_mut().exempt(fault, message);

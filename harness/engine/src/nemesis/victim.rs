@@ -1,8 +1,10 @@
-//! Chooses the node that `corruption-victim` stands for.
+//! Chooses the node whose files the random `corrupt` faults damage. A schedule calls this node
+//! `corruption-victim`.
 //!
-//! Only the driver knows the files of the nodes. Until there is a victim, a corruption that targets
-//! it therefore has them inspected, and starts in the same instant if one qualifies. Otherwise it
-//! does not start, and leaves the choice to the next one.
+//! The victim must have a suitable file, and only the driver can see the files. Until a victim has
+//! been chosen, a corruption therefore first asks the driver to inspect the nodes. If a node
+//! qualifies, the corruption starts in the same instant. Otherwise it does not start, and the next
+//! corruption tries again.
 
 use swelkie_faults::{Action, BindError, ProcessFault, Reference, victim_rank};
 use swelkie_protocol::{Intact, Suitability, Time};
@@ -57,7 +59,8 @@ impl Nemesis {
             }
         }
 
-        // A database comes before a proxy that only has an access log, and a member before a spare.
+        // Prefer the node with the most suitable files, such as a database over a proxy that has
+        // only an access log. Among those, prefer a member to a spare.
         let best = candidates.into_iter().min_by_key(|&(node, suitability)| {
             let is_spare = !fleet.membership().contains(node);
             let rank = victim_rank(self.seed, self.cluster.nodes[node].as_str());

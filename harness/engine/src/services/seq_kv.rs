@@ -163,7 +163,8 @@ impl SeqKv {
 
     /// Discards the states that all clients have passed, and more if the size limit is exceeded.
     fn compact(&mut self) {
-        /// Finding the slowest client on every change would cost more than it saves.
+        /// The number of changes between two searches for the slowest client. Searching after every
+        /// change would cost more than it saves.
         const SCAN_INTERVAL: State = 256;
         let slowest = match self.newest() % SCAN_INTERVAL {
             0 => self.seen.values().min().copied().unwrap_or(0),

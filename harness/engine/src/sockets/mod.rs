@@ -170,7 +170,7 @@ impl Transport {
         }
     }
 
-    /// Makes a node forget its connections without a word, and ignore all segments.
+    /// Makes a node forget its connections without telling its peers, and ignore all segments.
     pub(crate) fn power_off(&mut self, node: usize) {
         self.hosts[node] = Host {
             is_powered_off: true,
@@ -258,7 +258,8 @@ impl Transport {
             return;
         };
 
-        // The sender of a frame cannot tell the loss of the answer from that of the frame.
+        // Treat a lost answer as the loss of the frame that it answers, because the frame's sender
+        // cannot tell the difference.
         let (end, seq) = match *tcp {
             Tcp::Frame { seq, .. } => (sender, seq),
             Tcp::Ack { seq } | Tcp::Reset { seq: Some(seq), .. } => (sender.peer(), seq),
@@ -359,7 +360,8 @@ impl Transport {
         socket.poll(now, &mut self.rng, &mut out);
 
         if !socket.is_connecting() && !socket.is_established() {
-            // A later incarnation of the node may be using the same id for another connection.
+            // Remove the id only if it still refers to this end. A later incarnation of the node
+            // may be using the same id for another connection.
             let open = &mut self.hosts[end.address.node].open;
             if open.get(&socket.id()) == Some(&id) {
                 open.remove(&socket.id());

@@ -1,4 +1,4 @@
-//! What the sockets of two nodes send to each other, and how the journal describes it.
+//! The TCP segments and UDP datagrams that nodes exchange, and their descriptions in the journal.
 
 use std::fmt::Write as _;
 

@@ -19,7 +19,7 @@ const SPLIT_ONE_IN: u32 = 16;
 /// The time between the two parts, in which a waiting reader sees only the first.
 const SPLIT_DELAY: Duration = Duration::from_micros(100);
 
-/// The frames that an end has to get across.
+/// The sending half of a stream, which keeps each frame until it is acknowledged.
 pub(super) struct Sender {
     next_seq: u64,
     unacked: BTreeMap<u64, Unacked>,
@@ -35,8 +35,9 @@ struct Unacked {
     was_sent: bool,
 }
 
-/// After a loss, a sender retries a single frame until that gets through. A long partition
-/// therefore costs two segments per second, however much data is waiting.
+/// The state of a sender's retransmissions. After a loss, the sender retries a single frame until
+/// that frame gets through. A long partition therefore costs two segments per second, however much
+/// data is waiting.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Flow {
     Open,

@@ -54,8 +54,9 @@ pub(super) struct Connection {
 pub(super) struct End {
     pub address: Address,
     pub state: EndState,
-    /// A time no later than the socket's next deadline. Most segments move that deadline back, so
-    /// the timer is left to fire early instead of being moved each time.
+    /// The time of this end's timer, which is no later than the socket's next deadline. Most
+    /// segments postpone that deadline, and it is cheaper to let the timer fire early than to move
+    /// it each time.
     pub timer: Option<Time>,
 }
 

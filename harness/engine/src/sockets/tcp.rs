@@ -13,7 +13,8 @@ use super::Action;
 use super::segment::{CONNECT_SEQ, Content, EndId, Frame, ResetCause, Segment, Tcp};
 use super::stream::{RETRY_INTERVAL, Receiver, Sender};
 
-/// The most data in one segment. A smaller write travels whole, so that a pattern can match it.
+/// The maximum size of the data in one segment, in bytes. A smaller write is sent as a single
+/// segment, so that the pattern of a fault can match it.
 const MAX_SEGMENT_LEN: usize = 64 * 1024;
 /// The amount of consumed data at which credit is returned to the sender.
 const CREDIT_BATCH: usize = WINDOW / 4;
@@ -23,8 +24,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(127);
 /// The time after which Linux gives up on unacknowledged data, with the default `tcp_retries2`.
 const DATA_TIMEOUT: Duration = Duration::from_secs(924);
 
-/// The probes of a sender whose window is full. Without them, it would wait forever for credit
-/// from a peer that has lost the connection.
+/// The timing of the probes that a sender sends while its window is full. Without probes, it would
+/// wait forever for credit from a peer that has lost the connection.
 const WINDOW_PROBES: Keepalive = Keepalive {
     idle: RETRY_INTERVAL,
     interval: RETRY_INTERVAL,
@@ -187,7 +188,8 @@ impl Socket {
             return;
         }
 
-        // A peer that is waiting for credit must be able to send again, which earns it a reset.
+        // Return the credit for unread data. A peer that is blocked on a full window can then send
+        // again, and learns from the resulting reset that the socket is closed.
         self.consume(now, self.unconsumed);
         self.shut_down(now);
         self.state = State::Closed;
@@ -224,7 +226,9 @@ impl Socket {
                 let has_read = std::mem::take(&mut self.has_read);
                 out.send(Tcp::ProbeAck { has_read });
             }
-            // Linux would have opened the window for a slow reader, whose credit is still batched.
+            // The peer is reading, so restart the timeout of the full window. Its credit has not
+            // arrived only because credit is returned in batches, and Linux would have opened the
+            // window by now.
             Tcp::ProbeAck { has_read: true } if self.closed_since.is_some() => {
                 self.closed_since = Some(now);
             }
@@ -304,7 +308,8 @@ impl Socket {
     /// Discards the socket and tells the node, but not the peer.
     fn fail(&mut self, error: ConnectionError, out: &mut Outbox) {
         if self.state != State::Closed {
-            // Splitting a read must not lose data that arrived before the failure.
+            // First pass on the data that arrived before the failure, some of which may have been
+            // held back to split a read.
             while let Some(frame) = self.receiver.pop() {
                 self.read(frame, out);
             }
@@ -331,7 +336,8 @@ impl Socket {
     /// Returns the time at which the connection fails unless the peer reads. As in Linux, the user
     /// timeout also applies to a peer that answers probes, but keeps its window closed.
     fn window_expires_at(&self) -> Option<Time> {
-        // A closed socket sends no probes, so it could not tell a slow reader from a stuck one.
+        // The timeout does not apply to a closed socket. It sends no probes, so it cannot tell a
+        // slow reader from a stuck one.
         if !self.is_established() {
             return None;
         }

@@ -1,4 +1,5 @@
-//! How the nodes used their sockets, as far as it matters for the verdict and its explanation.
+//! Records how the nodes used their sockets, such as the addresses that they could not reach. The
+//! verdict and its explanation use this summary.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddrV4;

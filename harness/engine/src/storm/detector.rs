@@ -163,8 +163,8 @@ impl StormDetector {
         for_few_links.max(self.limit / FULL_LIMIT_LINKS * links)
     }
 
-    /// Returns the ongoing storm, if any: one node has more unread copies than ever before, and
-    /// some node has replied to a client from behind a backlog of copies.
+    /// Returns the ongoing storm, if any. There is a storm if one node has more unread copies than
+    /// ever before, and some node has replied to a client after reading a backlog of copies.
     pub(crate) fn ongoing_storm(&self) -> Option<&StormEvidence> {
         let mut backlogs = self.backlogs.iter();
         if !backlogs.any(|backlog| backlog.answered_peak() >= BUSY_COPIES) {

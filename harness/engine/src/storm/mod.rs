@@ -9,16 +9,16 @@
 //! not yet read.** The detector counts copies instead of measuring time, so slow and fast nodes get
 //! the same result. Client requests reveal how far a node has read: messages delivered after a
 //! request that is still unanswered count as unread. This misses a node that replies immediately
-//! and forwards messages on a separate thread. There, new values queue behind the copies, and the
-//! last ones are reported as lost.
+//! and forwards messages on a separate thread. In such a node, new values queue behind the copies,
+//! and the last values are reported as lost instead.
 //!
 //! There are two thresholds:
 //!
 //! - More copies than the limit end the run immediately, before they exhaust memory.
-//! - More than 1% of the limit, and more than ever before, means that the nodes have not recovered,
-//!   unless one of them answers its final read in time. If that still holds at the end, the run is
-//!   reported as a storm. In a simulation, a node that never becomes idle triggers this check
-//!   early.
+//! - A lower threshold applies during recovery. If a node has more unread copies than 1% of the
+//!   limit, and more than ever before, the nodes have not recovered, unless one of them answers its
+//!   final read in time. If that still holds at the end, the run is reported as a storm. In a
+//!   simulation, a node that never becomes idle triggers this check early.
 //!
 //! Heartbeats and gossip do not qualify because they are read as they arrive, and neither does a
 //! message that circulates without multiplying. Messages held back by a fault are not counted.

@@ -60,9 +60,10 @@ pub(crate) struct Operations {
     completed: [u64; 3],
     timeouts: Timeouts,
     peers: PeerMonitors,
-    /// `true` once replies no longer change which nodes count as responsive.
+    /// `true` once `fix_liveness` has been called. Later replies do not change which nodes count as
+    /// responsive.
     is_liveness_fixed: bool,
-    /// The nodes that have replied since then, however late.
+    /// The nodes that have replied to any request, even late, since `fix_liveness` was called.
     revived: BTreeSet<usize>,
 }
 
@@ -431,7 +432,8 @@ impl Operations {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
-        // An adapter outlives its server, and reports what its client library has seen.
+        // Leave the operations pending if the node has an adapter. The adapter outlives its server,
+        // and still replies with whatever its client library reports.
         if cluster.fleet.has_adapter(node) {
             return;
         }
@@ -571,7 +573,8 @@ impl Operations {
 
     fn answer_program(&mut self, slot: usize, pending: PendingOperation, cx: &mut Context) {
         let operation = &mut self.history.operations[pending.op];
-        // Only the journal needs the request, which may be large.
+        // Drop the request, which may be large. The journal has already recorded it, and nothing
+        // else needs it.
         operation.input = Value::Nothing;
         answer::send_result(self.slots.get(slot), operation, pending.reply, cx);
     }
@@ -641,7 +644,8 @@ impl Operations {
         let mut nodes = liveness::unresponsive_since(&self.history, quiet_since);
         nodes.retain(|&node| {
             let silence = self.history.nodes[node].last_served..=now.nanos();
-            // These two circumstances may be recorded only at the end of the run.
+            // Check for an adapter and for damage directly, because those two circumstances may not
+            // be recorded until the end of the run.
             let is_excused = cluster.fleet.has_adapter(node)
                 || cluster.fleet.is_damaged(node)
                 || cx.circumstances.excuse_silence(node, silence);
@@ -650,7 +654,8 @@ impl Operations {
         nodes
     }
 
-    /// Returns the nodes that are `unresponsive`, except for those that may be followers.
+    /// Returns the nodes that are `unresponsive`, except for those that still respond to their
+    /// peers. Such a node may be a follower that leaves clients to the leader.
     pub(super) fn unresponsive_nodes(
         &self,
         now: Time,
@@ -667,20 +672,22 @@ impl Operations {
                 || cx
                     .circumstances
                     .has(CircumstanceKind::RespondsToPeers, node);
-            // The silence of an adapter has an excuse of its own.
+            // Keep a node that has an adapter in any case. Its silence is excused separately,
+            // because the adapter may have hung instead of the server.
             !responds_to_peers || cluster.fleet.has_adapter(node)
         });
         nodes
     }
 
-    /// Returns the time for which a node must ignore its peers before it no longer responds to them.
+    /// Returns how long a node must ignore its peers before it counts as not responding to them.
     fn peer_timeout(&self, recovery_timeout: Duration) -> Duration {
         (recovery_timeout / 2).max(self.timeout)
     }
 
     /// Records that `node` has ignored the progress phase, although it had no reason to.
     pub(super) fn mark_absent(&mut self, node: usize) {
-        // The history lacks the replies since liveness was fixed, and would call the node silent.
+        // Do not mark a node that has replied since `fix_liveness`. The history does not record
+        // those replies in `last_served`, so the checker would wrongly call the node silent.
         if !self.revived.contains(&node) {
             self.history.absentees.insert(node);
         }
@@ -696,8 +703,11 @@ impl Operations {
         }
     }
 
-    /// Records the circumstances of the nodes that ignore their clients. Later replies change
-    /// nothing, and a later call concerns only the nodes that have ignored the progress phase too.
+    /// Freezes the record of which nodes are responsive, so that later replies do not change it.
+    /// Also records the circumstances of the nodes that ignore their clients.
+    ///
+    /// If this is called again, it records circumstances only for the nodes that have also ignored
+    /// the progress phase.
     pub(crate) fn fix_liveness(
         &mut self,
         now: Time,
@@ -719,7 +729,7 @@ impl Operations {
     }
 }
 
-/// The key of an attempt at a probe.
+/// The choice of key for an attempt at a probe.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ProbedKey {
     Usual,

@@ -216,7 +216,8 @@ impl Operations {
         Ok(())
     }
 
-    /// Records the replies whose claims the history of a finished run refutes.
+    /// Records a violation for each reply that contradicts the rest of the history. Call this when
+    /// the run has finished.
     pub(crate) fn report_inconsistencies(&self, cx: &mut Context) {
         for inconsistency in self.workload.inconsistencies(&self.history) {
             let operation = &self.history.operations[inconsistency.operation];
@@ -261,7 +262,8 @@ impl Operations {
             self.timeouts.on_late_reply(now, packet.dest, in_reply_to);
         }
 
-        // An adapter only passes on the timeout of its client library.
+        // A late error from an adapter is not a violation. The adapter is only passing on a timeout
+        // of its client library.
         let is_error = header.is_ok_and(|header| header.kind == "error");
         let node = author(packet).index();
         if is_error && cx.directory.adapter(node).is_some() {
@@ -315,7 +317,8 @@ fn parse_error(now: Time, reply: &AwaitedReply, f: &str, cx: &mut Context) -> Fa
     }
 }
 
-/// Converts the body of an `error` into a failure, which is definite only if its code is.
+/// Converts the body of an `error` into a failure. The outcome is `fail` if the error code is
+/// definite, and otherwise `info`.
 fn error_failure(body: &Body) -> serde_json::Result<Failure> {
     let error: ErrorBody = body.parse()?;
     let code = ErrorCode::from_code(error.code);

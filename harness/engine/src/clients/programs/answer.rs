@@ -9,8 +9,9 @@ use crate::context::{Context, Effect};
 use crate::io::Output;
 use crate::messaging::{Packet, Payload};
 
-/// Passes the result of a completed operation to its client: the node's `reply` or, if there is no
-/// usable reply, an `error` that is definite exactly if the operation failed.
+/// Passes the result of a completed operation to its client. The result is normally the node's
+/// `reply`. If there is no usable reply, it is an `error`, whose code is definite only if the
+/// outcome of the operation is `fail`.
 pub(in crate::clients) fn send_result(
     state: &Slot,
     operation: &Operation,
@@ -39,7 +40,8 @@ pub(in crate::clients) fn send_result(
         "text": cause.map_or("", |cause| &cause.text),
     });
 
-    // The control client bypasses faults, and speaks on behalf of the node.
+    // Send the error from the control client, so that no fault can drop it, but with the node's
+    // name as `src`.
     let node = cx.directory.node_name(operation.node).clone();
     cx.emit(Effect::Send {
         src: cx.control,

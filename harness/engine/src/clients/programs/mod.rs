@@ -17,8 +17,9 @@
 //! The [`Fleet`] starts and initializes the programs, and handles their failures. This module has the
 //! protocol that follows `init_ok`.
 //!
-//! A client may write a request before it has read `final`. Only requests that follow `final_ok`
-//! are sent, so no operation of the main phase can overlap the final reads of another client.
+//! A client may write a request before it has read `final`. The engine discards that request, and
+//! sends only those that follow `final_ok`. As a result, no operation of the main phase can overlap
+//! the final reads of another client.
 
 pub(super) mod answer;
 mod names;
@@ -210,7 +211,8 @@ impl ClientPrograms {
             msg_id,
             body,
         });
-        // A request that crossed `final` is discarded when the client acknowledges.
+        // If the client wrote this request before it read `final`, do not send it. It is discarded
+        // when the client replies with `final_ok`.
         if program.status != Status::Notified {
             self.ready.push(slot);
         }
