@@ -4,8 +4,9 @@
 //! An assertion is checked twice. Before the run, [`Assertion::verify`] uses the [`MetricCatalog`]
 //! to reject unknown metrics and mismatched units. After the run, [`Assertion::evaluate`] compares
 //! the measured value. A known metric can have no value in a run, such as the latency of reads that
-//! never succeeded. The assertion is then undecided: it was shown neither to hold nor to fail. So is
-//! a limit on stable latency that is met only as far as rare reads can tell.
+//! never succeeded. The assertion is then undecided: it was shown neither to hold nor to fail. An
+//! upper limit on stable latency is also undecided if the measurement meets it, but the reads were
+//! too rare to measure the latency precisely.
 
 use std::fmt;
 use std::str::FromStr;
@@ -140,8 +141,9 @@ impl Limit {
             Operand::Time(nanos) => (metric.as_f64(), nanos / 1e6, " ms"),
         };
 
-        // The most by which the usual formats round. A percentage has two digits of its distance
-        // from 0% or 100%.
+        // `rounding` is the largest error that the usual format can introduce by rounding. If the
+        // value is closer to the limit than that, show more decimals. The usual format of a
+        // percentage shows two digits of its distance from 0% or 100%.
         let rounding = match self.operand {
             Operand::Percent(_) => (value.min(100.0 - value) / 20.0).clamp(0.0005, 0.5),
             _ => (value / 200.0).clamp(0.005, 0.5),
@@ -156,7 +158,8 @@ impl Limit {
         match (metric, self.operand) {
             (_, Operand::Percent(_)) => percent(metric.as_f64()),
             (Metric::Count(count), _) => grouped(count),
-            // Two decimals of a millisecond would be too coarse.
+            // Use a smaller unit below 1 ms, where two decimals of a millisecond would be too
+            // coarse.
             (Metric::Duration(nanos @ 1..1_000_000), _) => {
                 short_duration(Duration::from_nanos(nanos))
             }
@@ -167,7 +170,8 @@ impl Limit {
     /// Returns the resolution of the metric `name` if the metric meets this limit, but was measured
     /// too coarsely for that to mean anything.
     ///
-    /// Rare reads only ever lower a stable latency, so they can still prove that it is too high.
+    /// This applies only to an upper limit that is met. Rare reads can only make a stable latency
+    /// look lower than it is, so a measurement that exceeds the limit is reliable.
     #[must_use]
     pub fn insufficient_resolution(self, name: &str, metrics: &Metrics) -> Option<Resolution> {
         let Operand::Time(bound) = self.operand else {
@@ -301,7 +305,8 @@ fn parse_operand(value: &str) -> Result<Operand, OperandError> {
         return Ok(Operand::Percent(fraction));
     }
 
-    // The error for a duration lists time units, which helps only if a duration was meant.
+    // Parse the value as a duration only if it looks like one. The error for a duration lists the
+    // time units, which would be confusing otherwise.
     let resembles_duration = value.contains(char::is_numeric) && !value.ends_with('%');
     if !resembles_duration {
         return Err(OperandError::NotANumber(value.to_owned()));
@@ -341,7 +346,8 @@ impl Assertion {
 
     /// Returns the most helpful reason why `catalog` does not have the metric.
     fn explain_unknown(&self, catalog: &MetricCatalog) -> Reason {
-        // The statistic may be missing, or one that is not measured.
+        // If the name is that of a distribution, with no statistic or with an unknown one, list the
+        // statistics that exist.
         let without_suffix = self.name.rsplit_once('.').map(|(stem, _)| stem);
         for distribution in [self.name.as_str()].into_iter().chain(without_suffix) {
             let statistics = catalog.statistics_of(distribution);

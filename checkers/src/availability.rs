@@ -21,8 +21,8 @@ pub enum Availability {
     Total,
     /// At least this fraction, from 0 to 1, must succeed.
     AtLeast(f64),
-    /// Each basic operation must succeed while only a majority of the nodes works. That takes a
-    /// phase of the run, so a history alone cannot show it.
+    /// Each basic operation must succeed while only a majority of the nodes works. The engine tests
+    /// this in a separate phase of the run, and this module does not check it.
     Majority,
 }
 

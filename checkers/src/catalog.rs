@@ -123,8 +123,9 @@ fn last_segment(name: &str) -> &str {
 
 /// Returns a candidate that is spelled like `name`, or else one that starts or ends with `name`.
 ///
-/// The candidate has the same statistic as `name`, or like `name` has none. `min` is spelled much
-/// like `median`, but a limit on it means something else.
+/// If `name` ends in a statistic such as `p50`, the candidate must end in the same one. Otherwise
+/// it must not end in a statistic. For example, `min` is spelled much like `median`, but would be a
+/// misleading suggestion.
 pub(crate) fn nearest<'a>(
     name: &str,
     candidates: impl Iterator<Item = &'a str>,

@@ -67,7 +67,8 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
     verdict
         .metrics
         .count(format!("{prefix}.anomalies.partial"), 0);
-    // A wrong sum proves more, and explains a disagreement.
+    // Check that the final reads agree only if all of them are possible sums. A wrong sum is
+    // stronger evidence, and already explains a disagreement.
     if wrong_values.is_empty() {
         check_agreement(history, prefix, &mut verdict);
     }
@@ -107,7 +108,7 @@ pub fn check_fresh(history: &History, prefix: &str) -> Verdict {
         _ => 0,
     };
 
-    // Each entry sums up a prefix of the completions.
+    // `known[i]` summarizes the first `i` completions.
     let mut known = vec![Known::default()];
     let mut invoked = history.operations.iter().peekable();
     let mut possible = Interval { low: 0, high: 0 };
@@ -139,7 +140,8 @@ pub fn check_fresh(history: &History, prefix: &str) -> Verdict {
                 bounds.low = highest.into();
             }
 
-            // A read that is not even possible is an `impossible-read`.
+            // Skip a read that is outside the possible range, because it is reported as
+            // `impossible-read` instead.
             if possible.contains(value) {
                 if !bounds.contains(value) {
                     stale.push((index, value, bounds, earlier_read));
@@ -295,8 +297,8 @@ fn check_agreement(history: &History, prefix: &str, verdict: &mut Verdict) {
         list(&descriptions, MAX_EXAMPLES)
     );
 
-    // An indeterminate add can take effect between two reads of one round. That does not explain
-    // two sums that earlier rounds had already returned.
+    // A difference is an anomaly only if earlier rounds had already returned both sums. Otherwise,
+    // an indeterminate add may have taken effect between two reads of the last round.
     let earlier: BTreeSet<i64> = sums_read(history, Phase::Recovery)
         .map(|(_, sum)| sum)
         .collect();
@@ -354,7 +356,8 @@ pub fn returns_final_sum(history: &History, read: usize) -> bool {
     is_possible_sum(history, value) || is_excused_by_tie(history, read, value)
 }
 
-/// Returns `true` if `value` is a possible sum without some adds that tie with the final `read`.
+/// Returns `true` if `value` becomes a possible sum when the final `read` is allowed to miss the
+/// adds that completed at the very time at which it began. See `TieRule::Lenient`.
 fn is_excused_by_tie(history: &History, read: usize, value: i64) -> bool {
     let mut reversals = Vec::new();
     for add in history.missable_by(read) {
@@ -447,8 +450,9 @@ fn check_bounds(
     );
 }
 
-/// Returns `true` if a final read lacks an add that a read of any node had reflected before it began:
-/// the adds that the earlier read may have missed do not lead from its result to the final one.
+/// Returns `true` if the counter has lost an add that was once visible. That is the case if no
+/// choice of the adds that an earlier read may have missed leads from its result to that of a later
+/// final read. The two reads may be of different nodes.
 #[must_use]
 pub fn has_regressed(history: &History) -> bool {
     let adds = history.operations.iter().filter_map(|add| match add.input {
@@ -456,8 +460,9 @@ pub fn has_regressed(history: &History) -> bool {
         _ => None,
     });
 
-    // The bounds of what a final read has beyond the current read. That includes each acknowledged
-    // add that has yet to be invoked, and may include any other.
+    // `further` bounds the amount by which a final read can differ from the current read. The
+    // difference includes each acknowledged add that has yet to be invoked, and may include any
+    // other add.
     let mut further = Interval { low: 0, high: 0 };
     for (add, delta) in adds.clone() {
         let is_certain = add.outcome == Outcome::Ok;
@@ -468,7 +473,8 @@ pub fn has_regressed(history: &History) -> bool {
         .filter(|(add, _)| add.outcome == Outcome::Ok)
         .peekable();
 
-    // Each entry has the final sums that can follow all reads in a prefix of the completions.
+    // `possible[i]` is the range of final sums that are consistent with all reads among the first
+    // `i` completions.
     let mut possible = vec![Interval {
         low: i128::MIN,
         high: i128::MAX,

@@ -167,7 +167,8 @@ pub enum Action {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum Reason {
-    /// The operation observed a value whose every write had been overwritten before it began.
+    /// The operation observed a value, although every write of that value had been overwritten
+    /// before the operation began.
     Stale {
         /// The write of the value that completed last, or `None` for the initial value.
         source: Option<usize>,

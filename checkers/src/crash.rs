@@ -1,13 +1,14 @@
-//! The identity of a crash.
+//! Identifies a crash of a node, so that the same bug can be recognized in different runs.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What tells one crash of a node from another.
+/// The signature that distinguishes one crash of a node from another.
 ///
-/// It has no data of a particular run, such as an address, a node's name or a directory, so one
-/// defect of a program has the same identity on every node and in every run.
+/// The signature leaves out everything that is specific to a run, such as an address, a node's name
+/// or a directory. One defect of a program therefore has the same signature on every node and in
+/// every run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum Crash {

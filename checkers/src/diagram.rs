@@ -15,7 +15,8 @@ const EVENT_WIDTH: usize = 3;
 /// timestamps are equal.
 pub(crate) type Position = u32;
 
-/// Invocations have even positions and completions odd ones. Position 0 is the initial value.
+/// Returns the position of the invocation of `operation`. Invocations have even positions and
+/// completions have odd ones. Position 0 is reserved for the initial value.
 pub(crate) fn invocation_position(operation: &Operation) -> Position {
     2 * operation.prior_completions as Position + 2
 }

@@ -91,7 +91,8 @@ pub struct ReadDiff {
 }
 
 impl ReadDiff {
-    /// Makes the read relative to the predecessor of the `previous` read.
+    /// Folds in the diff of the `previous` read, which is being discarded, so that this diff
+    /// becomes relative to the read before that one.
     fn skip(&mut self, previous: &ReadDiff) {
         let added = [&previous.added[..], &self.added].concat();
         let removed = [&previous.removed[..], &self.removed].concat();
@@ -157,7 +158,9 @@ impl Operation {
         self.completed.unwrap_or(self.invoked)
     }
 
-    /// Returns the time from which a final read can follow this write, unless the write failed.
+    /// Returns the earliest time at which a read can begin and still count as coming after this
+    /// write: its completion if it is `ok`, and its invocation if it is indeterminate. Returns
+    /// `None` if the write failed.
     fn settled(&self) -> Option<Nanos> {
         match self.outcome {
             Outcome::Ok => self.completed,
@@ -214,10 +217,11 @@ pub enum TieRule {
     /// The events are in their true order.
     #[default]
     Ordered,
-    /// The order is unknown. A read that ties with the last writes can be final, and must then
-    /// reflect them. This rule can show that a history is valid.
+    /// The order is unknown. A read that begins at the same time as the last writes complete can
+    /// count as a final read, and must then reflect those writes. A history that passes under this
+    /// rule is valid.
     Strict,
-    /// Like `Strict`, but the read may miss those writes. This rule can show that a history is
+    /// Like `Strict`, but the read may miss those writes. A history that fails under this rule is
     /// invalid.
     Lenient,
 }
@@ -228,8 +232,8 @@ pub struct History {
     /// The nodes under test.
     #[doc(hidden)]
     pub nodes: Vec<NodeRecord>,
-    /// The nodes that ignored the progress phase although a missing leader does not explain that, by
-    /// index.
+    /// The indices of the nodes that did not answer in the progress phase, when a missing leader
+    /// could not explain their silence.
     #[doc(hidden)]
     pub absentees: BTreeSet<usize>,
     /// The operations, in invocation order.
@@ -242,8 +246,9 @@ pub struct History {
     /// Indices into `operations`, in completion order. Each [`ReadDiff`] is relative to this order.
     #[doc(hidden)]
     pub completions: Vec<usize>,
-    /// The key of each operation that names an independent object apart from its input, as canonical
-    /// JSON, by index into `operations`. Only a [model](crate::model) takes these into account.
+    /// The keys that the history states separately from the inputs of its operations, as canonical
+    /// JSON, by index into `operations`. Each key names an independent object. Only a
+    /// [model](crate::model) takes these keys into account.
     #[doc(hidden)]
     pub keys: BTreeMap<usize, String>,
     /// The values that [`Value::Interned`] and [`Value::ReadDiff`] refer to.
@@ -333,8 +338,9 @@ impl History {
     /// Returns the indices of the operations invoked after every write that may have taken effect was
     /// invoked, and after every `ok` write completed. The result has no writes.
     ///
-    /// If ties have no order, an operation in the last write's tie counts as later, unless its own
-    /// process writes after it. Otherwise, an arbitrary order would decide which reads are checked.
+    /// If the order of simultaneous events is unknown (see [`TieRule`]), an operation that is
+    /// simultaneous with the last write counts as later, unless its own process writes after it.
+    /// Without this rule, an arbitrary order would decide which reads are checked.
     #[must_use]
     pub fn after_writes(&self, is_write: impl Fn(&Operation) -> bool) -> BTreeSet<usize> {
         let mut later_writers = BTreeSet::new();
@@ -377,8 +383,9 @@ impl History {
         after_invocations.max(after_completions)
     }
 
-    /// Returns the last of the `reads`, which are indices of operations. If the reads of several
-    /// processes tie for last, a strict check gets an incorrect one, and a lenient check a correct one.
+    /// Returns the last of the `reads`, which are indices of operations. If the last reads of
+    /// several processes are simultaneous, prefers an incorrect one under [`TieRule::Strict`] and a
+    /// correct one under [`TieRule::Lenient`].
     pub fn last_read(
         &self,
         reads: impl Iterator<Item = usize>,
@@ -396,7 +403,8 @@ impl History {
             .or(Some(last))
     }
 
-    /// Returns `true` if a tie excuses the final `read` from reflecting `write`.
+    /// Returns `true` if the final `read` need not reflect `write`, because the two are
+    /// simultaneous and the rule for ties is lenient.
     pub(crate) fn may_miss(&self, read: usize, write: usize) -> bool {
         self.tie_rule == TieRule::Lenient
             && self.operations[write].settled() == Some(self.operations[read].invoked)
@@ -412,7 +420,8 @@ impl History {
             .map(|(_, write)| write)
     }
 
-    /// Returns `true` if one process invoked `first` and later `second`. No tie hides that order.
+    /// Returns `true` if one process invoked `first` and later `second`. That order is known even
+    /// if their times are equal.
     pub(crate) fn precedes_in_process(&self, first: usize, second: usize) -> bool {
         first < second && self.operations[first].process == self.operations[second].process
     }

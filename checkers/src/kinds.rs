@@ -330,9 +330,9 @@ impl AnomalyKind {
         )
     }
 
-    /// Returns `true` if the kind violates safety, but later operations can still refute it. A poll
-    /// may return a write that earlier polls have passed over, and an append that the latest read
-    /// lacks may only be late.
+    /// Returns `true` if the kind is a violation of safety that later operations can still
+    /// disprove. For example, a later poll may return a write that earlier polls skipped, and an
+    /// append that the latest read lacks may only be late.
     #[must_use]
     pub fn is_provisional(&self) -> bool {
         matches!(

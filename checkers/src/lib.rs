@@ -137,7 +137,7 @@ pub use kinds::{AnomalyKind, CauseKind};
 pub use metrics::{Metric, Metrics};
 pub use verdict::{Anomaly, Validity, Verdict, Warning};
 
-// What the workloads, the engine and the reports need besides.
+// The further items that Swelkie's workloads, engine and reports need.
 #[doc(hidden)]
 pub use {
     canonical::{canonical, canonicalize},

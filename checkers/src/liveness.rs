@@ -115,7 +115,9 @@ pub fn unresponsive_since(history: &History, since: impl Fn(usize) -> Nanos) -> 
 fn last_requests(history: &History) -> Vec<LastRequests> {
     let mut nodes = vec![LastRequests::default(); history.nodes.len()];
     for (index, operation) in history.operations.iter().enumerate() {
-        // Until the cluster has made progress, the lack of a leader may explain a node's silence.
+        // Ignore the requests of the progress phase, unless the engine has listed the node as
+        // absent. Until the cluster has made progress, the lack of a leader may explain a node's
+        // silence.
         if operation.phase == Phase::Progress && !history.absentees.contains(&operation.node) {
             continue;
         }
@@ -133,7 +135,8 @@ fn last_requests(history: &History) -> Vec<LastRequests> {
             }
         }
 
-        // A final read can take many requests, and the node may answer only the first ones.
+        // A final read can consist of many requests. If the node answered the first ones and then
+        // hung, it does not count as having a final read.
         if operation.phase == Phase::Final && last.unanswered.len() >= MIN_UNANSWERED {
             last.has_final_read = false;
         }
@@ -206,7 +209,8 @@ fn is_unresponsive(history: &History, unanswered: &[usize]) -> bool {
 
     let mut start = Nanos::MAX;
     let mut end = 0;
-    // The client's timeout is not recorded, but no request waited less.
+    // The history does not record the client's timeout, so use the shortest wait of an unanswered
+    // request.
     let mut timeout = Nanos::MAX;
     for &index in unanswered {
         let request = &history.operations[index];
@@ -226,7 +230,8 @@ pub fn last_reply(history: &History, node: usize) -> Option<&Operation> {
         .iter()
         .filter(|operation| operation.node == node);
 
-    // The client's timeout is not recorded, but no unanswered request waited less.
+    // The history does not record the client's timeout, so use the shortest wait of an unanswered
+    // request.
     let client_timeout = requests
         .clone()
         .filter(|operation| is_unanswered(history, operation))
@@ -250,7 +255,8 @@ fn has_timely_reply(
     }
     match operation.cause_kind() {
         Some(CauseKind::NodeDown) => false,
-        // A `timeout` error from the node is a reply. It precedes the client's own timeout.
+        // A `timeout` error that the node itself sent is a reply. It can be recognized because it
+        // completes the operation before the client's own timeout.
         Some(CauseKind::Timeout) => {
             operation.invoked == last_served && duration(operation) < client_timeout
         }
@@ -262,13 +268,14 @@ fn duration(operation: &Operation) -> Option<Nanos> {
     Some(operation.completed? - operation.invoked)
 }
 
-/// Says since when `node` has been silent, as a predicate.
+/// Describes since when `node` has been silent, as a verb phrase that follows the node's name.
 fn describe_silence(history: &History, node: usize) -> String {
     let Some(operation) = last_reply(history, node) else {
         return "never answered an operation in time".to_owned();
     };
     let completed = operation.end_time();
-    // A late reply, or the reply to `init` after a restart, is not part of the history.
+    // If the node was heard from later, say "last timely reply". The history has no operation for a
+    // late reply, or for the reply to `init` after a restart.
     let reply = if history.nodes[node].last_served > completed {
         "last timely reply"
     } else {
@@ -281,10 +288,11 @@ fn describe_silence(history: &History, node: usize) -> String {
     )
 }
 
-/// Says so if requests like the one with the index `first` kept timing out before its node fell silent.
+/// Returns a sentence for the anomaly if the node had been ignoring one kind of request while it
+/// still answered others. `first` is the index of the first request of its final silence.
 ///
-/// A run may end with reads alone. A node that is stuck on those then seems to fall silent only at
-/// that point, long after its first hang.
+/// For example, a node may be stuck on reads from early on. It seems to fall silent only at the end
+/// of the run, when it gets nothing but reads, and the sentence points to the real start.
 fn describe_earlier_timeouts(history: &History, first: usize) -> Option<String> {
     let request = &history.operations[first];
     let reply = last_reply(history, request.node)?;
@@ -330,7 +338,8 @@ fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly 
             ". The run ended too soon to tell whether the node has hung; increase the time limit";
     }
 
-    // The first request dates the silence, and those that no fault affected prove it.
+    // Cite the first request, which shows when the silence began, and then the requests that no
+    // fault affected, which prove it.
     let later = last
         .unanswered
         .iter()

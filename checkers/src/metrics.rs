@@ -101,7 +101,8 @@ impl Metrics {
         }
         let count = sample.len();
 
-        // A selection moves all larger values to the right, so the next one can start there.
+        // `select_nth_unstable` moves all larger values to the right, so the search for the next
+        // quantile can start at the index of this one.
         let mut start = 0;
         for (suffix, quantile) in ORDER_STATISTICS {
             let rank = (quantile * count as f64).ceil() as usize;

@@ -17,7 +17,8 @@ pub struct DataRace {
     pub identity: Option<Crash>,
     /// The later access, and then the earlier one, unless the report was cut short.
     pub accesses: Vec<MemoryAccess>,
-    /// `true` if Maelstrom's library made the write, to store the contents of `init`.
+    /// `true` if the write is the one with which Maelstrom's Go library stores the contents of
+    /// `init`.
     pub is_with_init: bool,
 }
 
@@ -45,7 +46,8 @@ pub struct SourceLine {
 #[derive(Debug, Default)]
 pub struct DataRaces {
     in_own_code: Vec<Anomaly>,
-    /// One report stands for all races with `init`, which have the same remedy.
+    /// The first race with the library's handling of `init`. It stands for all such races, because
+    /// they have the same remedy.
     with_init: Option<Anomaly>,
 }
 

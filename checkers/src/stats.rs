@@ -141,7 +141,8 @@ fn rate(history: &History) -> Option<f64> {
         return None;
     }
 
-    // Each operation after the first ends one interval.
+    // `main` has skipped the first operation, so its count is the number of intervals between
+    // invocations.
     Some(main.count() as f64 / (span as f64 / 1e9))
 }
 

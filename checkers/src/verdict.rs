@@ -56,7 +56,8 @@ pub struct Anomaly {
     /// The name of the metric that did not meet the limit of an assertion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metric: Option<String>,
-    /// The identity of the node's crash or data race, or of the panic that preceded its stall.
+    /// The signature of the node's crash or data race, or of a panic that the node logged before it
+    /// stalled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub crash: Option<Box<Crash>>,
@@ -83,7 +84,8 @@ pub struct Anomaly {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub from_checker: bool,
-    /// The nodes and the period that an excuse must concern.
+    /// The nodes and the period of the anomaly. A circumstance must apply to them in order to
+    /// excuse it.
     #[serde(skip)]
     #[doc(hidden)]
     pub scope: Scope,
@@ -253,16 +255,17 @@ pub struct StaleRead {
     pub was_acknowledged: bool,
 }
 
-/// One of the cases that a metric counts. An assertion on the metric quotes it if it fails.
+/// An example of the events that a metric counts. If an assertion on the metric fails, its message
+/// quotes the example.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MetricExample {
     /// The name of the metric.
     pub metric: &'static str,
     /// A sentence with the evidence, without a final period.
     pub text: String,
-    /// The kind of the warning that otherwise reports these cases.
+    /// The kind of the warning that reports these events if no assertion does.
     pub warning: Option<&'static str>,
-    /// The kind of the protocol violation that otherwise reports these cases.
+    /// The kind of the protocol violation that reports these events if no assertion does.
     pub violation: Option<ViolationKind>,
 }
 
@@ -327,7 +330,7 @@ pub struct Verdict {
     #[serde(skip)]
     #[doc(hidden)]
     pub stale_reads: BTreeMap<String, StaleRead>,
-    /// An example for each metric that counts mistakes other than anomalies, unless it is 0.
+    /// An example for each nonzero metric that counts mistakes of the nodes that are not anomalies.
     #[serde(skip)]
     #[doc(hidden)]
     pub examples: Vec<MetricExample>,
@@ -457,8 +460,8 @@ impl Verdict {
     /// Returns a verdict with only the violations that `is_proved` selects, and the metrics that
     /// count them. It is unknown if there are none.
     ///
-    /// This suits a history that was cut short, whose other metrics would call a value lost that is
-    /// still on its way.
+    /// Use this for a history that was cut short. Its other anomalies and metrics would be
+    /// misleading, for example by counting a value as lost that is still on its way.
     #[must_use]
     pub fn reduce_to(mut self, is_proved: impl Fn(&Anomaly) -> bool) -> Verdict {
         self.anomalies

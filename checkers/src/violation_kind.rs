@@ -75,8 +75,9 @@ impl ViolationKind {
     /// The violations that Swelkie tolerates as long as they cause no anomaly, but for which
     /// Maelstrom usually fails the operation or stops reading from the node.
     ///
-    /// None of them is certain to fail a test there. A second `init_ok` is harmless if it arrives
-    /// before the client has closed, and a test can pass although some of its operations failed.
+    /// None of them is certain to fail a test in Maelstrom. A second `init_ok` is harmless if it
+    /// arrives before the client has closed, and a test can pass although some of its operations
+    /// failed.
     pub const REJECTED_BY_MAELSTROM: [ViolationKind; 8] = [
         ViolationKind::NotJson,
         ViolationKind::NotAMessage,

@@ -33,7 +33,7 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
         .collect();
     report_unread_nodes(history, &final_reads, verdict);
 
-    // A wrong total is reported already, and proves more.
+    // Leave out the reads with a wrong total, which is already reported and is stronger evidence.
     final_reads.retain(|read| read.balances.total() == rules.initial.total());
 
     let ledger = match rules.initial.balances() {
@@ -105,7 +105,8 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
     });
 }
 
-/// Returns `true` if the transfers that tie with two final reads can explain their difference.
+/// Returns `true` if two final reads may differ only because each may miss the transfers that are
+/// simultaneous with it.
 fn differ_by_tie(history: &History, first: &Read, second: &Read) -> bool {
     let mut ledger = Ledger {
         expected: first.balances.amounts(),
@@ -124,7 +125,8 @@ fn anomaly(history: &History, read: &Read, problem: &str) -> Anomaly {
     read.anomaly(history, AnomalyKind::WrongBalances, problem)
 }
 
-/// Names the checked nodes without a final read. Followers may refuse, so one read is enough.
+/// Warns about the checked nodes without a successful final read. The verdict becomes unknown only
+/// if no node has one, because followers may refuse reads.
 fn report_unread_nodes(history: &History, final_reads: &[&Read], verdict: &mut Verdict) {
     if final_reads.is_empty() {
         let mut text =
@@ -158,7 +160,8 @@ fn report_unread_nodes(history: &History, final_reads: &[&Read], verdict: &mut V
     }
 }
 
-/// Starts a ledger from a read that completed before the first transfer began, or in a tie with that.
+/// Starts a ledger from the first read with the right total, if that read completed no later than
+/// the first transfer began.
 fn ledger_from_first_read(history: &History, rules: &Rules, reads: &[Read]) -> Option<Ledger> {
     let read = reads
         .iter()
@@ -177,7 +180,8 @@ fn ledger_from_first_read(history: &History, rules: &Rules, reads: &[Read]) -> O
         return None;
     }
 
-    // The read may already reflect the transfers in its tie, which must not count twice.
+    // The read may already reflect the transfers that are simultaneous with it. Make those
+    // optional, so that they are not counted twice.
     let mut ledger = Ledger::new(history, &read.balances);
     for (index, transfer) in history.completed() {
         if transfer.outcome == Outcome::Ok

@@ -9,13 +9,15 @@
 //! | `no-final-read` | no node returned a final read | unknown |
 //! | `no-operations` | transfers succeeded, but no read shows a change | unknown |
 //!
-//! As in `jepsen.tests.bank`, a read may be stale, and may omit an empty account. Snapshot isolation
-//! is therefore enough to pass. Unlike there, the final reads must include every acknowledged
-//! transfer and no failed one. That check is exact, unless many transfers are indeterminate. Each
-//! balance must then lie within the bounds that they allow, and the verdict has a warning.
+//! As in `jepsen.tests.bank`, a read may be stale, and may omit an empty account. Snapshot
+//! isolation is therefore enough to pass. Unlike in Jepsen, the final reads must include every
+//! acknowledged transfer and no failed one. That check is exact, unless many transfers are
+//! indeterminate. In that case, each balance need only lie within the bounds that those transfers
+//! allow, and the verdict has a warning.
 //!
-//! Amounts are not unique, so a read does not identify the transfers that it includes. A read of a
-//! later transfer is noticed only in an account that no earlier transfer names.
+//! Amounts are not unique, so a read does not identify the transfers that it includes. A read that
+//! shows a transfer before it was invoked is therefore detected only if it changes an account that
+//! no earlier transfer names.
 
 mod final_reads;
 #[cfg(test)]
@@ -171,7 +173,8 @@ struct Accounts<'a> {
     /// The balances of all accounts, if they are known.
     initial: Option<&'a Balances>,
     total: i128,
-    /// For each account that a transfer names, the number of completions before the first one.
+    /// For each account that a transfer names, the number of operations that had completed when the
+    /// first such transfer was invoked. The account is *active* from then on.
     active_from: BTreeMap<String, usize>,
     /// The first read with the right total, which shows the balances of the accounts that were
     /// not active yet.
@@ -206,7 +209,8 @@ impl<'a> Accounts<'a> {
         for (account, balance) in &read.balances.0 {
             let exists = match self.initial {
                 Some(initial) => initial.0.contains_key(account),
-                // Jepsen's `nil`, which a client gets from a row without an id.
+                // Without a list of accounts, reject only `null`. That is Jepsen's `nil`, which a
+                // client gets from a row without an id.
                 None => account != "null",
             };
             if !exists {
@@ -219,7 +223,7 @@ impl<'a> Accounts<'a> {
                 ));
             };
 
-            // A wrong total is reported as such.
+            // Skip this check if the total is wrong, because that is reported as `wrong-total`.
             let is_active = self
                 .active_from
                 .get(account)
@@ -342,7 +346,8 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
                 total
             );
             let mut anomaly = read.anomaly(history, AnomalyKind::WrongTotal, &problem);
-            // Later reads may only inherit the error of the first.
+            // Add context only for the first wrong read, because the later ones may just have
+            // inherited its error.
             if position == 0 {
                 add_context(&mut anomaly, history, &reads, read, total);
             }
@@ -378,8 +383,8 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
     verdict
 }
 
-/// Adds to the anomaly of the first `wrong` read the read before it, the recent transfers,
-/// and whether the error lasted.
+/// Adds context to the anomaly of `wrong`, the first read with a wrong total: the read before it,
+/// the recent transfers, and how many later reads had the right total.
 fn add_context(
     anomaly: &mut Anomaly,
     history: &History,
@@ -400,7 +405,8 @@ fn add_context(
         anomaly.operations.push(previous.index);
     }
 
-    // A transfer since the previous read may have overwritten one that completed before that read.
+    // List the transfers since the previous read, and also those that overlap them. A recent
+    // transfer may have overwritten a concurrent one that completed before that read.
     let since = previous.map_or(0, |read| read.operation.prior_completions);
     let start = history.completions[since..wrong.rank]
         .iter()
@@ -431,7 +437,8 @@ fn add_context(
         );
     }
 
-    // A lost update changes the total for good, whereas read skew affects only its own read.
+    // Count the later reads that are right. This distinguishes a lost update, which changes the
+    // total for good, from read skew, which affects only one read.
     let later = reads
         .iter()
         .filter(|read| read.operation.prior_completions > wrong.rank);
@@ -483,7 +490,7 @@ fn check_exercised(history: &History, rules: &Rules, reads: &[Read], verdict: &m
     }
     verdict.metrics.count("bank.concurrent-count", concurrent);
 
-    // The check of coverage reports a history without transfers or reads.
+    // A history without transfers or reads is left to the `coverage` checker.
     if verdict.validity != Validity::Valid || transfers == 0 || reads.is_empty() {
         return;
     }

@@ -31,7 +31,8 @@ pub const WHOLE_RUN: RangeInclusive<Nanos> = 0..=Nanos::MAX;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Class {
-    /// What no circumstance explains, such as a duplicate id, a protocol violation or a segfault.
+    /// An anomaly that no circumstance excuses, such as a duplicate id, a protocol violation or a
+    /// segfault.
     #[default]
     Safety,
     /// The final state is wrong, but more time might have repaired it.
@@ -107,11 +108,12 @@ impl Default for Scope {
 pub enum CircumstanceKind {
     /// A fault has damaged a file of the node.
     Corrupted,
-    /// The other nodes may need the corrupted node, because no undamaged majority has to suffice.
+    /// The node is corrupted, and the other nodes may need it, because the test does not require
+    /// that a majority suffices, or no undamaged majority is left.
     CorruptedPeer,
     /// The node is corrupted, and its cluster cannot spare it.
     CorruptedQuorum,
-    /// Nothing is missing but what only corrupted nodes that have stopped working are known to have had.
+    /// The missing data is known to have been only on corrupted nodes that have stopped working.
     OnlyCopy,
     /// Like `OnlyCopy`, but some values are also missing because the topology has no path around those
     /// nodes.
@@ -136,7 +138,8 @@ pub enum CircumstanceKind {
     LineDiscarded,
     /// The simulator slowed the node down.
     Throttled,
-    /// The nodes have used a part of the host that only namespaces would make private to each.
+    /// The nodes have used a resource of the host that they share, because they do not run in
+    /// separate Linux namespaces.
     SharedHost,
     /// The node tried to reach an address that the simulation lacks, and no fault had any effect.
     UnreachableAddress,
@@ -156,13 +159,14 @@ pub enum CircumstanceKind {
     StoresNothing,
     /// The network loses messages even without faults.
     MessageLoss,
-    /// The run is live, where a conclusive wait would take too long.
+    /// The run is live, so it cannot wait long enough to be sure that the cluster is stuck.
     Live,
     /// The run is live, and the node stopped answering during a fault. It may be waiting to retry.
     BackingOff,
     /// The adapters may be wrong, because a stalled operation has never worked.
     UnprovenAdapter,
-    /// The cluster has recovered from a long outage before, and may just be out again.
+    /// The cluster has recovered from a long outage earlier in the run, so it may recover from this
+    /// one too.
     EarlierOutage,
 }
 
@@ -218,7 +222,8 @@ impl Circumstance {
 pub enum Effect {
     /// The verdict is unaffected. The anomaly is what a correct node does.
     Expected,
-    /// The run is at best unknown. The anomaly says nothing, because it had no time to resolve.
+    /// The run is at best unknown. The anomaly is no evidence of a bug, because the nodes had no
+    /// time to resolve it.
     Premature,
     /// The run is at best unknown. The anomaly may or may not be a bug.
     Doubt,
@@ -226,7 +231,8 @@ pub enum Effect {
 
 /// Returns `true` if an anomaly of this `class` is what a correct node does in this `circumstance`.
 ///
-/// The engine needs to know that during the run, because it does not restart a node that has crashed.
+/// The engine asks this during the run, to decide whether the exit of a node is a crash. A node
+/// that has crashed is not restarted.
 #[must_use]
 pub fn is_expected(class: Class, circumstance: CircumstanceKind) -> bool {
     TABLE.iter().any(|row| {
@@ -245,7 +251,8 @@ pub fn find<'a>(
     TABLE
         .iter()
         .filter(|row| row.classes.contains(&anomaly.class))
-        // An inconclusive anomaly blames no node. It may only have come too early.
+        // An inconclusive anomaly blames no node, so the only excuse that matters for it is that
+        // the run ended too early.
         .filter(|row| !anomaly.inconclusive || row.effect == Effect::Premature)
         .find_map(|row| {
             let mut candidates = circumstances.iter();

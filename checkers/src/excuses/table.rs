@@ -1,4 +1,5 @@
-//! The table of excuses. Whatever it does not list is the fault of the nodes.
+//! The table that says which circumstances of a run excuse which classes of anomaly. The nodes are
+//! to blame for any anomaly that it does not excuse.
 
 use super::CircumstanceKind::{
     self, AllAdaptersSilent, BackingOff, Corrupted, CorruptedPeer, CorruptedQuorum, DiskError,
@@ -68,7 +69,7 @@ pub(super) const CLASSES: &[(Class, &[AnomalyKind])] = &[
     (Panic, &[Violation(ViolationKind::DeadThread)]),
 ];
 
-/// If several rows apply, the first one counts.
+/// The excuses. If several rows apply to an anomaly, the first one counts.
 #[rustfmt::skip]
 pub(super) const TABLE: &[Row] = &[
     row(Corrupted,          &[Silence, Timeout, Exit, Panic],   Own, AtEnd,  Expected),

@@ -94,7 +94,7 @@ impl Accesses {
 
     /// Sorts the entries by key. The sort is stable, so each key stays in invocation order.
     fn group_by_key(&mut self) {
-        // A stable sort allocates even if the entries are sorted already.
+        // Check first, because a stable sort allocates even if the entries are already sorted.
         if !self.entries.is_sorted_by_key(|entry| entry.key) {
             self.entries.sort_by_key(|entry| entry.key);
         }
@@ -113,7 +113,7 @@ impl Accesses {
 
     /// Returns the failed operations that tried to write `value` to `key`, in completion order.
     ///
-    /// Only evidence needs them, so they are not parsed in advance.
+    /// These are parsed on demand, because they are needed only to explain a violation.
     pub(super) fn failed_writes(
         &self,
         history: &History,

@@ -9,8 +9,9 @@
 //!   n0                          |-read 4-|                  the stale read
 //! ```
 //!
-//! A node that serves stale reads does so repeatedly, so the history stays linearizable for longest
-//! without the reads of that node. The choice affects only the evidence, never a verdict.
+//! A node that serves stale reads tends to do so repeatedly. This module therefore removes the
+//! reads of each suspected node in turn, and blames the node without which the history stays
+//! linearizable for longest. The choice affects only the evidence, never a verdict.
 
 use std::collections::BTreeSet;
 
@@ -21,14 +22,14 @@ use super::register::{Access, Call, INITIAL, Position, Value};
 use super::search::SearchResult;
 use crate::history::History;
 
-/// The search steps for the history without the reads of one node.
+/// The budget, in search steps, for checking the history without the reads of one node.
 const BUDGET: u64 = 10_000_000;
 /// The maximum number of nodes that are compared with the one that is blamed at first.
 const MAX_SUSPECTS: usize = 3;
 /// The maximum number of calls that are tested for staleness, which takes linear time for each.
 const MAX_EXAMINED: usize = 64;
 
-/// The extent to which a history is linearizable. Further is greater.
+/// How far a history is linearizable. A greater value means further.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach {
     /// The history appears linearizable up to this position.
@@ -116,7 +117,8 @@ impl Blame<'_> {
             };
         }
 
-        // A tie changes the blame only if the reads of the blamed node do not look stale.
+        // If both nodes get equally far, blame the other node only if the reads of the currently
+        // blamed node do not look stale.
         let looks_innocent = blamed_node.is_some_and(|node| !suspects.contains(&node));
         if blamed_reach == other_reach && !looks_innocent {
             return Culprit::Default { only_node: false };

@@ -70,7 +70,8 @@ impl<const W: usize> Front<W> {
 
     fn clear(&mut self) {
         self.all.clear();
-        // Clearing in place takes time in proportion to the largest front so far.
+        // Replace the index instead of clearing it, which would take time in proportion to the
+        // largest front so far.
         self.index = FxHashMap::default();
     }
 

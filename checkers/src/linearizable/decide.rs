@@ -22,7 +22,8 @@ pub(super) fn check_register(calls: &[Call], value_count: usize, budget: &mut u6
         return SearchResult::Linearizable;
     }
 
-    // A stale read is looked for even if the zones conflict, because it is the simplest evidence.
+    // Look for a stale read even if the zones already conflict, because it is the simplest
+    // evidence.
     if let Some(prefix_end) = stale::first_stale_read(calls, value_count) {
         return SearchResult::NotLinearizable { prefix_end };
     }

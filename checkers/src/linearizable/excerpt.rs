@@ -1,15 +1,16 @@
 //! Reduces the history of a register that is not linearizable to a small counterexample.
 //!
-//! Deleting operations while the rest stays invalid would mislead: any read is invalid without its
-//! write. So the history is only *weakened*, in ways that keep a linearizable history linearizable:
+//! Simply deleting operations for as long as the rest stays invalid would give a misleading result,
+//! because any read is invalid without its write. The history is therefore only *weakened*, in ways
+//! that keep a linearizable history linearizable:
 //!
 //! - An operation becomes optional: it takes effect within its interval, or never.
 //! - The history starts at an *anchor*, an operation after which the value is known. Operations
 //!   that completed before the anchor are dropped, and those that overlap it become optional.
 //!
 //! If the weakened history has no linearization, its required operations contradict each other
-//! whatever the optional ones do. They stay a counterexample together with any of the optional
-//! ones.
+//! whatever the optional ones do. The required operations therefore remain a counterexample,
+//! whichever of the optional ones are shown with them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -35,8 +36,8 @@ pub(super) struct Excerpt {
     pub calls: Vec<usize>,
     /// The calls that contradict each other, whichever of the others take effect.
     pub required: Vec<usize>,
-    /// The call to blame: the last suspect or else the last failed cas, if the contradiction needs
-    /// one, and otherwise the last read or cas.
+    /// The call to blame, which is one of the required calls. It is the last suspected read if
+    /// there is one, or else the last failed cas, or else the last read or cas.
     pub blamed: usize,
     /// A superset of the values that the other calls allow the blamed one to observe. Empty if
     /// unknown.
@@ -122,13 +123,15 @@ fn writes_before(call: &Call, value: Value, position: Position) -> bool {
 /// Looks for a contradiction among the calls around `position`, where a search is stuck. Returns
 /// the end of a prefix that is not linearizable.
 ///
-/// A search of the whole history has to rule out every order of all earlier calls as well.
+/// This can succeed where a search of the whole history is stuck, because that search also has to
+/// rule out every order of all earlier calls.
 pub(super) fn refute_locally(
     calls: &[Call],
     position: Position,
     budget: &mut u64,
 ) -> Option<Position> {
-    // The depth-first search looks ahead, so any open call can be the obstacle.
+    // Extend the prefix to the completion of every call that is open at `position`. The depth-first
+    // search looks ahead, so any of those calls can be the obstacle.
     let invoked = calls.iter().filter(|call| call.begin < position);
     let prefix_end = invoked.filter_map(|call| call.end).max()?;
 
@@ -185,8 +188,8 @@ impl<'a> Window<'a> {
         window
     }
 
-    /// Returns a window that is not linearizable, trying ever earlier anchors. An anchor is a call
-    /// whose resulting value the window starts from, so it is never a suspect.
+    /// Returns a window that is not linearizable, trying ever earlier anchors. A suspected read is
+    /// never used as the anchor, because the window takes the anchor's value on trust.
     ///
     /// Returns `None` if the anchors or the budget run out first.
     fn anchored(
@@ -323,7 +326,8 @@ impl<'a> Window<'a> {
 
     /// Returns `true` if a search shows that the window is not linearizable.
     fn is_refuted(&self, budget: &mut u64) -> bool {
-        // Only a failed cas can be explained by a value that nothing mentions.
+        // Leave out the optional writes of values that no required call mentions. Such a write can
+        // matter only by explaining a failed cas.
         let optional = if self.has_failed_cas() {
             self.optional.clone()
         } else {

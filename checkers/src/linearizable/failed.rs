@@ -1,7 +1,7 @@
 //! Finds a failed write or cas that accounts for a value that no linearization allows.
 //!
-//! A failed operation must never take effect, so the search ignores its new value. The cause of the
-//! violation would otherwise be missing from the evidence.
+//! A failed operation must never take effect, so the search ignores its new value. If the operation
+//! did take effect, the counterexample alone would not show that cause.
 
 use super::accesses::{Accesses, FailedWrite, KeyAccess};
 use super::decide::check_register;

@@ -1,8 +1,8 @@
 //! Finds a valid order of a few calls, to illustrate a counterexample.
 //!
-//! The searches that decide a verdict do not keep the order that they found. This search does, and
-//! it uses an optional call only where a required one needs it, which keeps the order short. It is
-//! not complete, so a verdict must never depend on it.
+//! The searches that decide a verdict do not keep the order that they found. This search does. To
+//! keep the order short, it uses an optional call only where a required call needs it. It may miss
+//! a valid order, so a verdict must never depend on it.
 
 use std::cmp::Reverse;
 
@@ -41,8 +41,8 @@ pub(super) fn longest(
     search.best
 }
 
-/// Sorts calls so that those that complete first are used up first. Among the others, a recent one
-/// is the likely source of a value.
+/// Sorts calls by their completion, so that the most urgent ones are tried first. Indeterminate
+/// calls come last, latest first, because a recent one is the most likely source of a value.
 fn by_urgency(calls: &[Call], indices: &[usize]) -> Vec<usize> {
     let mut sorted = indices.to_vec();
     sorted.sort_by_key(|&index| (calls[index].deadline(), Reverse(index)));
@@ -53,7 +53,8 @@ fn by_urgency(calls: &[Call], indices: &[usize]) -> Vec<usize> {
 fn step(state: State, access: Access) -> Option<Value> {
     match state {
         Some(value) => access.apply(value),
-        // An unknown value that is constrained only by a failed cas cannot be represented.
+        // While the value is unknown, a failed cas is not placed, because `State` cannot represent
+        // "any value except this one".
         None => access.result(),
     }
 }
@@ -155,7 +156,8 @@ impl Search<'_> {
         let mut tried = FxHashSet::default();
         let mut moves = Vec::new();
         for index in self.ready(&self.optional) {
-            // Equal calls are interchangeable, and a write would hide the optional calls before it.
+            // Skip a call that equals one already tried. Also skip a write after another optional
+            // call, because it would overwrite that call's value before anything has used it.
             let operation = self.calls[index].operation;
             let is_repeat = !tried.insert(operation);
             if is_repeat || (follows_optional && operation.expected().is_none()) {

@@ -2,9 +2,10 @@
 //! values.
 //!
 //! A history that is not sequentially consistent need not violate any session guarantee, so a
-//! violation is only reported with two operations of one process that show it. Session guarantees
-//! ignore real time. A value therefore counts as older than another only if every order of the
-//! writes agrees: it is the initial value, one process wrote both, or cas lead from one to the other.
+//! violation is reported only if two operations of one process show it. Session guarantees ignore
+//! real time. A value therefore counts as older than another only if every order of the writes
+//! agrees: it is the initial value, one process wrote both values, or a sequence of cas operations
+//! leads from one to the other.
 
 use std::iter::successors;
 

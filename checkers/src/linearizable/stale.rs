@@ -3,7 +3,7 @@
 use super::register::{Call, INITIAL, Position, Value};
 use super::slots::events;
 
-/// A completed call that left the register with a known value. Later invocations are greater.
+/// A completed call that left the register with a known value. These are ordered by invocation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Completed {
     begin: Position,

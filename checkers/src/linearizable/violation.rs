@@ -1,4 +1,5 @@
-//! The facts about a key that is not linearizable, from which its evidence is written.
+//! Describes a key that is not linearizable, and reduces it to the few calls that the anomaly
+//! shows.
 
 use super::accesses::{Accesses, KeyAccess};
 use super::blame::{Attribution, Blame};

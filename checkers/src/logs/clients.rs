@@ -82,8 +82,8 @@ impl Consumer {
 
 /// Adds the anomalies in the order of each process's operations to `findings`.
 ///
-/// Returns the polls that found nothing for one of their keys, which tell an unseen value from one
-/// that was not polled.
+/// Returns the polls that found nothing for one of their keys. The caller needs them to distinguish
+/// an `unseen` value from one that nobody polled for.
 pub(super) fn check(
     history: &History,
     order: &LogOrder,
@@ -105,7 +105,8 @@ pub(super) fn check(
         .any(|each| each.phase == Phase::Final);
 
     for (index, operation) in history.completed() {
-        // Another tool's history may reuse a process whose position is no longer known.
+        // Forget the position of a process after a crash or an indeterminate operation. Another
+        // tool's history may keep using that process, although its position is no longer known.
         if operation.f == "crash" || operation.outcome == Outcome::Info {
             consumers.remove(&operation.process);
         }
@@ -136,7 +137,8 @@ pub(super) fn check(
                 checker.check_poll(index, entries, consumer);
                 consumer.forget_unrequested(start.as_ref(), entries);
 
-                // Until the nodes recover, any poll may be stale.
+                // If the history has final polls, do not hold an empty poll of the main phase
+                // against the nodes. Until they have recovered, any poll may be stale.
                 if operation.phase != Phase::Main || !has_recovery {
                     let start = start.as_ref().unwrap_or(&consumer.next);
                     empty_polls.record(operation, start, entries);

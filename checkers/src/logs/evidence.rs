@@ -217,7 +217,7 @@ impl EvidenceWriter<'_> {
             .iter()
             .rposition(|each| each.phase == Phase::Final)?;
         let poll = &operations[index];
-        // A poll is `ok` if only its commit has timed out.
+        // Check the outcome too, because a poll is still `ok` if only its commit has timed out.
         if poll.outcome == Outcome::Ok || poll.cause_kind() != Some(&CauseKind::Timeout) {
             return None;
         }

@@ -1,7 +1,8 @@
-//! Compares the final polls of the nodes with each other.
+//! Finds nodes of the `kafka` workload that never catch up, by comparing their final polls with
+//! those of the other nodes.
 //!
-//! The logs are correct if any node returns each message, because a poll may always be stale. A node
-//! that never catches up is still of no use to its consumers.
+//! The main checker accepts a message if any node returns it, because a poll may always be stale. A
+//! node that never catches up is still of no use to its consumers, so it is reported separately.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,8 +15,9 @@ use crate::history::{History, Nanos, Outcome, Phase};
 /// The kind of the warning about a [`LaggingNode`].
 pub const STALE_POLLS: &str = "stale-polls";
 
-/// The number of empty polls from one message that staleness no longer explains. If half of all polls
-/// are stale, the odds are one in a million. A recovery of 10 s has at most about 25 rounds.
+/// The number of empty polls from the offset of one message that are too many to be explained by
+/// staleness. If half of all polls are stale, the odds of this are one in a million. The number
+/// cannot be much higher, because a recovery of 10 s has at most about 25 rounds.
 const MIN_EMPTY_POLLS: usize = 20;
 
 /// A node whose final polls succeeded, but omitted messages that other final polls returned.
@@ -25,8 +27,9 @@ pub struct LaggingNode {
     pub node: usize,
     /// The invocation time of the node's first poll in the recovery phase.
     pub since: Nanos,
-    /// `true` if another node returned the message before the last round, or if many polls from it were
-    /// empty. Otherwise the message may just have arrived, or the polls may have been stale.
+    /// `true` if the node has clearly failed to catch up: another node returned the message before
+    /// the last round, or many polls from its offset were empty. Otherwise the message may just
+    /// have arrived, or the polls may have been stale.
     pub is_persistent: bool,
     /// A sentence with the evidence, without a final period.
     pub text: String,
@@ -56,7 +59,8 @@ impl NodePolls {
             }
         }
 
-        // A reply with messages of some keys may have had no room for the others.
+        // A key counts as empty only if the whole reply was. A reply with messages of some keys may
+        // have had no room for the others.
         for (key, offset) in start {
             if entries.is_empty() {
                 self.dead_ends.insert(key, offset);
@@ -122,7 +126,8 @@ fn find_lag(
         .map(|&index| &history.operations[index])
         .rfind(|poll| poll.phase == Phase::Final && poll.outcome == Outcome::Ok)?;
 
-    // A reader that was still receiving messages has missed only those that it has passed.
+    // A message counts as omitted if the node returned a later offset, or if its last poll of the
+    // key was empty. Otherwise the reader may just not have reached the message yet.
     let mut omitted = Vec::new();
     for (&(key, offset), entry) in messages {
         let mut from_here = polls.returned.range((key, offset)..=(key, i64::MAX));
@@ -148,7 +153,8 @@ fn find_lag(
         );
         (other.phase == Phase::Recovery, problem)
     } else {
-        // The node has every message, but a consumer that starts at one may still never get it.
+        // The node has returned every message. Look for an offset from which its polls always
+        // return nothing, because a consumer that starts there would never get that message.
         let (key, offset) = polls
             .dead_ends
             .iter()

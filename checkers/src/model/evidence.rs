@@ -58,7 +58,8 @@ pub(super) fn violation<T>(history: &History, key: &Key<T>, end: &DeadEnd) -> An
                  one wherever some result is possible";
     }
 
-    // Reports show the events since the first operation, and an indeterminate one may be very old.
+    // Cite only completed operations. Reports show all events since the earliest cited operation,
+    // and an indeterminate one may be very old.
     let completed = register
         .operations
         .iter()

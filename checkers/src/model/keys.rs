@@ -1,4 +1,4 @@
-//! Divides a history among the keys of a model, and the budget among their searches.
+//! Splits a history by key, and searches each key for a linearization within a shared budget.
 
 use rustc_hash::FxHashMap;
 use swelkie_protocol::text::{counted, excerpt};
@@ -28,7 +28,8 @@ pub(super) fn check<S: Specification>(
     history: &History,
     budget: u64,
 ) -> Result<Verdict, S::Error> {
-    // Without an operation, the others might seem to contradict each other.
+    // If any operation is unreadable, give up on the whole history. Without that operation, the
+    // others might seem to contradict each other.
     let keys = match partition(specification, history) {
         Ok(keys) => keys,
         Err(anomaly) => {
@@ -63,7 +64,8 @@ fn partition<S: Specification>(
     let mut key_indices: FxHashMap<Option<String>, usize> = FxHashMap::default();
     // The last indeterminate call with each key, function and input.
     let mut last_twins = FxHashMap::default();
-    // Whether the history, and whether the model, gives the first operation a key.
+    // For the first operation, whether the history gives it a key, and whether the model does. All
+    // later operations must agree.
     let mut key_sources = None;
 
     for (index, operation) in history.operations.iter().enumerate() {

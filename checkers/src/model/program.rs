@@ -142,7 +142,8 @@ impl KeyPath {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Answer<'a> {
-    /// The id of the request, without which one stray line would shift all later answers.
+    /// The id of the request. It is checked because one stray line would otherwise shift all later
+    /// answers without being noticed.
     id: usize,
     #[serde(borrow)]
     states: Vec<&'a RawValue>,
@@ -185,8 +186,9 @@ impl Specification for Program<'_> {
     fn parse(&mut self, text: &OperationText) -> Result<(Request, Option<String>), String> {
         let key = self.key.as_ref().map(|path| path.find(&text.input));
 
-        // An unknown output is absent rather than null, which is a possible result. A model that
-        // overlooks this case then tends to crash, instead of refusing a correct history.
+        // Omit `output` for an indeterminate operation, instead of sending null, which is a
+        // possible result. A model that overlooks this case then tends to crash, instead of
+        // refusing a correct history.
         let completion = match &text.completion {
             Completion::Ok(output) => format!(r#""ok","output":{output}"#),
             Completion::Fail(error) => format!(r#""fail","error":{}"#, quoted(error.as_str())),

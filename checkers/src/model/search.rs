@@ -5,8 +5,9 @@
 //! come next. A *configuration* consists of the frontier, the calls beyond it that are linearized,
 //! and the state. Its size thus depends on the concurrency, and not on the length of the history.
 //!
-//! No configuration is explored twice. Indeterminate calls would multiply the configurations, but
-//! they are optional, so a configuration is also skipped if it is known with a subset of them.
+//! No configuration is explored twice. A configuration is also skipped if the search has already
+//! reached it while using only a subset of the same indeterminate calls. Those calls are optional,
+//! so having used more of them cannot help.
 
 use std::hash::{BuildHasher as _, Hash, Hasher};
 
@@ -16,9 +17,10 @@ use super::Specification;
 
 /// The bytes that a search may use for its configurations and states.
 const MEMORY_LIMIT: usize = 512 << 20;
-/// The bytes of a visit apart from its variable part, with the slack of tables.
+/// The approximate size of a `Visit` in bytes, including its share of the tables, but not its state
+/// or large bit sets.
 const VISIT_SIZE: usize = 200;
-/// The bytes of a state whose copying and hashing cost one step.
+/// The number of bytes of a state that can be copied and hashed for the cost of one step.
 const BYTES_PER_STEP: usize = 64;
 /// The number of states in which [`Search::can_refuse`] tries the calls.
 const PROBED_STATES: usize = 16;
@@ -195,7 +197,8 @@ pub(super) struct Search<'a, S: Specification> {
     /// A buffer for the results of a step.
     next_states: Vec<S::State>,
 
-    /// The first visit with the highest frontier, and then the most calls beyond it.
+    /// The index of the first visit that got furthest: it has the highest frontier and, among
+    /// those, the most linearized calls beyond the frontier.
     furthest: usize,
     /// `true` if the model has refused a call that completed.
     has_refused: bool,
@@ -254,8 +257,8 @@ impl<'a, S: Specification> Search<'a, S> {
                 return Ok(Conclusion::OutOfMemory);
             }
 
-            // The call that must complete first is the most likely to be next, and an indeterminate
-            // call the least.
+            // Try the calls in the order of their completions, because the earliest one is the most
+            // likely to be next. Try the indeterminate calls last.
             let progress = &self.visits[frame.visit].progress;
             let next = self.candidates(progress, frame.next_rank).next();
             match next {
@@ -410,7 +413,8 @@ impl<'a, S: Specification> Search<'a, S> {
     /// Returns `true` if the model refuses some completed call in some state. If it does not, the
     /// calls would be linearizable in any order, as those of a history without reads are.
     ///
-    /// The search of a sequential history never sees a refusal, so this tries further states.
+    /// The search of a sequential history never sees a refusal, so this method also tries the calls
+    /// in a sample of the other states that the search has reached.
     pub(super) fn can_refuse(&mut self) -> Result<bool, S::Error> {
         if self.has_refused {
             return Ok(true);

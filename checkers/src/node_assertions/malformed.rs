@@ -1,4 +1,4 @@
-//! Judges text that resembles an assertion but cannot be parsed.
+//! Guesses whether a log line that resembles an assertion, but cannot be parsed, reports a failure.
 //!
 //! The text may be truncated JSON, the debug format of some language (`{'ok': False}`,
 //! `{ ok: false }`, `{:ok false}`) or a logger's `key=value` pairs. This module finds fields in all
@@ -61,7 +61,8 @@ struct Scope<'a> {
     bracket: Option<usize>,
     /// The path before a flattened key, such as `details.`.
     path: &'a str,
-    /// Tells a key from text in a string next to it.
+    /// `true` if the key is quoted. This distinguishes a key of the record from a word inside one
+    /// of its strings.
     has_quoted_key: bool,
 }
 
@@ -193,7 +194,8 @@ fn own_may_have_failed(text: &str) -> bool {
         return true;
     }
 
-    // The order of fields is arbitrary, so conditions can only be matched with kinds by counting.
+    // Count the kinds and the conditions. They cannot be paired up directly, because the order of
+    // fields is arbitrary.
     let always = kinds
         .iter()
         .filter(|kind| kind.is("always") || kind.is_cut_off())

@@ -35,7 +35,8 @@ pub use outcome::{Evidence, Kind, NodeAssertion, Origin};
 /// Every line that reports or resembles an assertion contains one of these substrings. Other lines
 /// need not be recorded.
 ///
-/// They match `assert`, `Assert` and `ASSERT` with two exact searches, which can be vectorized.
+/// These two substrings cover `assert`, `Assert` and `ASSERT` without a case-insensitive search,
+/// which would be slower.
 pub const MARKERS: [&str; 2] = ["ssert", "SSERT"];
 /// The metric that counts the reports that could have failed a run.
 pub const EVALUATED: &str = "assertions.evaluated";
@@ -67,7 +68,8 @@ pub enum LineKind {
 
 /// Returns `true` if `line` reports assertions, and none of them is a failure by itself.
 ///
-/// A report of `agree` never is, because it can only conflict with another line.
+/// A report of `agree` is never a failure by itself, because it can fail only by conflicting with
+/// another line.
 #[must_use]
 pub fn is_passing_report(line: &str) -> bool {
     let mut has_assertion = false;

@@ -14,7 +14,8 @@ use crate::canonicalize;
 
 pub(super) const OWN_KEY: &str = "assert";
 pub(super) const ANTITHESIS_KEY: &str = "antithesis_assert";
-/// An assertion that the Go SDK fails by itself, about a requirement of the Antithesis platform.
+/// The name of an assertion that the Go SDK itself reports as failed. It checks a requirement of
+/// the Antithesis platform, and says nothing about the node.
 const GO_SDK_CHECK: &str = "Go application under test compiled with CGO enabled";
 
 /// One evaluation or declaration of an assertion.
@@ -62,7 +63,8 @@ impl<'a> Fields<'a> {
         matches!(kind.as_deref(), Ok("always" | "agree" | "sometimes"))
     }
 
-    /// Returns `true` if the object has more of an assertion than the key `assert`.
+    /// Returns `true` if the object has further fields of an assertion, and not just the key
+    /// `assert`.
     pub(super) fn has_assertion_fields(&self) -> bool {
         if self.has_known_kind() {
             self.has("name") || self.has("ok") || self.has("key")

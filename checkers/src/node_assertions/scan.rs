@@ -242,7 +242,8 @@ fn start_of_value(text: &str, brace: usize) -> Option<usize> {
         return None;
     }
     let mut quotes = text[..brace].rmatch_indices('"').map(|(offset, _)| offset);
-    // Without a quote, the attempt to parse fails, which bounds the number of these searches.
+    // If there is no opening quote, return the brace anyway. Parsing then fails, which counts
+    // toward `MAX_FAILED_ATTEMPTS` and so limits the number of these backward searches.
     let opening = quotes.find(|&offset| !text[..offset].ends_with('\\'));
     Some(opening.unwrap_or(brace))
 }

@@ -10,11 +10,13 @@
 //! | `no-operations` | items were acknowledged, but none of them was dequeued | unknown |
 //!
 //! An indeterminate dequeue may take effect at any later time, so it can have removed any one item.
-//! Jepsen would report such an item as lost, so the verdict names it in a warning.
+//! A missing item that this may explain is not an anomaly. The verdict still names it in a warning,
+//! because Jepsen would report it as lost.
 //!
-//! The drain is complete if the last dequeue of each [checked](crate::NodeRecord::checked) node
-//! followed all enqueues, and found the queue empty. Earlier empty results prove nothing, because a
-//! broker hides an item until it gives up on the consumer that it has sent the item to.
+//! The *drain* is the final phase, in which clients dequeue until the queue is empty. It is
+//! complete if the last dequeue of each [checked](crate::NodeRecord::checked) node followed all
+//! enqueues, and found the queue empty. Earlier empty results prove nothing, because a broker may
+//! hide an item for as long as it waits for the consumer that it has sent the item to.
 
 #[cfg(test)]
 mod tests;
@@ -111,7 +113,8 @@ pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
     let last_requests = last_requests(history);
     let incomplete = incomplete_drain(history, &last_requests);
     if incomplete.is_none() {
-        // An item may still be in the queue if its enqueue ties with the end of every drain.
+        // Leave out an item whose enqueue is simultaneous with the last dequeue of every node,
+        // because it may still be in the queue.
         let mut overdue = missing.clone();
         overdue.retain(|item| {
             history
@@ -296,7 +299,9 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
         .filter(|operation| operation.f == DEQUEUE && is_indeterminate(operation));
     let excuses = indeterminate.clone().count();
 
-    // The drain retries after an error, so its own dequeues could excuse any number of losses.
+    // If only the drain's own indeterminate dequeues explain the missing items, the verdict is
+    // unknown. The drain retries after each error, so its dequeues could excuse any number of
+    // losses.
     let in_main_phase = indeterminate
         .filter(|operation| operation.phase == Phase::Main)
         .count();
@@ -347,7 +352,8 @@ fn last_requests(history: &History) -> Vec<Option<usize>> {
     let mut last_requests = vec![None; history.nodes.len()];
     for index in history.after_writes(|operation| operation.f == ENQUEUE) {
         let request = &history.operations[index];
-        // Any request in a tie may be the last, so none displaces one that left the queue empty.
+        // If the order of simultaneous requests is unknown, any of them may be the last. Prefer one
+        // that left the queue empty.
         let ties_with_drain = last_requests[request.node].is_some_and(|last: usize| {
             let last = &history.operations[last];
             history.tie_rule != TieRule::Ordered

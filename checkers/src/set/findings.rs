@@ -202,7 +202,8 @@ impl SetFindings {
             (None, None) => self.unexpected.push(sighting),
             (None, Some(failed)) => self.failed.push((sighting, failed)),
             (Some(sent), _) => {
-                // Timestamps tie if an operation is invoked as soon as another completes.
+                // Compare positions in the history instead of timestamps, which are equal if an
+                // operation is invoked as soon as another completes.
                 let completed_before_add = history.operations[sent.get()].prior_completions;
                 if completion_ranks[read.get()]
                     .is_some_and(|rank| rank.get() < completed_before_add)

@@ -72,8 +72,8 @@ pub use rules::{Duplicates, Rules};
 /// node has a final read.
 pub const ACKNOWLEDGED_LOST: &str = "acknowledged-lost-count";
 
-/// The distribution of the stable latencies of the values that reached all nodes. It is not set
-/// unless some value did not.
+/// The metric for the distribution of the stable latencies of the values that reached all nodes. It
+/// is set only if some other value did not reach all nodes.
 pub const ARRIVED_LATENCY: &str = "arrived-latency";
 
 /// Checks a set history in which every node must receive every value.

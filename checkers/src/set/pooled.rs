@@ -1,4 +1,4 @@
-//! Maelstrom's pooled rule, for histories without final reads.
+//! Checks a set history that has no final reads, by the rule that Maelstrom uses.
 //!
 //! The reads of all nodes are pooled. The read that was invoked last must contain every value
 //! that was known (acknowledged or read) before its invocation. Unlike [`crate::set_full`], this

@@ -123,8 +123,9 @@ impl Monotonicity {
     /// Adds the values that vanished in `read` to `findings`, each at most once per node. `scan`
     /// must have applied the read.
     ///
-    /// A missing value stays unreported only if its first read completed after this read was
-    /// invoked. It is therefore rechecked at most once per concurrent read.
+    /// A missing value stays unreported only while the reads that omit it are concurrent with the
+    /// first read that returned it. It is therefore rechecked at most once for each concurrent
+    /// read.
     pub(super) fn check(
         &mut self,
         history: &History,

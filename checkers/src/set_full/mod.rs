@@ -34,12 +34,14 @@
 //! have classes, there is also `stable-latency.<class>.*`. For a value with a restricted audience,
 //! only the reads of that audience count.
 //!
-//! A value that one node never receives can be stable, with a latency that lasts until that node's
-//! last read. So if the last read of a checked node omits a known value, there are also
-//! `arrived-latency.*` and `arrived-latency.<class>.*`: the stable latencies of the other values.
+//! A value that one node never receives can still be stable, with a latency that lasts until that
+//! node's last read. Such values distort the stable latencies. If the last read of a checked node
+//! omits a known value, the metrics `arrived-latency.*` and `arrived-latency.<class>.*` therefore
+//! give the stable latencies of only the other values.
 //!
-//! A latency is only as exact as reads are frequent, and is 0 without any. `read-gap` is the
-//! [`Resolution`] of the successful reads of the main phase.
+//! Latencies are observed through reads, so rare reads make them look too low, and without any
+//! reads they are 0. The metric `read-gap` gives the [`Resolution`] of the successful reads of the
+//! main phase.
 
 mod resolution;
 
@@ -112,7 +114,8 @@ pub(crate) fn set_full(history: &History, rules: &Rules) -> SetFull {
     analyze(history, rules, &Reads::new(history, rules), &unrestricted)
 }
 
-/// Removes the latencies under `prefix` that end at the last read which omits a value.
+/// Removes the `stable-latency` and `arrived-latency` metrics under `prefix`. These are the
+/// latencies that end at the last read that omits a value.
 pub fn discard_latencies(prefix: &str, metrics: &mut Metrics) {
     for distribution in ["stable-latency", ARRIVED_LATENCY] {
         let stem = format!("{prefix}.{distribution}.");

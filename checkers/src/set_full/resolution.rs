@@ -1,4 +1,5 @@
-//! The shortest stable latency that the reads of a history can measure.
+//! Determines the shortest stable latency that the reads of a history are frequent enough to
+//! measure.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,8 +11,9 @@ use crate::history::{History, Nanos, Outcome, Phase};
 use crate::metrics::{Metric, Metrics};
 use crate::set::Rules;
 
-/// The median time between the successful reads under load, on any nodes, or their median duration
-/// if that is longer. Displayed as a clause.
+/// The precision with which reads measure a latency. It is the median time between the successful
+/// reads of the main phase, on any nodes, or their median duration if that is longer. Displayed as
+/// a clause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Resolution {
     /// `None` if fewer than two reads succeeded.
@@ -71,7 +73,8 @@ pub(crate) fn measure_read_gap(history: &History, rules: &Rules, metrics: &mut M
         return;
     }
 
-    // A read counts from its invocation, so a node could hide its delay by answering late.
+    // Also measure how long the reads took. A latency ends at the invocation of a read, so a node
+    // could otherwise hide its delay by answering reads late.
     let durations = successes
         .iter()
         .filter_map(|&index| Some(reads[index].completed?.saturating_sub(reads[index].invoked)))

@@ -1,4 +1,5 @@
-//! The reads and writes through which committed transactions interact.
+//! Extracts the reads and writes through which committed transactions interact: each read of
+//! another transaction's write, and each transaction's last write of a key.
 
 use super::log::{DataType, TransactionId, TransactionLog};
 use super::versions::{VersionId, Versions};

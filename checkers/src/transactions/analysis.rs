@@ -1,4 +1,5 @@
-//! The first stage of the check: versions, dependencies, and the anomalies that they show.
+//! The first stage of the transaction checker, which infers the versions of each key and the
+//! dependencies between transactions, and reports the anomalies that they show.
 
 use std::collections::BTreeMap;
 
@@ -73,8 +74,10 @@ impl Analysis<'_> {
         })
     }
 
-    /// Counts the reads of the `committed` transactions that began after another group, such as a node,
-    /// had committed a write of their key. Returns 0 if any read returned a value of another group.
+    /// Counts the reads that suggest that groups of transactions, such as those of one node, do not
+    /// share their writes. These are the reads of the `committed` transactions that began after
+    /// another group had committed a write of their key. Returns 0 if any read returned a value of
+    /// another group.
     pub(super) fn count_misses_if_unshared<G: Copy + Ord>(
         &self,
         committed: &[TransactionId],

@@ -48,7 +48,8 @@ impl Level {
         let mut component_of = vec![None; graph.nodes as usize];
         for (index, component) in components.iter().enumerate() {
             for state in component {
-                // A node with states in two components belongs to that of its unrestricted state.
+                // If the two states of a node are in different components, use that of the state
+                // that was not reached through an anti-dependency.
                 let assigned = &mut component_of[state.node() as usize];
                 if assigned.is_none() || !state.via_anti() {
                     *assigned = Some(Index::new(index));

@@ -1,4 +1,5 @@
-//! A precedence graph that can grow, and a topological order of its nodes.
+//! A graph of "must precede" constraints between transactions. Edges can be added, and the graph
+//! maintains a topological order of its nodes.
 
 use std::collections::BinaryHeap;
 use std::ops::{Range, RangeInclusive};
@@ -177,7 +178,8 @@ impl Dag {
                 let ready = self.order[position as usize];
                 sorted.push(ready);
                 for Link { from, .. } in self.edges_at(ready, Direction::Incoming) {
-                    // Earlier nodes wait for the cursor, which keeps the heap small.
+                    // Push a ready node only if the cursor has already reached it. The cursor will
+                    // push the earlier ones itself, which keeps the heap small.
                     unsorted_successors[from as usize] -= 1;
                     if unsorted_successors[from as usize] == 0 && self.position(from) >= cursor {
                         ready_positions.push(self.position(from));

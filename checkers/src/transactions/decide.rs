@@ -98,7 +98,8 @@ impl<'a, 'log> Decider<'a, 'log> {
     fn give_up(&mut self, model: Model, budget: usize) -> Status {
         self.exhausted.push((model.method(), budget));
 
-        // A polynomial check can still succeed where the search gave up.
+        // If the polygraph search gave up, check a weaker model. That takes only polynomial time,
+        // and may still find a violation.
         let searched = matches!(model.method(), Method::Polygraph(..));
         if searched && self.decide_weaker(model, budget / 3) == Status::Violated {
             Status::Violated
@@ -109,7 +110,8 @@ impl<'a, 'log> Decider<'a, 'log> {
 
     /// Adds an anomaly for a model that `proof` refutes.
     fn report(&mut self, model: Model, mut proof: Proof, budget: usize) {
-        // The violation of a weaker model is more informative, and easier to follow.
+        // If a weaker model is violated too, report only that violation, which is more informative
+        // and easier to follow.
         if self.decide_weaker(model, budget) == Status::Violated {
             return;
         }
@@ -126,8 +128,9 @@ impl<'a, 'log> Decider<'a, 'log> {
         });
     }
 
-    /// Decides the strongest weaker model among read atomic and the causal ones. A violation of
-    /// monotonic atomic view is better known as a fractured read.
+    /// Decides the strongest of read atomic and the causal models that is weaker than `model`.
+    /// Monotonic atomic view is left out, because its violations are better known as fractured
+    /// reads, which the check of read atomic reports.
     fn decide_weaker(&mut self, model: Model, budget: usize) -> Status {
         let strongest = Model::all()
             .filter(|&other| other != model && model.implies(other))

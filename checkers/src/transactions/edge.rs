@@ -1,4 +1,4 @@
-//! The dependencies between transactions.
+//! The edges of the dependency graph, each of which says why one transaction must precede another.
 
 use std::ops::BitOr;
 

@@ -1,4 +1,5 @@
-//! The anomalies of a history, grouped by kind.
+//! Collects the anomalies that the transaction checker finds, grouped by kind, with a description
+//! of the first few.
 
 use std::collections::BTreeMap;
 

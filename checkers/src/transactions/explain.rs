@@ -105,7 +105,8 @@ fn cited_transactions(versions: &Versions, proof: &Proof) -> Vec<TransactionId> 
         cited.extend(case.cycle.iter().map(|edge| edge.from));
     }
 
-    // Only the first few are shown, and those should explain the first cases.
+    // Sort only the first few transactions, which are the ones that are shown. Sorting all of them
+    // would displace those that explain the first cases.
     let mut transactions: Vec<TransactionId> = cited.into_iter().unique().collect();
     let shown = transactions.len().min(MAX_STEPS);
     transactions[..shown].sort_unstable();
@@ -193,7 +194,7 @@ pub(super) fn describe_edge(log: &TransactionLog, versions: &Versions, edge: &Ed
 
     match edge.kind {
         EdgeKind::Wr => format!("{from} {wrote} {value} to key {key} before {to} read it"),
-        // The order is only inferred: the append may as well have been lost.
+        // Say that the order is only inferred, because the append may just as well have been lost.
         EdgeKind::Ww | EdgeKind::WwIndeterminate if is_unobserved_append => format!(
             "{to}'s append of {value} to key {key} can only follow {from}'s \
              (because the longest read lacks it)"
@@ -228,7 +229,8 @@ fn later_reader(log: &TransactionLog, versions: &Versions, edge: &Edge) -> Optio
 
     let source = log.transaction(edge.from);
     let first_later = if edge.kind == EdgeKind::WwProcess {
-        // A history without invocations has no real-time order, but still that of each process.
+        // Go by the position in the log, and not by time. A history without invocations has no
+        // real-time order, but it still has the order of each process.
         edge.from as usize + 1
     } else {
         log.transactions

@@ -1,6 +1,6 @@
 //! Infers the version order of registers from process order and real time.
 //!
-//! The inferred edges only refute models that respect these orders:
+//! The inferred edges count only against models that respect process order or real time:
 //!
 //! ```text
 //!   V ──writes v──┤                      v is older than w, so R's read

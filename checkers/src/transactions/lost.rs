@@ -1,8 +1,8 @@
 //! Finds acknowledged appends that were lost.
 //!
-//! A lost append surfaces as a cycle of dependencies, which is hard to tell from a stale read, or
-//! not at all. This module names the loss. It never makes a history invalid that satisfies the
-//! requested models.
+//! Without this module, a lost append would show up as a cycle of dependencies that looks like a
+//! stale read, or would not show up at all. This module reports it as a loss. It never makes a
+//! history invalid that satisfies the requested models.
 //!
 //! A committed append is lost in either of these cases:
 //!
@@ -11,13 +11,15 @@
 //! 2. No other transaction read it, and the last read of its key has an append that began after its
 //!    commit. Without that append, the read may only be stale.
 //!
-//! The loss is a violation if a requested model requires some read to contain the append. Under
-//! serializability, for example, every later read may be stale. The first case is then a warning.
-//! So is an append that the only final read of its key lacks, if most keys have a final read.
+//! The loss is a violation if a requested model requires some read to contain the append. Not every
+//! model does: under serializability, for example, every later read may be stale. A loss of the
+//! first kind is then only a warning. If most keys have a final read, there is also a warning for
+//! an append that the only final read of its key lacks.
 //!
-//! If an unread append must be visible, and another append of the same transaction was still there
-//! afterward, the transaction was applied in part. An earlier read proves less: the whole
-//! transaction may be lost.
+//! A transaction was applied only in part (`partial-commit`) if one of its appends was never read
+//! although it had to be visible, and another of its appends was still there afterward. It is not
+//! enough that the other append was read earlier, because the whole transaction may have been lost
+//! since.
 
 use itertools::Itertools as _;
 use rustc_hash::FxHashMap;
@@ -58,7 +60,8 @@ pub(super) fn find(history: &History, analysis: &Analysis, models: &[Model]) -> 
     let reads = Reads::new(history, log, &analysis.versions);
     let is_violated = models.iter().any(|&model| analysis.rules_out(model));
 
-    // A single final read proves no loss, but it is all that many histories have.
+    // A single final read proves no loss, but many histories have only one for each key. If the
+    // history is otherwise valid, let that one read cause a warning.
     let min_misses = if !is_violated && reads.has_final_sweep(log) {
         1
     } else {
@@ -234,7 +237,8 @@ impl Reads {
         };
         for (reader, transaction) in (0..).zip(&log.transactions) {
             let is_final = reader as usize >= first_final;
-            // The progress phase does not wait for a stale node, so its misses do not count.
+            // Do not count the reads of the progress phase, because that phase does not wait for a
+            // stale node to catch up.
             if is_final && history.operations[transaction.operation].phase != Phase::Progress {
                 let keys = log.reads_of(reader).map(|step| log.steps[step].key);
                 for key in keys.unique() {
@@ -274,15 +278,16 @@ impl Reads {
         self.by_key.get(&key)?.last().copied()
     }
 
-    /// Returns another append of the same transaction that outlasted the `lost` one. It is in the
-    /// last read of its key, which is no older than the first read that should have had `lost`.
+    /// Returns another append of the same transaction that survived the loss of `lost`. That append
+    /// must be in the last read of its own key, and that read must be no older than the first read
+    /// that should have contained `lost`.
     fn applied_append(
         &self,
         log: &TransactionLog,
         versions: &Versions,
         lost: &MissingAppend,
     ) -> Option<AppliedAppend> {
-        // An append that was read had been applied, whatever became of it later.
+        // If the lost append was ever read, it was applied, so the commit was not partial.
         if self.is_read[lost.version.get()] {
             return None;
         }
@@ -332,7 +337,7 @@ fn missing_appends(
         if transaction.outcome != Outcome::Ok {
             continue;
         }
-        // The final reads do not wait for the writes of the progress phase.
+        // A write of the progress phase comes after the final reads, so they cannot have missed it.
         let is_probe = history.operations[transaction.operation].phase == Phase::Progress;
         for (step, version) in appends(log, versions, writer) {
             let key = log.steps[step].key;
@@ -373,7 +378,8 @@ fn first_final_read(history: &History, log: &TransactionLog) -> usize {
         .transactions
         .partition_point(|transaction| Some(transaction.invoked) < last_commit);
 
-    // A fault may have destroyed what a read had returned just before it.
+    // Count only the reads from the recovery phase on. An earlier read may have returned an append
+    // that a fault destroyed afterward.
     let recovery = log
         .ids()
         .position(|id| matches!(phase(id), Phase::Recovery | Phase::Final));
@@ -427,7 +433,8 @@ fn overtaken_versions(analysis: &Analysis, models: &[Model]) -> Vec<VersionId> {
         .by_kind
         .iter()
         .filter(|(kind, _)| is_forbidden(models, kind))
-        // The result must not depend on how many cycles are listed.
+        // Use a fixed number of cycles, so that the result does not depend on
+        // `lists_all_anomalies`.
         .flat_map(|(_, findings)| findings.listed(MAX_EXAMPLES))
         .flat_map(|evidence| &evidence.cases)
         .filter(|case| case.assumptions.is_empty());
@@ -468,8 +475,9 @@ fn describe(
         None => format!("{writer} committed, but its {lost} was lost"),
     };
 
-    // Only the last read proves a loss. A partial commit needs a read that began after the commit,
-    // which a fractured read need not have.
+    // Choose the read to quote. For a loss, it is the last read, because only that one proves it.
+    // For a partial commit, it is the witness, provided that it began after the commit, which a
+    // fractured read need not have done.
     let read = if applied.is_some() && begins_after(log, witness, append.writer) {
         witness
     } else {

@@ -85,7 +85,8 @@ pub use models::{Model, UnknownModel};
 
 /// The metric that is 1 if a transaction read a value that was written on another node.
 ///
-/// It is never 0. Weak models set no deadline for replication, so a history cannot refute it.
+/// The metric is otherwise unset, and never 0. Weak models set no deadline for replication, so no
+/// history proves that the nodes do not replicate.
 #[doc(hidden)]
 pub const REPLICATED: &str = "txn.replicated";
 
@@ -131,7 +132,8 @@ fn check_with_budget(
         }
         analysis = Analysis::new(&log);
 
-        // The aborts are only assumed, so the metrics must not count the reads of their writes.
+        // Restore the original findings for these two kinds. The aborts are only assumed, so reads
+        // of their writes must not be counted as anomalies.
         for kind in [AnomalyKind::G1a, AnomalyKind::DirtyUpdate] {
             analysis.anomalies.by_kind.remove(&kind);
             analysis.anomalies.by_kind.extend(known.remove_entry(&kind));
@@ -224,8 +226,8 @@ fn report_findings(
     verdict
 }
 
-/// Returns the `ok` transactions outside the progress phase. That phase reads its own write, which
-/// says nothing about what the run tested.
+/// Returns the `ok` transactions outside the progress phase. That phase is left out because it
+/// reads its own write, which would make any run look as if it had tested something.
 fn committed_transactions(history: &History, log: &TransactionLog) -> Vec<TransactionId> {
     log.ids()
         .filter(|&id| {
@@ -311,7 +313,8 @@ fn check_read_dependencies(
     };
     let conclusion = "so isolation was not tested; a node that stores nothing behaves the same way";
 
-    // A history of a few transactions, as in a regression test, may need no such read to test a bug.
+    // Only warn if few reads could have seen another transaction's write. A short history, as in a
+    // regression test, may not need such a read to show its bug.
     let misses = analysis.count_misses_if_unshared(committed, |id| id);
     if misses < MIN_MISSES {
         verdict.warn(
@@ -336,7 +339,8 @@ fn warn_if_unreplicated(
     committed: &[TransactionId],
     verdict: &mut Verdict,
 ) {
-    // Without any such read, that has been reported already.
+    // If no transaction read another's write at all, `check_read_dependencies` has already reported
+    // that.
     if !analysis.has_foreign_read(committed) {
         return;
     }

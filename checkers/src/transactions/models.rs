@@ -45,7 +45,7 @@ struct ModelSpec {
     forbids: &'static [AnomalyKind],
 }
 
-/// Weakest first: a model only implies models above it.
+/// The models, weakest first. A model implies only models that come before it.
 const MODELS: &[ModelSpec] = &[
     ModelSpec {
         name: "read-uncommitted",

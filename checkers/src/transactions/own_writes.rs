@@ -1,8 +1,9 @@
 //! Warns about transactions that do not see their own writes.
 //!
 //! Models below monotonic atomic view allow the anomaly `internal`, because without isolation,
-//! another transaction may overwrite a register between a write and a read. The misses that no such
-//! overwrite explains are allowed too, but hardly ever intended.
+//! another transaction may overwrite a register between a write and a read. Those models also allow
+//! a miss that no such overwrite explains. That is hardly ever intended, so this module warns about
+//! it.
 
 use super::MIN_MISSES;
 use super::analysis::Analysis;
@@ -64,7 +65,8 @@ fn may_be_overwritten(
         return false;
     }
 
-    // The write of another node can arrive at any time after its commit.
+    // A write from another node may explain the read even if it committed earlier, because it can
+    // arrive at any later time.
     let node_of = |id| history.operations[log.transaction(id).operation].node;
     versions.writers(log, read).any(|writer| {
         let is_earlier = log.transaction(writer).completed < log.transaction(reader).invoked;

@@ -122,7 +122,8 @@ impl Case {
 
     /// Appends `edge` to the cycle, or merges it into the last edge.
     fn push_edge(&mut self, edge: Edge) {
-        // Process order and real time are transitive, so the transactions in between are noise.
+        // Merge consecutive edges of process order or of real time. Both orders are transitive, so
+        // the transactions in between add nothing.
         let is_transitive = matches!(edge.kind, EdgeKind::Process | EdgeKind::Realtime);
         match self.cycle.last_mut() {
             Some(last) if is_transitive && last.kind == edge.kind => last.to = edge.to,

@@ -1,9 +1,12 @@
-//! Finds the writes of a key that reach other accesses of the same key, in linear memory.
+//! Finds out which writes of a key have a path in the dependency graph to which other accesses of
+//! the same key, in linear memory. The writes are called *sources*, and the other accesses
+//! *targets*.
 //!
-//! A transitive closure needs quadratic memory. Instead, the sources are taken in blocks of 128,
-//! in topological order, and each block's bits are propagated through the nodes that follow it.
-//! A window limits how far. Most anomalies involve transactions that are close in time, so
-//! callers start with a small window and widen it while their budget lasts.
+//! A transitive closure would need quadratic memory. Instead, the sources are taken in blocks of
+//! 128, in topological order. Each source of a block gets one bit, and the bits are propagated
+//! through the nodes that follow the block. A *window* limits how many nodes that is. Most
+//! anomalies involve transactions that are close in time, so callers start with a small window and
+//! widen it while their budget lasts.
 
 use std::ops::Range;
 

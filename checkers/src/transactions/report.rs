@@ -69,7 +69,8 @@ impl Reporter<'_> {
 
         let omitted = findings.omitted(self.history.max_examples());
         if omitted > 0 && matches!(kind, AnomalyKind::Cycle(_)) {
-            // A component is counted once, however many cycles it has.
+            // Say "at least", because a strongly connected component counts as one anomaly, however
+            // many cycles it has.
             let text = format!("and at least {omitted} more of this kind");
             let placeholder = Anomaly {
                 omitted: Some(omitted as u64),

@@ -93,7 +93,8 @@ impl<'a> Reader<'a> {
             }));
         self.by_key.sort_unstable();
 
-        // Of consecutive reads of one version, the last sees the most.
+        // Of consecutive reads of the same version, keep only the last, because the most
+        // transactions are visible to it.
         self.by_key.dedup_by(|next, kept| {
             let is_repeat = reads[next.index].version == reads[kept.index].version;
             if is_repeat {
@@ -105,8 +106,9 @@ impl<'a> Reader<'a> {
 
     /// Returns the reads of `key` from index `first` on that a visible write constrains.
     ///
-    /// The first may be a read of that write. Reads after the second follow by transitivity,
-    /// because they see the writers of earlier ones.
+    /// At most two reads are returned, because the first may be a read of that very write. The
+    /// constraints on later reads follow by transitivity, because those reads see the writers of
+    /// the earlier ones.
     fn affected(&self, key: ValueId, first: usize) -> impl Iterator<Item = Access> {
         let start = self
             .by_key
@@ -470,7 +472,8 @@ impl<'a> Saturation<'a> {
             Conflict::Cycle(cycle) => cycle,
         };
 
-        // Either one of the cycle's assumptions is false, which makes a read stale, or all hold.
+        // The proof has one case for each assumption of the cycle, in which that assumption is
+        // false and a read is stale. In the last case, all assumptions hold and form the cycle.
         let mut proof: Proof = cycle
             .assumptions
             .iter()

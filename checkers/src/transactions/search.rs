@@ -57,7 +57,9 @@ impl<'a> CycleSearch<'a> {
             let max_length = best
                 .as_ref()
                 .map_or(u32::MAX, |cycle| cycle.len() as u32 - 1);
-            // A component always has a cycle, but need not have one with a single anti-dependency.
+            // Keep searching past the budget until one cycle is found, because a component always
+            // has one. The exception is the search for a cycle with a single anti-dependency, which
+            // may not exist.
             let may_give_up = best.is_some() || view.rule == AntiDependencyRule::AtMostOne;
             if max_length < MIN_LENGTH || (may_give_up && self.is_exhausted()) {
                 break;

@@ -15,8 +15,8 @@ const MAX_NAMED_UPDATERS: usize = 4;
 
 /// Reports the premature reads, intermediate reads and lost updates of committed transactions.
 pub(super) fn check(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
-    // A history without timestamps may list its transactions in any order, as Elle's examples do.
-    // Only the models that respect real time rely on that order.
+    // Look for premature reads only if the history has timestamps. Without them, it may list its
+    // transactions in any order, as Elle's examples do.
     if log.is_timed {
         report_premature_reads(log, versions, anomalies);
     }
@@ -33,9 +33,10 @@ fn committed_steps(log: &TransactionLog) -> impl Iterator<Item = (TransactionId,
 
 /// Reports each read of a value that no client had asked to write when the reader completed.
 ///
-/// A model without real time would let the writer precede the reader. But the node cannot have got
-/// the value from that writer, and in Adya's histories, every read follows the write that it
-/// observes. The value is therefore `unexpected` in every model, as it is in a run that ends earlier.
+/// A model without real time would allow the writer to be ordered before the reader. But the node
+/// cannot have got the value from a request that had not been sent yet, and in Adya's histories,
+/// every read follows the write that it observes. The value is therefore `unexpected` in every
+/// model, just as it would be if the run had ended before the write.
 fn report_premature_reads(log: &TransactionLog, versions: &Versions, anomalies: &mut Anomalies) {
     // The first transaction that tried to write each version. It differs from the version's writer
     // if it failed and was retried.

@@ -1,4 +1,5 @@
-//! Derives an order of the calls from zones that do not conflict.
+//! Builds a total order of the calls on a register with unique values, once the [zones](super) of
+//! its chains are known not to conflict.
 
 use super::Chains;
 use crate::linearizable::register::{Access, INITIAL, Position, Value};

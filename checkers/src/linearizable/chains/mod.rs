@@ -94,8 +94,9 @@ impl Zone {
     }
 }
 
-/// Orders calls with this `begin` and `end` after those that were invoked by `last_begin`, and
-/// returns the new latest invocation. Fails if real time rules that out.
+/// Checks that calls with the latest invocation `begin` and the earliest completion `end` can take
+/// effect after earlier calls, whose latest invocation is `last_begin`. Returns the latest
+/// invocation among all of them. Fails if real time rules out that order.
 fn follow(last_begin: Position, begin: Position, end: Position) -> Result<Position, Conflict> {
     if end < last_begin {
         return Err(Conflict);

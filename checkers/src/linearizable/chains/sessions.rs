@@ -1,8 +1,8 @@
 //! Checks sequential consistency, for a register with unique values.
 //!
 //! Sequential consistency ignores real time and constrains only the order of each process's
-//! operations. A chain still cannot be interrupted, so it holds if those constraints order the
-//! chains without a cycle:
+//! operations. A [chain](super) of values still cannot be interrupted, so the history is
+//! sequentially consistent if those constraints order the chains without a cycle:
 //!
 //! ```text
 //!   process 1   read a   read b        a before b

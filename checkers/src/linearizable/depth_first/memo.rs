@@ -1,4 +1,5 @@
-//! The configurations from which the rest of the history has no linearization.
+//! Remembers the configurations from which the depth-first search has failed, so that it does not
+//! explore them again.
 
 use rustc_hash::FxHashMap;
 
@@ -21,8 +22,8 @@ struct Failure<const W: usize> {
 }
 
 impl<const W: usize> Failure<W> {
-    /// Returns `true` if `configuration` has at least the obligations of the one that failed, and
-    /// at most its means.
+    /// Returns `true` if this failure implies that `configuration` fails too: it has at least the
+    /// same required calls, and no additional usable or indeterminate calls that could help.
     fn recurs(&self, configuration: &Configuration<W>, pools: &Pools, steps: &mut u64) -> bool {
         *steps += 1 + W as u64 / 8;
         if !self.required.is_subset(&configuration.required)
@@ -62,7 +63,7 @@ impl<const W: usize> Memo<W> {
         }
 
         *steps += 2 * LOOKUP;
-        // A vector starts with room for four entries.
+        // Count four entries, which is the capacity with which a vector starts.
         self.size += 4 * size_of::<Failure<W>>() + size_of_val(&shortage[..]);
         self.failures
             .entry(key(configuration))

@@ -10,9 +10,9 @@
 //! - Equal indeterminate calls form a [pool](pools). They are used only as a [`Bridge`] to a value
 //!   that an open call needs.
 //!
-//! A configuration that fails is memoized with a [`Shortage`]: the use of the pools that the
-//! failure depends on. Without that, the search would repeat each failure for every combination of
-//! indeterminate calls that can lead to it.
+//! A configuration that fails is memoized with a [`Shortage`], which says how many calls of each
+//! pool must be used up for the failure to recur. Without that, the search would repeat each
+//! failure for every combination of indeterminate calls that can lead to it.
 
 mod memo;
 mod moves;
@@ -210,7 +210,8 @@ impl<const W: usize> DepthFirst<W> {
         let mut scope = Scope::Full;
         match self.moves.pop().expect("the frame has moves") {
             Move::Apply(slot) => {
-                // A write that neither completes now nor is read matters only to a following cas.
+                // If this write is not the target and no read observes it, it can be useful only to
+                // a following cas. Limit the next moves accordingly.
                 let is_observed = self.apply(&mut next, slot, steps);
                 if !is_observed && slot != target && self.schedule.operation(slot).is_blind_write()
                 {
@@ -443,8 +444,9 @@ impl<const W: usize> DepthFirst<W> {
 
     /// Returns the calls of a failed bridge to their pools, and removes them from `shortage`.
     ///
-    /// Another path to the same value can succeed only if it avoids a pool whose last use
-    /// contributed to the failure, so a bridge that does so is queued for each such pool.
+    /// Also queues the bridges that may still succeed. Another path to the same value can succeed
+    /// only if it avoids a pool whose last use contributed to the failure, so one bridge is queued
+    /// for each such pool.
     fn undo_crossing(&mut self, crossing: &Crossing, shortage: &mut Shortage, steps: &mut u64) {
         for &pool in &crossing.path {
             *steps += 1 + shortage.len() as u64;

@@ -76,8 +76,8 @@ enum Priority {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     operation: Access,
-    /// A required cas is not interchangeable with an optional one. Writes are, because either
-    /// makes the other optional.
+    /// `true` for an optional cas, which is not interchangeable with an equal required cas. Equal
+    /// writes are always interchangeable, because applying either one makes the other optional.
     is_optional_cas: bool,
     deadline: Position,
     slot: u32,

@@ -1,4 +1,5 @@
-//! Pools of equal indeterminate calls, and the conditions on their use under which a search fails.
+//! Groups equal indeterminate calls into *pools* for the depth-first search, and describes which
+//! exhausted pools made a branch of the search fail.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -67,7 +68,8 @@ impl Pools {
         let mut all = Vec::new();
         let mut by_value: FxHashMap<Value, Vec<PoolId>> = FxHashMap::default();
 
-        // In reverse, cas precedes write. A write applies to any value, so it is worth saving.
+        // Iterate in reverse, so that cas pools come before write pools and are tried first. A
+        // write applies to any value, so it is worth saving for later.
         for (operation, mut invocations) in calls.into_iter().rev() {
             invocations.sort_unstable();
             let value = operation.written().expect("reads are not pooled");

@@ -1,4 +1,5 @@
-//! The calls that complete, with a cursor that moves through their events in both directions.
+//! The invocations and completions of the calls that are not indeterminate, with a cursor that the
+//! depth-first search moves forward and back.
 
 use rustc_hash::FxHashMap;
 

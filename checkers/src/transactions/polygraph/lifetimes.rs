@@ -1,4 +1,6 @@
-//! The polygraph of a history: its known edges, and the lifetimes whose order is open.
+//! Builds the polygraph of a history: the edges that are known, and the *lifetime* of each version
+//! whose place in the order of writes is still open. A lifetime lasts from the begin of the
+//! version's writer until the version's last read.
 
 use crate::kinds::CycleOrder;
 use crate::transactions::accesses::{Access, Accesses};

@@ -75,7 +75,8 @@ fn decide(polygraph: &mut Polygraph, budget: &mut Budget) -> Result<(), Failure<
             prune::prune(polygraph, window, budget)
         });
 
-        // Pruning cannot establish the model, and the search can go on from an unfinished pruning.
+        // Stop only if pruning has refuted the model. Pruning cannot prove that the model holds,
+        // and the search can continue even if pruning ran out of budget.
         if let Err(Failure::Refuted(_)) = pruned {
             return pruned;
         }

@@ -1,4 +1,5 @@
-//! Finds the pairs of versions whose lifetimes overlap in the current order of the nodes.
+//! Finds two versions of a key whose [lifetimes](super::lifetimes) overlap in the current
+//! topological order. The search must then choose which of them was written first.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -10,8 +11,8 @@ use crate::transactions::versions::VersionId;
 
 /// A sequence of the versions of each key.
 ///
-/// If every version precedes its successor, then by transitivity all pairs are ordered. Of any
-/// other adjacent pair, one version is in `queue`.
+/// If every version precedes its successor, then by transitivity all pairs are ordered. Invariant:
+/// if two adjacent versions are not in order, at least one of them is in `queue`.
 pub(super) struct Pairs {
     /// The versions, grouped by key.
     sequence: Vec<VersionId>,

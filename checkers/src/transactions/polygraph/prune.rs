@@ -1,4 +1,5 @@
-//! Infers the write orders whose opposite closes a cycle.
+//! Prunes the polygraph before the search. If one order of two writes would close a cycle, the
+//! opposite order must hold, and its edges are added.
 
 use super::lifetimes::{Lifetime, Polygraph, Refutation};
 use crate::transactions::budget::{Budget, EDGE, Exhausted, RECORD};
@@ -140,8 +141,9 @@ impl Ancestors {
 
 /// Returns the versions of `block` that cannot follow `later`, because that would close a cycle.
 ///
-/// Following `later` takes two edges: from its commit to the other begin, and from its release to
-/// the other commit. `target`, which is that commit or that release, tests one of them.
+/// For a version to follow `later`, it needs two edges: from the commit of `later` to its begin,
+/// and from the release of `later` to its commit. `target` is either the commit or the release of
+/// `later`, and selects the edge that is tested.
 fn forced_before(block: &Block<3>, later: Lifetime, target: Site<1>) -> Bits {
     let forced_by_commit = Ancestors::of(block, later.commit).by_begin;
     if target.nodes == [later.commit] {
