@@ -2,8 +2,9 @@
 //!
 //! `transfer {from, to, amount}` → `transfer_ok`; `read` → `read_ok {balances: {"0": 20, …}}`.
 //!
-//! The accounts and their initial balances are constants of the protocol. A database can thus be
-//! prepared before the run, and there is no setup request for faults or shrinking to disturb.
+//! The accounts and their initial balances are fixed. A database can therefore be prepared before
+//! the run, and no setup request is needed, which a fault could disturb or `swelkie shrink` could
+//! remove.
 
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
@@ -26,7 +27,8 @@ use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, require_null};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
-/// With five accounts, seven of ten pairs of transfers have an account in common.
+/// The number of accounts. It is small so that transfers conflict: with five accounts, 70% of all
+/// pairs of transfers have an account in common.
 const ACCOUNTS: u32 = 5;
 /// The sum of the balances, which is also Jepsen's default.
 const TOTAL: i128 = 100;
@@ -109,7 +111,8 @@ impl Workload for Bank {
     }
 
     fn properties(&self) -> Properties {
-        // Only overlapping transactions test isolation, and there may be a single server.
+        // Use several clients per node and a high rate. Only overlapping transactions test
+        // isolation, and the cluster may have just one server.
         Properties {
             clients_per_node: 4,
             default_rate: 100.0,
@@ -164,7 +167,8 @@ impl Workload for Bank {
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
         if kind.writes() {
-            // Each attempt draws new accounts, and some account can always pay 1.
+            // Transfer 1 between new random accounts in each attempt. Some account can always pay
+            // that much, so an attempt eventually succeeds.
             Transfer::between_random_accounts(1, cx.rng).invocation()
         } else {
             READ
@@ -226,15 +230,16 @@ impl Workload for Bank {
         )
     }
 
-    /// A history does not record the initial balances. Unless they are given, any account is
-    /// accepted, and the default total applies only if some read confirms it. The final balances
-    /// are checked only if the history marks final reads.
+    /// Checks an imported history, which does not record the initial balances. Unless the user
+    /// gives them, any account is accepted, and the default total is assumed only if some read
+    /// confirms it. The final balances are checked only if the history marks final reads.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
         let mut verdict = Verdict::valid();
         let has_final_reads = imported.select_final_reads(&mut verdict);
         let history = &*imported.history;
 
-        // Only our own runs mark reads as `recovery`.
+        // A history with reads that are marked `recovery` comes from a Swelkie run, whose initial
+        // balances are known.
         let is_of_run = !imported.recovery.is_empty();
         let final_reads = match (has_final_reads, is_of_run) {
             (false, _) => bank::FinalReads::Absent,

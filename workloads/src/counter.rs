@@ -197,8 +197,8 @@ impl Workload for Counter {
         counter::has_regressed(history)
     }
 
-    /// Checks the final reads or, if there are none, the last successful read after all adds. If no
-    /// read may be stale, the history can do without both.
+    /// Checks the final reads or, if there are none, the last successful read after all adds. With
+    /// `fresh_reads`, every read is checked, so the history needs neither.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
         let mut verdict = Verdict::valid();
         let has_final_reads = imported.select_final_reads(&mut verdict);
@@ -207,7 +207,8 @@ impl Workload for Counter {
         }
 
         if self.fresh_reads {
-            // Every read is checked anyway, so one that ties with an add need not count as final.
+            // Do not count a read that is simultaneous with an add as final. `fresh_reads` checks
+            // every read anyway.
             imported.history.tie_rule = TieRule::Ordered;
         }
         let after_writes = imported.after_writes();

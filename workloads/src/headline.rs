@@ -1,4 +1,4 @@
-//! Phrases for the headline of a valid verdict.
+//! Phrases for the first line of a valid verdict, which says what was checked.
 
 use swelkie_checkers::Verdict;
 use swelkie_protocol::text::counted;

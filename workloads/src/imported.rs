@@ -1,8 +1,8 @@
-//! A history that was read from a file.
+//! Prepares a history that was read from a file for the check of its final state.
 //!
-//! A check of the final state needs facts that a run knows and a history may lack: which reads are
-//! final, and which node served them. This module uses what the history states, and warns where it
-//! falls back on a weaker rule.
+//! That check needs to know which reads are final, and which node served them. A Swelkie run
+//! records both, but an imported history may not. This module uses what the history states, and
+//! warns where it falls back on a weaker rule.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,7 +58,8 @@ impl ImportedHistory<'_> {
         true
     }
 
-    /// A run reads in rounds until the nodes converge. Only the last round is final.
+    /// Keeps only the last `recovery` read of each node as final. A run reads in rounds until the
+    /// nodes converge, and the earlier rounds do not count.
     fn demote_superseded_reads(&mut self) {
         let mut read_later = FxHashSet::default();
         for &index in self.recovery.iter().rev() {
@@ -69,7 +70,8 @@ impl ImportedHistory<'_> {
         }
     }
 
-    /// A read that overlaps a write need not show the final state, whatever its marker says.
+    /// Treats a final read as an ordinary one, with a warning, if it does not follow all writes.
+    /// Such a read need not show the final state, whatever its marker says.
     fn demote_early_reads(&mut self, verdict: &mut Verdict) {
         let after_writes = self.after_writes();
         let mut any_demoted = false;
@@ -100,7 +102,8 @@ impl ImportedHistory<'_> {
             );
         }
 
-        // The other nodes are placeholders for the processes that name no node.
+        // Consider only the nodes that the history names. The others are placeholders for the
+        // processes that name no node.
         let named: BTreeSet<usize> = self.nodes.values().copied().collect();
 
         let mut unread = Vec::new();

@@ -1,8 +1,8 @@
 //! Key selection: a few keys are active at a time, each for a bounded number of writes.
 //!
-//! The distribution is exponential: each slot is chosen about twice as often as the previous one.
-//! After its last write, a key is retired and the next unused key takes its slot. The values
-//! written to a key are unique: 1, 2, 3, …
+//! The active keys are kept in a list of *slots*, and each slot is chosen about twice as often as
+//! the previous one. After its last write, a key is retired and the next unused key takes its slot.
+//! The values written to a key are unique: 1, 2, 3, …
 
 use rand::RngExt;
 use swelkie_protocol::Rng;

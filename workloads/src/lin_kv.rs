@@ -12,8 +12,9 @@
 //!
 //! Writers issue two cas for each write, with values in `0..5`. A key is retired after 20 processes
 //! have used it, because each process that timed out leaves an indeterminate operation, which makes
-//! the history more expensive to check. Unique values do not have this problem. With them, keys are
-//! never retired, and a cas expects the last observed value. Without cas, writers issue only writes.
+//! the history more expensive to check. With `--unique-values`, checking stays cheap, so keys are
+//! never retired, and a cas expects the last observed value. With `--no-cas`, writers issue only
+//! writes.
 //!
 //! The progress phase reads every key, and then writes, updates and reads one of them again.
 
@@ -62,7 +63,8 @@ const CAS_OK: ReplyFormat = ReplyFormat {
     description: "a `cas_ok`",
 };
 
-/// The number of processes after which a key is retired, or twice its clients if that is more.
+/// The number of processes after which a key is retired. If the key has many clients, the limit is
+/// twice their number instead.
 const PROCESSES_PER_KEY: usize = 20;
 /// The number of distinct values, unless values are unique.
 const VALUE_COUNT: u64 = 5;
@@ -88,7 +90,8 @@ pub(crate) struct LinKv {
     /// The last value that was generated, or `None` unless values are unique.
     last_unique: Option<u64>,
     uses_cas: bool,
-    /// A key that the progress phase has read, so that overwriting it cannot hide a lost write.
+    /// The key that the progress phase writes to. It is one that the phase has already read, so
+    /// that overwriting it cannot hide a lost write.
     probed_key: Option<u64>,
     /// The last value of `probed_key` that the progress phase has observed.
     probed_value: Option<String>,
@@ -202,7 +205,7 @@ fn is_reader(cx: &mut GeneratorContext) -> bool {
         // There are too few clients to give each a fixed role.
         return cx.rng.random_bool(0.5);
     }
-    // Each run of one slot per node is alternately readers and writers.
+    // The first slot of each node is a reader, the second is a writer, and so on alternately.
     (cx.slot / cx.frontends.len()).is_multiple_of(2)
 }
 
@@ -327,7 +330,8 @@ impl Workload for LinKv {
             .collect();
 
         probes.push(Probe::write(WRITE, "a write"));
-        // A schedule can list a cas despite `--no-cas`, and can do without one.
+        // Probe a cas only if the history has one. `uses_cas` does not tell, because a schedule can
+        // list a cas despite `--no-cas`, or list none without that option.
         if history.operations.iter().any(|each| each.f == CAS) {
             probes.push(Probe {
                 f: CAS,

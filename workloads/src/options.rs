@@ -37,7 +37,8 @@ pub struct TransactionOptions {
     pub max_length: usize,
     /// The consistency models to check.
     pub models: Vec<Model>,
-    /// `true` if the final reads continue until one node has returned a write of another.
+    /// `true` if the final reads continue until some node has returned a value that was written on
+    /// another node.
     pub awaits_replication: bool,
 }
 

@@ -1,4 +1,5 @@
-//! The operations of the progress phase, in which a cluster must work again after its faults.
+//! Defines the *probes* of the progress phase, which checks after the faults that the cluster works
+//! again.
 //!
 //! The engine retries each [`Probe`] of a workload until it succeeds through some node.
 
@@ -37,8 +38,8 @@ pub enum ProbeKind {
     Read,
     /// Any request that is [auxiliary](Role::Auxiliary).
     Auxiliary,
-    /// The [follow-up request](Workload::follow_up) of any operation. Each attempt needs a new
-    /// process, because it may have to repeat a read.
+    /// The [follow-up request](Workload::follow_up) of any operation, such as the commit after a
+    /// poll. Each attempt uses a new client, because it may have to read the same data again.
     FollowUp,
 }
 
@@ -115,7 +116,8 @@ impl Probe {
         }
     }
 
-    /// Returns `true` if the request of `attempt` that the probe is about has succeeded.
+    /// Returns `true` if `attempt` has succeeded. For a probe of a follow-up request, that request
+    /// must have succeeded too.
     #[must_use]
     pub fn is_served_by(&self, attempt: &Operation, workload: &dyn Workload) -> bool {
         match self.kind {
@@ -125,7 +127,8 @@ impl Probe {
         }
     }
 
-    /// Returns the type of the request of `attempt` that the probe is about, such as `send`.
+    /// Returns the type of the request that the probe tests, such as `send`. That is either the
+    /// main request of `attempt` or its follow-up request.
     #[must_use]
     pub fn request(&self, attempt: &Operation, workload: &dyn Workload) -> &'static str {
         let requests = workload.requests(attempt);
@@ -142,8 +145,9 @@ impl Probe {
 pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe> {
     let mut probes = workload.probes(history);
 
-    // A node may report a missing key with an error that does not count as a success. A key is then
-    // required only if it is known to exist.
+    // Unless the nodes have shown that they can serve a read of a missing key, require only the
+    // keys that are known to exist. A node may report a missing key with an error that does not
+    // count as a success.
     let operations = history.operations.iter();
     let has_keys = probes.iter().any(|probe| probe.key().is_some());
     if has_keys
@@ -158,7 +162,8 @@ pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
         probes.retain(|probe| probe.key().is_none_or(|key| existing.contains(&key)));
     }
 
-    // There may be thousands of keys, and their reads all have the same answer.
+    // Call `has_worked` only once for all `ReadKey` probes. There may be thousands of them, and the
+    // answer does not depend on the key.
     let mut reads_worked = None;
     probes.retain(|probe| {
         if matches!(probe.kind, ProbeKind::ReadKey(_)) {
@@ -168,7 +173,8 @@ pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
         }
     });
 
-    // The final reads have sent follow-up requests through every node, and usually settle the matter.
+    // Probe a follow-up request only if it failed through every node during the final reads. Those
+    // reads usually show already that it works.
     probes.retain(|probe| {
         probe.kind != ProbeKind::FollowUp || has_failed_everywhere(probe, workload, history)
     });
@@ -226,9 +232,9 @@ pub fn is_success(operation: &Operation, workload: &dyn Workload) -> bool {
 /// [has a final state](crate::Properties::final_state), and returns the violations that they
 /// revealed.
 ///
-/// The final state must be checked without these operations: a late write need not spread, and a
-/// late read must not make up for a final read. The anomalies may cite these operations, which
-/// become the [`History::probes`].
+/// The final state must be checked without these operations, because a write of the progress phase
+/// has had no time to spread, and a read of that phase must not make up for a final read. The
+/// operations are moved to [`History::probes`], where anomalies can still cite them.
 pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<Anomaly> {
     let first_probe = history
         .operations
@@ -239,7 +245,8 @@ pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<A
         return Vec::new();
     }
 
-    // The other classes are about values that have not spread yet.
+    // Keep only violations of safety and proved hangs. The other anomalies may just be about values
+    // that have not spread yet.
     let mut revealed = workload.check(history).anomalies;
     revealed.retain(|anomaly| {
         let is_absent = |node| history.absentees.contains(&node);
@@ -269,7 +276,8 @@ pub fn with_revealed(mut verdict: Verdict, revealed: &[Anomaly]) -> Verdict {
         verdict.add_anomaly(Validity::Invalid, hang.clone());
     }
 
-    // Further violations of safety would mostly repeat those of the verdict.
+    // If the verdict already has a violation of safety, add no more, because they would mostly
+    // repeat it.
     if verdict.anomalies.iter().any(is_safety_violation) {
         return verdict;
     }

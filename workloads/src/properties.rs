@@ -1,4 +1,5 @@
-//! What the harness needs to know about a workload, so that it never asks for the name.
+//! The properties that describe a workload to the rest of the harness, so that no other crate has
+//! to check for a workload by name.
 
 use std::time::Duration;
 
@@ -17,14 +18,14 @@ pub struct Properties {
     pub propagates: bool,
     /// `true` if the checker decides linearizability.
     pub is_linearizable: bool,
-    /// Set if the final reads are checked as the final state of the nodes, which later operations
-    /// could repair or disturb.
+    /// `Some` if the checker treats the final reads as the final state of the nodes. Later
+    /// operations could repair or disturb that state, so they must be checked separately.
     pub final_state: Option<FinalState>,
     /// `true` if messages that are still in flight can make a converged cluster invalid, for
     /// example a retry that is applied twice. Convergence must then persist for some time.
     pub may_diverge_after_recovery: bool,
-    /// Set if nodes are meant to tolerate partitions by not talking to each other. A partition
-    /// without any effect then deserves no warning.
+    /// `Some` if the nodes are expected to work without talking to each other. It is then normal
+    /// that a partition affects no message, and there is no warning about that.
     pub independence: Option<Independence>,
     /// The hints for a hunt.
     pub search: SearchHints,
@@ -60,11 +61,11 @@ impl Default for Properties {
 pub enum FinalState {
     /// Each node has a copy, which one read returns. The check needs that read from every node.
     PerNode,
-    /// The nodes give access to one state, which may take several operations to go through.
+    /// All nodes serve the same state, and reading all of it may take several operations.
     Shared,
 }
 
-/// The way in which nodes work without messages to each other.
+/// The way in which nodes can work without sending messages to each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Independence {
     /// Each node works alone.
@@ -73,7 +74,8 @@ pub enum Independence {
     Service,
 }
 
-/// The properties from which a hunt draws its runs. They never affect the verdict of a run.
+/// Hints with which `swelkie hunt` chooses the options of its runs. They never affect the verdict
+/// of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct SearchHints {
     /// `false` if nodes can execute operations without agreeing on an order.
@@ -100,7 +102,7 @@ impl Default for SearchHints {
     }
 }
 
-/// What determines the keys that a workload uses at a time.
+/// The way in which a workload chooses the keys that are in use at one time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keys {
     /// There are no keys, or no option changes them.

@@ -2,10 +2,10 @@
 //!
 //! `enqueue {item}` → `enqueue_ok`; `dequeue` → `dequeue_ok {item}`, where null means empty.
 //!
-//! The final drain consists of ordinary dequeues, on each node until it is empty. A single request
-//! for all items would have to finish within one timeout, and the loss of its reply would excuse
-//! every missing item. The engine repeats the drain while items are lost, which gives a broker the
-//! time to redeliver them.
+//! At the end of a run, clients *drain* the queue with ordinary dequeues, on each node until it is
+//! empty. The drain is not a single request for all items, because that would have to finish within
+//! one timeout, and the loss of its reply would excuse every missing item. The engine repeats the
+//! drain while items are missing, which gives a broker time to redeliver them.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -30,10 +30,11 @@ use crate::reply::{MalformedReply, ReplyFormat, ReplyValue};
 use crate::script::{AdoptError, natural, require_null};
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
-/// Enqueues outnumber dequeues, so that a fault finds items in the queue.
+/// The share of operations that are enqueues. It is above one half so that the queue holds items
+/// when a fault strikes.
 const ENQUEUE_SHARE: f64 = 0.6;
-/// A node may never run out of duplicates. After this many items per enqueue, it gets only one
-/// dequeue in each round of the drain.
+/// Limits the drain of a node that returns duplicates forever. Once a node has returned this many
+/// items per enqueue, it gets only one dequeue in each round of the drain.
 const MAX_DRAINED_PER_ENQUEUE: usize = 4;
 
 const ENQUEUE_OK: ReplyFormat = ReplyFormat {
@@ -66,7 +67,8 @@ pub(crate) struct Queue {
     /// `true` if the generator leaves all dequeues to the final drain.
     drain_only: bool,
     next_item: u64,
-    /// The number of enqueues so far. Listed items need not be consecutive.
+    /// The number of enqueues so far. This can differ from `next_item`, because the items that a
+    /// schedule lists need not be consecutive.
     enqueues: usize,
     /// The drain of each node.
     drains: FxHashMap<usize, Drain>,

@@ -285,7 +285,8 @@ impl Decoder {
     ) -> Result<Value, DecodeError> {
         match self.schema {
             _ if fields.key.is_none() => {}
-            // For a model, the caller stores the key apart from the input.
+            // Accept a `key` field for registers, and for the user's own model. For a model, the
+            // caller stores the key separately from the input.
             Schema::Registers | Schema::Unchecked => {}
             _ => return Err(DecodeError::UnsupportedKey),
         }
@@ -323,7 +324,7 @@ impl Decoder {
             (Schema::Echo, _) => Ok(echoed(argument(operation), fields.required()?)),
             (Schema::UniqueIds, _) => interned(fields, values),
             (Schema::Set(_), "read") => self.set_read_output(operation.node, fields, values),
-            // A counter does not exist before its first add.
+            // Treat null as 0, because a counter may not exist before its first add.
             (Schema::Counter, "read") if fields.value == Some("null") => Ok(Value::Int(0)),
             (Schema::Counter, "read") => integer(fields),
             (Schema::Set(_) | Schema::Counter, _) => self.add_output(operation, fields, values),
@@ -565,8 +566,9 @@ fn echoed(request: &str, result: &str) -> Value {
 
 /// Returns the value of an operation that only the user's model understands.
 ///
-/// The value of a client program is the body of a message, which has a `type` and an `id_field`. The
-/// ids and the `usual_type` are removed, so that equal operations have equal values.
+/// In the history of a client program, each value is the body of a message, with a `type` and an
+/// `id_field`. This function removes the ids, and the `type` if it is `usual_type`, so that equal
+/// operations have equal values.
 fn payload(fields: Fields, id_field: &str, usual_type: &str) -> Value {
     let value = fields.optional();
     let mut body: BTreeMap<String, &RawValue> = serde_json::from_str(value).unwrap_or_default();

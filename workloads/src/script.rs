@@ -1,4 +1,5 @@
-//! Helpers for the operations that a schedule lists, which replace those of the generator.
+//! Helpers for validating the operations that a schedule file lists in place of randomly generated
+//! ones.
 
 use swelkie_protocol::text::{alternatives, short};
 
@@ -39,7 +40,8 @@ pub(crate) fn require_null(value: &str) -> Result<(), AdoptError> {
     }
 }
 
-/// Parses a key or a written value. Its range leaves room for the values that are generated later.
+/// Parses a key or a written value. It must fit in 32 bits, which leaves room for the larger values
+/// that the workload generates later.
 pub(crate) fn natural(json: &str) -> Option<u64> {
     json.parse::<u32>().ok().map(u64::from)
 }

@@ -123,7 +123,7 @@ impl Workload for SetWorkload {
             may_diverge_after_recovery: self.rules.duplicates == Duplicates::Forbid,
             search: SearchHints {
                 orders_operations: false,
-                // Every read returns all values.
+                // The limit is low because every read returns all values.
                 max_operations: 2000,
                 keys: Keys::Fixed,
                 ..SearchHints::default()

@@ -7,9 +7,9 @@
 //!
 //! Most steps use keys that are retired after `--max-writes-per-key` writes. One step in 16 uses a
 //! long-lived key, to expose bugs that only affect long lists or old keys. In the final phase,
-//! every key is read once, with the keys distributed round-robin over the nodes. While no node has
-//! returned some acknowledged append, later rounds read its key through every node. The progress
-//! phase retries the keys whose reads failed, and then writes and reads a new key.
+//! every key is read once, with the keys distributed round-robin over the nodes. If an acknowledged
+//! append has not been returned by any node, later rounds read its key through every node. The
+//! progress phase retries the keys whose reads failed, and then writes and reads a new key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -57,7 +57,8 @@ pub(crate) struct Transactions {
     data: DataType,
     reply_format: ReplyFormat,
     models: Vec<Model>,
-    /// `true` if the final reads continue until one node has returned a write of another.
+    /// `true` if the final reads continue until some node has returned a value that was written on
+    /// another node.
     awaits_replication: bool,
     /// The maximum number of steps per transaction.
     max_length: usize,
@@ -183,7 +184,8 @@ impl Transactions {
 
     /// Returns an attempt at a probe. It accesses `new_key` unless it is a read of a given key.
     ///
-    /// Models without real-time order would let a write to an old key justify an earlier read.
+    /// A probe writes only to a new key. Under a model without real-time order, a write to an old
+    /// key could be ordered before an earlier read, and so hide an anomaly.
     fn probe_key(&mut self, kind: ProbeKind, new_key: u64) -> Invocation {
         let step = match kind {
             ProbeKind::ReadKey(key) => read_step(key),
@@ -228,10 +230,10 @@ impl Workload for Transactions {
             search: SearchHints {
                 orders_operations: true,
                 has_transactions: true,
-                // Checking transactions can take a search.
+                // The limit is low because checking transactions can require an expensive search.
                 max_operations: 2000,
                 keys: Keys::Shared {
-                    // Short-lived keys make inserts race with updates.
+                    // Prefer short-lived keys, which make inserts race with updates.
                     max_writes_per_key: &[4, 4, 16],
                     max_txn_length: &[2, 4, 4, 6],
                 },
@@ -278,7 +280,8 @@ impl Workload for Transactions {
         self.rereads = self.unread.iter().map(|&(key, _)| key).collect();
         self.rereads.dedup();
 
-        // One node may win every conflict, so all nodes must read the same keys. The oldest keys
+        // To detect replication, have all nodes read the same keys. If the keys were divided among
+        // the nodes, each might read only values that it wrote itself. Use the oldest keys, which
         // have had the most time to spread.
         if self.rereads.is_empty() && self.awaits_replication {
             self.rereads = (0..WATCHED_KEYS)
@@ -365,7 +368,8 @@ impl Workload for Transactions {
     }
 
     fn completed(&mut self, operation: &Operation) {
-        // A register can be overwritten, so its final value does not show a loss.
+        // Track unread writes only for lists. A register can be overwritten, so its final value
+        // does not show whether a write was lost.
         if self.data != DataType::Lists {
             return;
         }
@@ -460,7 +464,7 @@ impl Workload for Transactions {
     }
 }
 
-/// Returns the steps in the input of a transaction, as JSON.
+/// Returns the steps in the input or the output of a transaction, as JSON.
 fn steps_of(input: &Value) -> &str {
     match input {
         Value::Json(steps) => steps,

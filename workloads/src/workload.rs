@@ -42,8 +42,8 @@ impl Invocation {
 pub struct GeneratorContext<'a> {
     /// The idle process.
     pub process: u64,
-    /// The client slot of the process, in `0..slots`. A slot is always bound to the same node, but
-    /// gets a new process after an `info`.
+    /// The client slot of the process, in `0..slots`. A slot gets a new process after an `info`. It
+    /// stays with the same node, unless the membership of the cluster changes.
     pub slot: usize,
     /// The index of the node that the slot is bound to.
     pub node: usize,
@@ -134,7 +134,8 @@ pub trait Workload: Send {
     /// Returns a new attempt at one of the workload's [probes](Workload::probes).
     ///
     /// Unless the workload [has a final state](Properties::final_state), the attempt is checked
-    /// with the rest of the history. It must then be unable to justify an earlier result.
+    /// with the rest of the history. The attempt must then not be able to hide an earlier anomaly,
+    /// as a write could by supplying a value that an earlier read returned.
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation;
 
     /// Like [`Workload::probe`], but avoids the keys of earlier attempts where the workload has
@@ -260,8 +261,8 @@ pub trait Workload: Send {
     /// Checks the history for anomalies. The caller checks that it exercised the workload.
     fn check(&self, history: &History) -> Verdict;
 
-    /// Returns `true` if a final read provably lacks a write that an earlier read reflected, although
-    /// [`check`](Workload::check) would accept that for a write that was never acknowledged.
+    /// Returns `true` if a final read provably lacks a write that an earlier read reflected.
+    /// [`check`](Workload::check) does not detect this if the write was never acknowledged.
     fn has_regressed(&self, history: &History) -> bool {
         let _ = history;
         false

@@ -1,6 +1,6 @@
 //! Compares the replies to `list_committed_offsets` with the commits of the clients.
 //!
-//! A node may keep either the highest commit of a key or the last. Offset 0 counts as no commit,
+//! A node may keep either the highest or the latest commit of a key. Offset 0 counts as no commit,
 //! because many programs report it for a key that has none.
 
 use std::collections::BTreeMap;
@@ -13,7 +13,8 @@ use crate::workload::Inconsistency;
 
 const FORGOTTEN_WARNING: &str = "forgotten-commits";
 
-/// The number of replies without a commit that cause a warning. A single one may just be stale.
+/// The number of replies that must lack an acknowledged commit to cause a warning. A single such
+/// reply may just be stale.
 const MIN_FORGOTTEN: usize = 2;
 
 /// The extent of an operation, as the numbers of completions before its invocation and its completion.
@@ -59,14 +60,16 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
         .iter()
         .filter_map(|listing| Forgotten::find(listing, &commits))
         .collect();
-    // One of several nodes may be stale, or know only the commits of its own clients.
+    // In a cluster of several nodes, report forgotten commits only if no reply ever listed a
+    // commit. Otherwise a node may just be stale, or know only the commits of its own clients.
     let mut listed = listings.iter().flat_map(|listing| listing.offsets.values());
     let may_be_stale = history.nodes.len() > 1 && listed.any(|&offset| offset > 0);
     if may_be_stale || forgotten.len() < MIN_FORGOTTEN {
         forgotten.clear();
     }
     verdict.metrics.count(FORGOTTEN_COMMITS, forgotten.len());
-    // If even a client's own commit is missing, a remark about other clients would mislead.
+    // Prefer an example in which a client's own commit is missing. If there is one, the remark that
+    // all clients share their commits would be misleading.
     if let Some(example) = forgotten
         .iter()
         .min_by_key(|each| each.is_of_other_client(history))
@@ -175,7 +178,8 @@ pub(super) fn invented(history: &History) -> Vec<Inconsistency> {
 }
 
 fn find_invented(history: &History, commits: &Commits, listings: &[Listing]) -> Vec<Inconsistency> {
-    // A poll that was in flight when the run ended may have committed any offset.
+    // Ignore the replies that overlap or follow a poll that was still in flight when the run ended.
+    // That poll may have committed any offset.
     let mut polls = history.operations.iter().filter(|each| each.f == POLL);
     let pending = polls.find(|poll| poll.outcome == Outcome::Pending);
     listings

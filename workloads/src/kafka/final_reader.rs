@@ -1,8 +1,8 @@
 //! The client that reads all logs of one node in the final phase, a few at a time.
 //!
-//! One poll of all logs would be far larger than any other request. A node that reads each message
-//! from a service could not answer in time, and Maelstrom's Go library could not pass the reply on,
-//! because it rejects lines of over 64 KiB.
+//! The client does not poll all logs at once, because the reply would be far larger than any other.
+//! A node that reads each message from a service could not answer in time. Maelstrom's Go library
+//! could not pass the reply on either, because it rejects lines of over 64 KiB.
 
 use std::collections::VecDeque;
 
@@ -10,11 +10,12 @@ use swelkie_checkers::liveness::MIN_UNANSWERED;
 
 use super::{Messages, Offsets, PolledLog};
 
-/// The size at which a poll gets no further log. Each log and each expected message counts as 1.
+/// Logs are added to a poll until it has this size. Each log and each expected message counts as 1.
 const POLL_SIZE: usize = 32;
 
-/// The number of consecutive failed polls that end a round, which is enough to prove a hang. The
-/// first may not count, because a simulation can send it at the same instant as an answered one.
+/// The number of consecutive failed polls that end a round. It is one more than is needed to prove
+/// a hang, because the first failure may not count: a simulation can send that poll at the same
+/// instant as one that was answered.
 pub(super) const MAX_ATTEMPTS: usize = MIN_UNANSWERED + 1;
 
 /// The progress of the final polls of one node.
@@ -22,7 +23,7 @@ pub(super) const MAX_ATTEMPTS: usize = MIN_UNANSWERED + 1;
 pub(super) struct FinalReader {
     /// The next offset to read in each log.
     positions: Offsets,
-    /// The keys that this round has yet to read. Each poll asks for a prefix.
+    /// The keys that this round has yet to read. Each poll asks for the first few.
     queue: VecDeque<String>,
     /// The number of consecutive failed polls after which the round ends.
     attempts_left: usize,
@@ -31,8 +32,8 @@ pub(super) struct FinalReader {
 }
 
 impl FinalReader {
-    /// Returns the offsets at which the next round starts: in each log, the last of the `expected`
-    /// messages that the node has returned without omitting an earlier one.
+    /// Returns the offsets at which the next round starts. In each log, that is the last message up
+    /// to which the node has returned all `expected` messages.
     ///
     /// Asking for that message again shows whether a poll can start at the newest message.
     pub(super) fn start_offsets(&self, expected: &Messages) -> Offsets {
@@ -84,7 +85,8 @@ impl FinalReader {
         polled: &[PolledLog],
         expected: &Messages,
     ) {
-        // Once the node has answered, a lost request must not leave the other logs unread.
+        // Now that the node has answered, allow retries, so that one lost request does not leave
+        // the other logs unread.
         self.attempts_left = MAX_ATTEMPTS;
 
         // A log that was not requested may start anywhere, so it does not move the reader.
@@ -96,8 +98,8 @@ impl FinalReader {
             }
         }
 
-        // A node may limit the size of its reply. A log that returned nothing is therefore left to
-        // the next round only if the others of the same poll did too.
+        // If any log of this poll advanced, ask again for all of its logs that have messages left.
+        // A log may have returned nothing only because the node limits the size of its reply.
         let has_advanced = requested
             .iter()
             .any(|(key, &start)| self.positions[key] > start);

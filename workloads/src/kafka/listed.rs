@@ -1,8 +1,9 @@
-//! The `kafka` operations that a schedule lists.
+//! Converts the `kafka` operations that a schedule file lists into invocations.
 //!
-//! Any list must be safe to check, because shrinking removes operations at will. The checker
-//! assumes that a client reads each log from its start or from a committed offset, and leaves no
-//! gaps. A list therefore chooses only the keys that a client reads, and never the offsets.
+//! Any list of operations must be safe to check, because `swelkie shrink` removes arbitrary ones.
+//! The checker assumes that a client reads each log from its start or from a committed offset, and
+//! leaves no gaps. A schedule therefore chooses only the keys that a client reads, and never the
+//! offsets.
 
 use std::collections::BTreeSet;
 

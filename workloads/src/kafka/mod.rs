@@ -49,7 +49,8 @@ const CRASH_ONE_IN: u32 = 100;
 /// One in this many of the other operations is an `assign`.
 const ASSIGN_ONE_IN: u32 = 32;
 
-// These metrics count what is otherwise only a warning, so that a test can forbid it.
+// These metrics count events that are otherwise only warnings, so that a test can forbid them with
+// an assertion.
 const FORGOTTEN_COMMITS: &str = "kafka.forgotten-commits";
 const INVENTED_COMMITS: &str = "kafka.invented-commits";
 const LAGGING_NODES: &str = "kafka.lagging-nodes";
@@ -93,7 +94,8 @@ type Messages = BTreeMap<String, BTreeSet<i64>>;
 /// A workload that appends to logs and polls them.
 pub(crate) struct Kafka {
     keys: KeyPool,
-    /// The key and message of each adopted `send`. If there are any, they replace the pool.
+    /// The key and message of each `send` that the schedule lists. If there are any, they are used
+    /// instead of `keys`.
     adopted: BTreeSet<(u64, u64)>,
     /// The highest message that was sent to each key, acknowledged or not.
     highest_messages: BTreeMap<u64, u64>,
@@ -110,7 +112,7 @@ pub(crate) struct Kafka {
     sends: usize,
     /// The final reader of each node.
     final_readers: BTreeMap<usize, FinalReader>,
-    /// The key of the latest attempt at the probe of commits.
+    /// The key that the latest probe of `commit_offsets` used.
     probed_commit: Option<String>,
 }
 
@@ -167,7 +169,8 @@ impl Kafka {
     /// Consecutive attempts use different keys if they can, because one key may be blocked.
     fn probe_commit(&mut self, process: u64) -> Invocation {
         let previous = self.probed_commit.take();
-        // A node may refuse a commit that does not advance the offset.
+        // Prefer a key with uncommitted messages, because a node may refuse a commit that does not
+        // advance the offset.
         let uncommitted = self.expected.iter().find_map(|(key, offsets)| {
             let is_other_key = Some(key) != previous.as_ref();
             (is_other_key && !self.is_committed(key, *offsets.last()?)).then_some(key)
@@ -182,7 +185,8 @@ impl Kafka {
         };
         self.probed_commit = Some(key.clone());
 
-        // Some poll has returned the message at the committed offset.
+        // Start at the committed offset. A message is certain to be there, because some poll has
+        // returned it.
         let start = self.commits.get(&key).copied().unwrap_or(0);
         let positions = Offsets::from([(key.clone(), start)]);
         self.clients.insert(process, positions);
@@ -374,7 +378,8 @@ impl Workload for Kafka {
                 orders_operations: true,
                 max_operations: 3000,
                 keys: Keys::Shared {
-                    // Only a long log is split into segments, or polled in several batches.
+                    // Include long logs, because only those are split into segments or polled in
+                    // several batches.
                     max_writes_per_key: &[16, 128, 1024],
                     max_txn_length: &[],
                 },
@@ -437,7 +442,8 @@ impl Workload for Kafka {
     }
 
     fn probes(&self, history: &History) -> Vec<Probe> {
-        // Each log can have its own leader. Once the final reads have begun, they cover every key.
+        // Probe every key, because each log can have its own leader. That is unnecessary once the
+        // final reads have begun, since they cover every key.
         let mut probes = Vec::new();
         if self.final_readers.is_empty() {
             for key in self.expected.keys().filter_map(|key| natural(key)) {
@@ -446,7 +452,8 @@ impl Workload for Kafka {
         }
         probes.extend([Probe::write(SEND, "a send"), Probe::read(POLL, "a poll")]);
 
-        // A short run may ask for offsets only at its start, before the nodes have a leader.
+        // Before the final reads, probe `list_committed_offsets` only if it has never worked. A
+        // short run may have sent it only at its start, before the nodes had a leader.
         let listing = Probe {
             f: ASSIGN,
             kind: ProbeKind::Auxiliary,
@@ -456,7 +463,8 @@ impl Workload for Kafka {
         if has_final_reads || !has_worked(&listing, self, history) {
             probes.push(listing);
         }
-        // Before the final reads, no poll is certain to find a message that it could commit.
+        // Probe `commit_offsets` only after the final reads. Before them, no poll is certain to
+        // find a message that it could commit.
         if has_final_reads {
             probes.push(Probe {
                 f: POLL,
@@ -512,7 +520,8 @@ impl Workload for Kafka {
                 json!({"type": "poll", "offsets": offsets})
             }
             ASSIGN => {
-                // An `assign` with explicit offsets is not a list, and needs no request.
+                // `parse` returns `None` for an `assign` with explicit offsets, which needs no
+                // request.
                 let keys: Vec<String> = parse(&invocation.input)?;
                 json!({"type": LIST_COMMITTED_OFFSETS, "keys": keys})
             }
@@ -567,7 +576,7 @@ impl Workload for Kafka {
                 let messages = POLL_OK.canonical_field(reply.body)?;
                 format!(r#"[["poll",{messages}]]"#)
             }
-            // An `assign`, because a `crash` sends no request.
+            // This must be an `assign`, because a `crash` sends no request.
             _ => json!(reported_offsets(reply.body)?).to_string(),
         };
         Ok(ReplyValue::from_json(json))

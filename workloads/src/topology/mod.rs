@@ -173,7 +173,8 @@ fn directed_graph(n: usize, mut edges: Vec<Edge>) -> Graph {
     edges.dedup();
     let mut graph = Graph::from_sorted_edges(&edges).expect("the edges are sorted");
 
-    // The graph has only the nodes up to the highest one with an edge.
+    // Add the remaining nodes, because `from_sorted_edges` creates only those up to the highest one
+    // with an edge.
     while graph.node_count() < n {
         graph.add_node(());
     }

@@ -23,7 +23,8 @@ fn link(a: usize, b: usize) -> Edge {
 /// Returns a connected random graph in which every node has `degree` neighbors.
 pub(super) fn regular(n: usize, degree: usize, rng: &mut Rng) -> Topology {
     if degree == 2 {
-        // A connected 2-regular graph is a ring, which rejection sampling would rarely produce.
+        // Build a shuffled ring directly. Every connected 2-regular graph is a ring, and rejection
+        // sampling would rarely produce one.
         let mut order: Vec<usize> = (0..n).collect();
         order.shuffle(rng);
         return Topology::symmetric(n, ring(n, 1).map(|(a, b)| (order[a], order[b])));
