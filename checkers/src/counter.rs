@@ -44,7 +44,8 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
     let (wrong_sums, wrong_values) = find_wrong_sums(history, &sums, &mut unreadable);
 
     let mut verdict = Verdict::valid();
-    // Inexact sums still refute a read outside their bounds, but cannot confirm one within them.
+    // If only the bounds of the sums are known, a read outside them is still wrong, but one within
+    // them cannot be confirmed.
     if !sums.exact && wrong_sums.count == 0 {
         let text = format!(
             "{} indeterminate adds have too many possible sums to check",
@@ -410,7 +411,7 @@ fn check_bounds(
     let mut impossible = Findings::default();
     'reads: for (rank, (index, read)) in history.completed().enumerate() {
         while let Some(add) = adds.next_if(|add| add.prior_completions <= rank) {
-            // After an unreadable add, the counter can have any value.
+            // Stop at an unreadable add, after which the counter can have any value.
             let Value::Int(delta) = add.input else {
                 break 'reads;
             };

@@ -224,7 +224,7 @@ pub fn check(
         }
     }
 
-    // An operation that never succeeded already explains why nothing was tested.
+    // Report that nothing was tested only if no `never-succeeded` already explains why.
     if verdict.validity == Validity::Valid
         && let Some(problem) = tally.describe_gap()
     {
@@ -318,7 +318,8 @@ fn never_succeeded(history: &History, name: &str, failed: &[usize]) -> (Validity
         ""
     };
 
-    // An error reply is more informative than a timeout.
+    // Prefer the attempts that got a reply as examples, because an error is more informative than a
+    // timeout.
     let examples = if replied.is_empty() { failed } else { &replied };
     let anomaly = describe_attempts(history, name, failed.len(), detail, examples);
     if all_unimplemented {

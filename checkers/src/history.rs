@@ -203,7 +203,8 @@ pub fn intern_name(name: &str) -> &'static str {
 pub struct NodeRecord {
     /// The node's id, such as `n0`.
     pub name: String,
-    /// `false` if the node crashed or was killed permanently. Its final state is then not checked.
+    /// `true` if the node's final state is checked. It is not if the node is down for good, is not
+    /// a member of the cluster, or serves no clients.
     pub checked: bool,
     /// The invocation time of the latest request that the node replied to. After a late reply, this
     /// is the instant just before the reply. Before any reply, it is the time the node came up.

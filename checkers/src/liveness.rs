@@ -315,7 +315,8 @@ fn describe_earlier_timeouts(history: &History, first: usize) -> Option<String> 
 
 fn unresponsive(history: &History, node: usize, last: &LastRequests) -> Anomaly {
     let first = last.first_unanswered.unwrap_or(last.unanswered[0]);
-    // The silence may have begun with a request at the same instant as the last answered one.
+    // The silence may have begun earlier, with a request that was invoked at the same instant as
+    // the last answered one.
     let simultaneous = history.operations.iter().position(|request| {
         request.node == node
             && request.invoked == history.nodes[node].last_served

@@ -314,7 +314,8 @@ impl Ledger {
 /// dropped if some account needs more than the remaining flows can move. If the budget runs out,
 /// these bounds are all that was checked.
 fn may_sum_to(mut flows: Vec<Flow<usize>>, target: Vec<i128>) -> bool {
-    // The bounds of an account become exact after its last flow, so finish one account at a time.
+    // Sort the flows so that one account is finished at a time. The bounds of an account become
+    // exact after its last flow, which prunes more partial sums.
     flows.sort_by_key(|flow| (flow.from.min(flow.to), flow.from.max(flow.to)));
 
     let mut max_debit = vec![0; target.len()];

@@ -143,7 +143,8 @@ fn check_keys(accesses: &Accesses, mut budget: u64) -> KeyResults<'_> {
 /// of the remaining `budget`.
 fn key_limit(budget: u64, reserved: u64, remaining_keys: usize) -> u64 {
     let spare = budget.saturating_sub(reserved * remaining_keys as u64);
-    // Few keys are hard, so each may use half of the spare steps, and the last one all of them.
+    // Few keys are hard, so let each key use half of the spare steps. The last key may use all of
+    // them.
     if remaining_keys == 1 {
         reserved + spare
     } else {

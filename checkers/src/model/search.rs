@@ -315,7 +315,7 @@ impl<'a, S: Specification> Search<'a, S> {
         let progress = self.visits[parent].progress.clone();
         let mut used = self.visits[parent].used.clone();
 
-        // Even the calls that are skipped take some time.
+        // Charge for scanning the calls, because even those that are skipped take some time.
         let invoked = self
             .optional
             .partition_point(|call| call.opens <= progress.frontier);

@@ -128,7 +128,7 @@ impl NodeAssertion {
     /// Returns the report that made the assertion fail.
     pub(super) fn first_failure(&self) -> Option<&Evidence> {
         match self.kind {
-            // The first report of a conflicting pair only established the value.
+            // Use the second report of the conflicting pair. The first only established the value.
             Kind::Agree => self.evidence.get(1),
             _ => self.evidence.first(),
         }

@@ -322,7 +322,8 @@ fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
 
     let mut context = String::new();
     if excuses > 0 {
-        // The history does not show which of the missing items are the lost ones.
+        // Say in the anomaly that the history does not show which of the missing items are the lost
+        // ones.
         let _ = write!(
             context,
             ". It is one of {} missing items ({}), of which {} can have removed only {excuses}",

@@ -128,8 +128,8 @@ impl VisibilityTable {
             previous_read = Some(read.index);
         }
 
-        // A diff lists only changes, so `last_read` is still out of date for the values that
-        // remain.
+        // Update `last_read` for the values that are still present. The loop sets it only when a
+        // value is removed.
         for present in self.on_node(node).filter(|visibility| visibility.present) {
             present.last_read = previous_read;
         }

@@ -16,8 +16,9 @@ pub(super) struct Access {
 
 /// The external reads and final writes of the committed transactions.
 ///
-/// An indeterminate transaction counts as committed only if one of its writes was read. Leaving
-/// out the others can only remove constraints, so it never causes a false anomaly.
+/// An indeterminate transaction counts as committed only if one of its writes was read. Leaving out
+/// the other indeterminate transactions can only remove constraints, so it never causes a false
+/// anomaly.
 pub(super) struct Accesses {
     /// Reads of other transactions' versions or initial versions, in program order. A read of a
     /// list counts as a read of the version that precedes the reader's own appends.

@@ -241,7 +241,8 @@ fn add_examples(
         };
 
         if kind.phenomenon == Phenomenon::GNonadjacent {
-            // Every component needs a search, because only its cycle shows whether it is G-single.
+            // Search every component, even if there is no room for another example, because only
+            // its cycle shows whether it is G-single.
             let (phenomenon, cycle) = classify_nonadjacent(search, view, component);
             let findings = cycles.entry(CycleKind { phenomenon, ..kind }).or_default();
             count_component(findings, max_examples, || cycle);
@@ -285,7 +286,8 @@ fn classify_nonadjacent(
         .shortest(single, component)
         .or_else(|| search.shortest(view, component));
 
-    // An inferred ww edge represents an unobserved anti-dependency, so a cycle may show none.
+    // Also count a cycle without any anti-dependency as G-single. It then has an inferred ww edge,
+    // which stands for an unobserved anti-dependency.
     let phenomenon = match &found {
         Some(cycle) if count_anti_dependencies(cycle) <= 1 => Phenomenon::GSingle,
         _ => Phenomenon::GNonadjacent,

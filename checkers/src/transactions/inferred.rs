@@ -40,7 +40,8 @@ impl Builder<'_> {
         for key_reads in reads.chunk_by(|a, b| versions[a.version].key == versions[b.version].key) {
             let key = versions[key_reads[0].version].key;
 
-            // The readers of the initial version, which sort first, have direct edges already.
+            // Skip the reads of the initial version, which sort first. Their readers already have
+            // direct edges to the writers.
             let initial_reads =
                 key_reads.partition_point(|read| versions[read.version].writer.is_none());
             self.infer_for_key(key, &key_reads[initial_reads..]);

@@ -72,7 +72,7 @@ pub(super) fn infer_order(
         anomalies,
     };
 
-    // Keys and values share their ids, so most ids have no order.
+    // Keys and values share one range of ids, so the entry is `None` for most ids.
     let orders: Vec<Option<ListOrder>> = (0..)
         .zip(longest_reads(log))
         .map(|(key, read)| checker.order_key(key, read.map(Index::get)))

@@ -245,7 +245,7 @@ impl<'a> Saturation<'a> {
             .reads
             .chunk_by(|a, b| a.transaction == b.transaction);
         for reads in by_transaction {
-            // One read cannot contradict itself.
+            // Skip a transaction with a single read, which cannot contradict itself.
             if reads.len() > 1 {
                 reader.reset(reads);
                 self.observe_writers(&reader, visibility, &mut last_observers, budget)?;
@@ -408,7 +408,7 @@ impl<'a> Saturation<'a> {
                 Ok(coverage) => coverage,
                 Err(refuted @ Failure::Refuted(_)) => return Err(refuted),
                 Err(Failure::Exhausted) => {
-                    // The edges so far may already form a cycle.
+                    // Before giving up, check whether the edges so far already form a cycle.
                     self.ensure_acyclic()?;
                     return Err(Failure::Exhausted);
                 }

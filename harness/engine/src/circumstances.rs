@@ -300,7 +300,8 @@ pub(crate) fn survey(now: Time, history: &History, fleet: &Fleet, cx: &mut Conte
             note(cx, CircumstanceKind::Wiped, node, now..=now, text, help);
         }
 
-        // `Circumstances::finish` withdraws this for the nodes that turn out to store something.
+        // Record this for every restarted node. `Circumstances::finish` withdraws it for the nodes
+        // that turn out to store something.
         let text = format!(
             "{name} was killed, and stores nothing in its data directory, in a service or on \
              another node"

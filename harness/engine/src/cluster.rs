@@ -76,7 +76,8 @@ impl Cluster {
         nemesis.observe_crash_point(now, node, point, &mut target, &cx.directory);
     }
 
-    /// Returns `true` if a fault or the harness may have affected a request to `node` since `since`.
+    /// Returns `true` if a fault, or a suspension of the harness, may have affected a request to
+    /// `node` since `since`.
     pub(crate) fn was_disturbed_since(&self, node: usize, since: Time) -> bool {
         self.fleet.was_affected_since(node, since)
             || self

@@ -17,8 +17,8 @@ use crate::violations::LoggedPanic;
 /// An event that a driver reports to the engine.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// Something happened to a process. The engine ignores most events of an incarnation that has
-    /// since been replaced.
+    /// Something happened to a process. If the process has been restarted since, the engine ignores
+    /// most such events.
     Process(IncarnationId, ProcessInput),
     /// Time has advanced, usually to [`Engine::next_deadline`](crate::Engine::next_deadline).
     Deadline,
@@ -149,8 +149,8 @@ pub enum ProcessInput {
         /// The damage, or the reason why there is none.
         result: Result<Damage, Intact>,
     },
-    /// A simulated process has stored data that would survive a restart. The driver checks this for
-    /// all processes whenever one restarts, and after the run has finished.
+    /// A simulated process has stored data that would survive a restart. The driver checks all
+    /// processes for such data whenever one of them restarts, and again after the run has finished.
     DataStored,
     /// A simulated process has spent most of the run so far in a busy-wait. This is only displayed.
     BusyWaiting,

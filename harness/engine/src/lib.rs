@@ -81,9 +81,9 @@
 //! an `Effect` to the context. When the part returns, the engine calls `Engine::settle`, which
 //! applies the effects and then moves to the next [`Stage`] if the current one is complete.
 //!
-//! For example, when the nemesis kills n1, the `Fleet` marks n1 as dying and requests three effects.
-//! The engine passes the first to the driver as [`Output::Kill`], drops the messages that are queued
-//! for n1, and has `Operations` complete the operations that were waiting for n1.
+//! For example, when the nemesis kills n1, the `Fleet` marks n1 as dying and requests three
+//! effects. The engine then sends [`Output::Kill`] to the driver, drops the messages that are
+//! queued for n1, and has `Operations` complete the operations that were waiting for n1.
 //!
 //! # Terms
 //! - An *incarnation* is one life of a process, from a start to the next exit.

@@ -105,14 +105,15 @@ pub struct FinishedRun {
     /// The reason that the run ended.
     pub end_reason: EndReason,
     /// `true` if [`max_progress_wait`](crate::EngineOptions::max_progress_wait) or
-    /// [`max_loss_wait`](crate::EngineOptions::max_loss_wait) has ended a wait. Otherwise, the run is
-    /// the same as without those limits.
+    /// [`max_loss_wait`](crate::EngineOptions::max_loss_wait) has cut a wait short. If this is
+    /// `false`, those limits had no effect on the run.
     pub was_shortened: bool,
     /// The times of the run's stages.
     pub milestones: Milestones,
     /// The periods during which the harness was suspended. Always empty in a simulation.
     pub suspensions: Vec<Suspension>,
-    /// The time after time zero at which the schedule ends the operations, if before the time limit.
+    /// The time at which the schedule stops the operations, counted from the start of the main
+    /// phase, if that is before the time limit.
     pub operations_until: Option<Duration>,
     /// The time that the nodes were given to recover.
     pub recovery_timeout: Duration,

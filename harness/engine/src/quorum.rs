@@ -21,7 +21,8 @@ pub enum Redundancy {
     EachRole,
 }
 
-/// A set of members that is enough for the cluster to work. Nodes are given by their indices.
+/// A set of members that is enough for the cluster to work, and the number of them that must
+/// remain. Nodes are given by their indices.
 #[derive(Clone, Debug)]
 pub struct Quorum {
     nodes: BTreeSet<usize>,

@@ -107,13 +107,14 @@ impl ViolationLog {
         violation.count += 1;
     }
 
-    /// Forgets the violation of this `kind` by `node`, which a graver finding has replaced.
+    /// Removes the violation of this `kind` by `node`, because a more serious finding has replaced
+    /// it.
     pub(crate) fn withdraw(&mut self, kind: ViolationKind, node: usize) {
         self.entries.remove(&(kind, node));
     }
 
-    /// Closes the violations of `node` that first occurred at or after `since`. The next occurrence
-    /// of their kinds is a new violation.
+    /// Sets aside the violations of `node` that first occurred at or after `since`. They are still
+    /// reported, but the next occurrence of the same kind is recorded as a new violation.
     pub(crate) fn close(&mut self, node: usize, since: Time) {
         self.entries.retain(|_, violation| {
             let stays_open = violation.node != node || violation.first_time < since;

@@ -103,7 +103,8 @@ impl Chains<'_> {
 
             let tail = self.chain(head).last().unwrap_or(head);
             let is_forward = from < self.zones[tail as usize].to;
-            // A backward chain goes as late as possible, but not inside a forward zone.
+            // Place a chain with a backward zone as late as possible, but not inside a forward
+            // zone.
             let start = match self.forward_zone_around(from, from) {
                 Some(enclosing) if !is_forward => enclosing.from,
                 _ => from,

@@ -196,8 +196,9 @@ impl Builder<'_> {
             return;
         }
 
-        // In a serial order, a reader that overwrites a version is its last reader. The known
-        // anti-dependencies already lead there from the other readers.
+        // In a serial order, a reader that overwrites a version is its last reader, so that
+        // transaction serves as the release. The known anti-dependencies already lead to it from
+        // the other readers.
         for read in &accesses.reads {
             let is_initial = self.versions[read.version].writer.is_none();
             if !is_initial && accesses.write_of(read.transaction, read.key).is_some() {
@@ -234,8 +235,8 @@ impl Builder<'_> {
             self.lifetimes[version.get()].release = release;
         }
 
-        // A release that is a transaction has overwritten the version, and follows the readers
-        // through their anti-dependencies.
+        // If the release is a transaction, no edge is needed. That transaction has overwritten the
+        // version, and already follows the readers through their anti-dependencies.
         if self.dag.transaction(release).is_none() {
             self.dag.add_edge(reader, release, Label::CONTINUATION);
             self.times[release as usize] =

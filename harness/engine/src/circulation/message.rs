@@ -53,7 +53,8 @@ pub(super) struct TrackedMessage {
     links: BTreeMap<(Endpoint, Endpoint), Link>,
     /// The packet id of the latest copy. Packet ids grow in the order of sending.
     latest_id: u64,
-    /// The packet id of the latest copy that was not sent in immediate reaction to another copy.
+    /// The packet id of the latest copy that its sender did not send as an immediate reaction to
+    /// receiving a copy.
     latest_unprompted_id: u64,
     sends: u64,
     /// The number of copies that were sent without a [`LONG_PAUSE`] after receiving a copy.

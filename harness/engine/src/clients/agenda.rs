@@ -309,7 +309,7 @@ pub(super) fn answer_trials(
     let last_fault = cluster.nemesis.last_active(now);
     let mut trials = Vec::new();
     for &node in members {
-        // A member that has lost its data may be unable to take part.
+        // Skip a member whose data was wiped, because it may be unable to serve requests.
         if unresponsive.contains(&node) || fleet.was_wiped(node) {
             continue;
         }

@@ -85,7 +85,7 @@ impl Pacer {
     pub(crate) fn schedule_next(&mut self, now: Time, is_in_flight: bool) {
         self.next_invocation = match self.rate {
             Rate::Max if is_in_flight => now,
-            // Trying again immediately would loop forever.
+            // Wait a moment, because trying again immediately would loop forever.
             Rate::Max => now + IDLE_WAIT,
             Rate::PerSecond(_) => {
                 // Make up for a late timer, but not for the time spent waiting for a free client.

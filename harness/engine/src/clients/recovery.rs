@@ -398,7 +398,7 @@ impl RecoveryPhase {
         let may_have_collided = !timed_out.is_empty() && !was_alone && !is_storm;
         self.silent.extend(timed_out);
 
-        // A fixed recovery reads only once.
+        // A fixed recovery reads only once, so it cannot try again.
         let may_repeat = !(self.config.fixed && has_final_reads(operations.workload()));
         let gives_up = self.next_reads.is_none() && self.recovered.is_none();
         let can_try_alone = self.is_simulated && may_repeat && self.pace == Pace::Staggered;

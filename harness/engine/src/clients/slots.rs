@@ -195,7 +195,8 @@ impl Slots {
 
     /// Returns `true` if no operation is in flight.
     pub(crate) fn is_idle(&self) -> bool {
-        // The last slots usually finish last, so checking in reverse fails fastest.
+        // Check in reverse order. The last slots usually finish last, so a busy slot is found
+        // sooner.
         self.slots.iter().rev().all(|slot| slot.pending.is_none())
     }
 

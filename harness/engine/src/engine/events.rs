@@ -10,7 +10,8 @@ use crate::stage::{EndReason, Stage};
 pub struct EventCount {
     /// The number of events in the run.
     pub total: u64,
-    /// The number of events until an operation succeeded or, if none did, until all nodes were up.
+    /// The number of events until the first operation succeeded. If none succeeded, the number
+    /// until all nodes were up.
     pub startup: u64,
     /// The [limit](crate::EngineOptions::max_events), if it has ended the run.
     pub exceeded_limit: Option<u64>,

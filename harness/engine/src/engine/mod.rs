@@ -320,7 +320,8 @@ impl Engine {
                 if is_throttled {
                     circumstances::note_throttled(now, process, &mut self.cx);
                 }
-                // A process that is never idle may be healthy, so this ends the run only in a storm.
+                // A process that is never idle may be healthy, so end the run only if there is also
+                // a message storm.
                 let detector = self.router.storm_detector();
                 if let Some(storm) = detector.and_then(|detector| detector.ongoing_storm()) {
                     self.finish(now, EndReason::Storm(storm.clone()));
@@ -455,7 +456,8 @@ impl Engine {
     fn on_node_up(&mut self, now: Time, node: usize) {
         self.operations.on_node_up(now, node);
 
-        // A node that went down again while it was starting has several open downtimes.
+        // Close all open downtimes of the node. It has several if it went down again while it was
+        // starting.
         let latest_first = self.downtimes.iter_mut().rev();
         let own = latest_first.filter(|downtime| downtime.node == node);
         for downtime in own.take_while(|downtime| downtime.end == Time::MAX) {

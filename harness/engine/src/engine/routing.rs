@@ -572,7 +572,7 @@ impl Engine {
         cx.traffic
             .record_delivery(packet.src, packet.dest, lateness_ns);
 
-        // The journal tracks the first delivery of each value, but `init` and `topology` have none.
+        // `init` and `topology` carry no values, so they need no tracking of first deliveries.
         if packet.src == cx.control {
             cx.journal.record_delivery(now, packet.id);
         } else {

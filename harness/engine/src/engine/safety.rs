@@ -129,7 +129,8 @@ impl Engine {
     /// Returns `true` if a check of a run that waits for its nodes is due, and finds a violation.
     fn check_wait(&mut self, now: Time) -> bool {
         let checks = &mut self.safety_checks;
-        // The final reads are evidence only once all of them have completed.
+        // Check only when no operation is in flight, because a round of final reads is evidence
+        // only once it is complete.
         if !checks.checks_waits || !self.operations.slots().is_idle() {
             return false;
         }

@@ -16,7 +16,7 @@ use crate::sockets::{Action, Segment};
 impl Engine {
     /// Executes a socket command of a process.
     pub(super) fn on_socket_command(&mut self, now: Time, id: IncarnationId, command: Command) {
-        // Hosts have the numbers of their processes.
+        // The number of a host in the transport is that of its process.
         let ProcessId(host) = id.process;
         let name = self.cx.directory.process_name(id.process);
         self.socket_usage.record(host, name, &command);
@@ -57,7 +57,7 @@ impl Engine {
                     fleet.note_adapter_contact(node, to.port);
                 }
             }
-            // A client program has no address in the cluster.
+            // Ignore the commands of a client program, which has no address in the cluster.
             ProcessKind::Client(_) => return,
         }
 
@@ -175,7 +175,8 @@ impl Engine {
             recovery.convergence().on_send(now, roles);
         }
 
-        // A retransmission is not something that the node did.
+        // Do not show a retransmission to the remaining observers, because it is not something that
+        // the node did.
         if segment.is_retransmission() {
             return;
         }

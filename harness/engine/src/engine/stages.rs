@@ -59,7 +59,8 @@ pub(super) struct Stages {
     recovery: Option<RecoveryPhase>,
     progress: Option<ProgressPhase>,
     has_skipped_progress: bool,
-    /// The network statistics at the start of the progress phase, which must not change them.
+    /// The network statistics at the start of the progress phase. The results report these, so that
+    /// the probes do not count.
     measured: Option<NetworkSnapshot>,
 }
 
@@ -171,7 +172,8 @@ impl Engine {
                 self.end_main_phase(now);
             }
             Stage::Operating if self.script.is_some() => self.invoke_scheduled(now),
-            // An operation that was due earlier, but had to wait for a client, is too late as well.
+            // Stop once the schedule has ended the operations, even if this operation was due
+            // earlier and had to wait for a client.
             Stage::Operating if self.stages.end_of_operations() <= now => self.pacer.stop(),
             Stage::Operating => self.invoke_next(now),
             Stage::Recovering => match &mut self.stages.recovery {

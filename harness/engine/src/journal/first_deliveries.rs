@@ -45,7 +45,8 @@ impl DeliveryTracker {
                 }
             },
         };
-        // Conservatively treat a body that is too deeply nested to parse as new.
+        // Treat a body that is too deeply nested to parse as new, so that no first delivery is
+        // missed.
         let is_too_deep = numbers.deserialize(&mut reader).is_err();
 
         if self.words >= MAX_WORDS || self.delivered.len() >= MAX_FIELDS {

@@ -181,7 +181,8 @@ impl FaultEvent<'_> {
     }
 }
 
-/// The union of the fields of both events. An untagged enum could not borrow the value.
+/// The union of the fields of both kinds of event. This is a struct because an untagged enum could
+/// not borrow the value.
 #[derive(Deserialize)]
 struct HistoryFields<'a> {
     time: Nanos,

@@ -263,8 +263,8 @@ enum EventName {
     Omit,
 }
 
-/// The union of the fields of all events. A tagged enum would make serde buffer every field, and
-/// could not borrow the body.
+/// The union of the fields of all events. This is a struct because a tagged enum would make serde
+/// buffer every field, and could not borrow the body.
 #[derive(Deserialize)]
 struct RecordFields<'a> {
     time: Nanos,

@@ -16,7 +16,8 @@ pub(super) struct DeadThread {
 }
 
 impl Fleet {
-    /// Records the `report` of a death, unless the process is shutting down or has had a disk error.
+    /// Records the `report` that a thread has died, unless the process is shutting down or has a
+    /// reason to exit.
     pub(crate) fn on_thread_death(
         &mut self,
         now: Time,

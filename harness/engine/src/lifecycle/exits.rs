@@ -90,7 +90,8 @@ impl Fleet {
                 self.set_status(process, Status::Down);
                 self.restart_if_released(process, cx);
             }
-            // The engine closed stdin after `init` timed out, so this exit is not a crash.
+            // The engine closed stdin after `init` timed out, so report the timeout instead of a
+            // crash.
             _ if stdin != Stdin::Open => self.time_out(now, process, cx),
             (_, ProcessKind::Node(node) | ProcessKind::Server(node)) => {
                 self.on_node_exit(now, node, report, last_fault, cx);
@@ -233,7 +234,8 @@ impl Fleet {
         }
     }
 
-    /// Returns `false` if the node was restarted after an exit, and has yet to stay up for long.
+    /// Returns `false` if the node was restarted after it exited by itself, and has not yet stayed
+    /// up for [`STABLE_UPTIME`].
     pub(crate) fn is_stable(&self, node: usize) -> bool {
         self.nodes[node].unstable_since.is_none() || !self.is_due_to_work(node)
     }

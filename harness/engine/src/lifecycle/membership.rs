@@ -128,7 +128,8 @@ impl Membership {
         )
     }
 
-    /// Returns the reason why `change` cannot be requested for `node` now, as a verb phrase.
+    /// Returns the reason why `change` cannot be requested for `node` now, as a verb phrase, or
+    /// `None` if it can.
     pub(crate) fn obstacle(&self, change: Change, node: usize) -> Option<&'static str> {
         let entry = self.entries[node];
         match (change, entry.standing) {
@@ -143,7 +144,7 @@ impl Membership {
         }
     }
 
-    /// Returns the nodes from which the subject of `change` is drawn.
+    /// Returns the nodes that may be chosen at random for `change`.
     pub(crate) fn candidates(&self, change: Change) -> Vec<usize> {
         let can_shrink = self.members().count() > MIN_MEMBERS.min(self.founders);
 

@@ -10,8 +10,9 @@
 //! - [`stdio`] checks what a process writes, and what it does with its pipes.
 //! - [`faults`] kills and pauses nodes on behalf of the nemesis.
 //! - [`exits`] handles exits and failures, and restarts supervised nodes.
-//! - [`disk_errors`] tells an exit on a disk error from a crash.
+//! - [`disk_errors`] distinguishes an exit because of a disk error from a crash.
 //! - [`damage`] handles the nodes that stop working after their files were damaged.
+//! - [`dead_threads`] records threads that die while their process keeps running.
 //! - [`membership`] tracks the nodes that an operator adds and removes.
 
 mod control;
@@ -366,7 +367,8 @@ impl Fleet {
         self.nodes[node].is_frontend && self.is_due_to_work(node)
     }
 
-    /// Returns `true` if a disk error or its removal would explain that the node exits at `now`.
+    /// Returns `true` if the node has a reason to exit at `now`: it has had a disk error, or it may
+    /// have been removed from the cluster.
     fn may_exit(&self, now: Time, node: usize) -> bool {
         self.may_give_up(now, node) || self.membership.may_have_left(node)
     }
@@ -418,7 +420,8 @@ impl Fleet {
 
     /// Returns `true` if every process that starts with the run is up, or is a client that is done.
     pub(crate) fn is_all_up(&self) -> bool {
-        // The last processes come up last, so checking in reverse fails fastest.
+        // Check in reverse order. The last processes come up last, so one that is not up is found
+        // sooner.
         self.has_started
             && ProcessId::all(self.processes.len()).rev().all(|process| {
                 let state = &self.processes[process];

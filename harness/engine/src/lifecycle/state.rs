@@ -1,4 +1,5 @@
-//! The state of one process, and of one node.
+//! The state that the fleet keeps for each process and for each node. A process goes through these
+//! statuses:
 //!
 //! ```text
 //!   Waiting ─► Spawning ─► Init ─► Initialized ─► Topology ─► Up

@@ -49,8 +49,8 @@ impl Nemesis {
             .any(|disks| disks.nodes.contains(&node))
     }
 
-    /// Draws the outcome of a `call` of `node`. If the call fails, returns the index of the
-    /// responsible activation and the error.
+    /// Decides at random whether a disk `call` of `node` fails. If it does, returns the index of
+    /// the responsible activation and the error.
     pub(crate) fn draw_disk_error(
         &mut self,
         node: usize,

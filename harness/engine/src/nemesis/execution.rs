@@ -137,7 +137,8 @@ impl Nemesis {
 
     /// Records the `reason` why the activation with this `index` has no targets.
     pub(super) fn note_unbound(&mut self, index: usize, reason: String) {
-        // Each activation notes its own error, but only the first explains the fault.
+        // Every activation records its own reason, but the fault as a whole is explained by the
+        // first.
         let record = &mut self.activations[index].record;
         self.states[record.index]
             .binding_error
@@ -239,7 +240,7 @@ impl Nemesis {
         }
 
         match activation.action.clone() {
-            // Only an answer or a timeout ends a request.
+            // A request of the operator ends only with its answer or its timeout.
             Action::Operator { .. } => return,
             // A permanent kill never ends. The final heal only kills the nodes that are still
             // shutting down after SIGTERM.

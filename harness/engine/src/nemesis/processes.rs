@@ -115,7 +115,8 @@ impl Nemesis {
     fn takedown(&self, index: usize, fault: &ProcessFault) -> Takedown {
         Takedown {
             termination: fault.termination().expect("the fault ends processes"),
-            // A fault that reacts to a reply must not keep the client from receiving that reply.
+            // If a trigger started the fault, let the replies that are in flight arrive. The
+            // trigger may be such a reply, and the client must still receive it.
             awaits_replies: self.activations[index].cause.is_some(),
         }
     }
@@ -232,12 +233,14 @@ impl Nemesis {
 
     /// Adds the changes that a power failure has just undone on `node` to the record of that fault.
     pub(crate) fn note_undone(&mut self, node: usize, undone: &[String]) {
-        // The driver does not name the fault that caused the changes.
+        // Attribute the changes to the latest power failure, because the driver does not say which
+        // fault undid them.
         let index = self
             .latest_power_failure(node)
             .expect("the node has lost power");
 
-        // A node that was down already has a "no effect" note, which no longer holds.
+        // If the node was already down, remove the note that the fault had no effect, which is no
+        // longer true.
         let name = self.cluster.nodes[node].as_str();
         let notes = &mut self.activations[index].record.notes;
         notes.retain(|note| !note.spares(name));

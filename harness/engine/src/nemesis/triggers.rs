@@ -465,7 +465,8 @@ impl Nemesis {
             .collect()
     }
 
-    /// Returns the reason why a corruption has found nothing to damage in any of its activations.
+    /// If the fault with this `index` is a corruption that damaged nothing in any of its
+    /// activations, returns the note that says why.
     pub(super) fn explain_harmless(&self, index: usize) -> Option<&FaultNote> {
         if self.schedule.faults[index].scope.action != FaultKind::Corrupt {
             return None;

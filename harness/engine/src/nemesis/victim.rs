@@ -45,7 +45,7 @@ impl Nemesis {
         findings: Vec<(usize, Result<Suitability, Intact>)>,
         fleet: &Fleet,
     ) {
-        // The final heal may have come in the same instant.
+        // Do nothing if the faults have ended, which may have happened in this same instant.
         if now >= self.time_limit {
             return;
         }
@@ -67,7 +67,7 @@ impl Nemesis {
             (suitability, is_spare, rank)
         });
 
-        // A simultaneous corruption may have chosen already.
+        // Keep the existing victim if another corruption has chosen one in this same instant.
         self.victim = self.victim.or(best.map(|(node, _)| node));
         if self.victim.is_some() {
             self.steps.insert((now, Step::Start(index)));

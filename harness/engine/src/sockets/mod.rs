@@ -158,7 +158,8 @@ impl Transport {
         self.forget_handshakes(node);
     }
 
-    /// Keeps the next process of `node` from completing the handshakes that this one has begun.
+    /// Keeps the next process of `node` from completing the handshakes that its current process has
+    /// begun.
     fn forget_handshakes(&mut self, node: usize) {
         for connection in self.connections.values_mut() {
             let server = &mut connection.ends[Side::Server as usize];

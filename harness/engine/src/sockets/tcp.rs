@@ -233,7 +233,7 @@ impl Socket {
                 self.closed_since = Some(now);
             }
             Tcp::Reset { .. } if self.is_connecting() => self.fail(ConnectionError::Refused, out),
-            // These answer a duplicate of the connect.
+            // Ignore these, because they answer a duplicate of the connect.
             Tcp::Accept
             | Tcp::Reset {
                 seq: Some(CONNECT_SEQ),

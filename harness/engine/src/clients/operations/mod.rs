@@ -181,7 +181,8 @@ impl Operations {
         self.with_generator(slot, |workload, generator| workload.generate(generator))
     }
 
-    /// Converts an operation of the schedule. Returns `None` if the workload rejects it.
+    /// Converts an operation that the schedule lists into an invocation. Returns `None` if the
+    /// workload rejects it.
     pub(crate) fn adopt(
         &mut self,
         slot: usize,
@@ -193,7 +194,8 @@ impl Operations {
         })
     }
 
-    /// Invokes an attempt of the idle `slot` at a probe, and returns its index in the history.
+    /// Has the idle client in `slot` invoke a probe of this `kind`. Returns the operation's index
+    /// in the history.
     pub(super) fn invoke_probe(
         &mut self,
         now: Time,
@@ -399,7 +401,8 @@ impl Operations {
             self.timeouts.on_timeout(request, state.last_msg_id);
         }
 
-        // A node that ignores its clients may still be responding to its peers.
+        // Start to watch the node's traffic, because a node that ignores its clients may still be
+        // responding to its peers.
         self.peers.watch(node);
 
         // If the request or its reply is still in the network, the node is not to blame.

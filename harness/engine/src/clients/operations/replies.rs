@@ -79,7 +79,8 @@ impl Operations {
         // A result is held only after the main request has succeeded.
         let is_follow_up = pending.result.is_some();
 
-        // The node that was asked may have forwarded the request to the one that replied.
+        // Count the reply for both nodes, because the node that was asked may have forwarded the
+        // request to the one that replied.
         self.mark_served(state.node_endpoint(), invoked);
         self.mark_served(author(packet), invoked);
         cx.record_client_delivery(now, packet);
@@ -116,8 +117,9 @@ impl Operations {
         }
     }
 
-    /// Returns `true` if another server or a later incarnation may have answered the slot's read.
-    /// The checkers of sets expect the reads of one incarnation to be monotonic.
+    /// Returns `true` if the slot's read may have been answered by another server, or by a later
+    /// incarnation of the same one. Such a read must be discarded, because the checkers of sets
+    /// expect the reads of one incarnation to be monotonic.
     fn is_read_across_restart(&self, slot: usize, cluster: &Cluster) -> bool {
         let Some(pending) = &self.slots.get(slot).pending else {
             return false;

@@ -145,7 +145,7 @@ impl ClientPrograms {
             _ if message.src != name.as_str() => {
                 Err(format!("expected its own id, {name}, as `src`"))
             }
-            // The fleet checks the reply to `init`.
+            // Pass on the reply to `init` unchecked, because the fleet checks it.
             Some(dest) if dest == cx.control && !is_initialized => {
                 cx.send(client, dest, body);
                 Ok(())
@@ -173,7 +173,8 @@ impl ClientPrograms {
         }
 
         program.status = Status::Final;
-        // A request that was written before `final_ok` belongs to the main phase, which is over.
+        // Discard a request that was written before `final_ok`. It belongs to the main phase, which
+        // is over.
         program.held = None;
         Ok(())
     }
@@ -333,7 +334,8 @@ fn parse_msg_id(fields: &ReplyFields, last_msg_id: Option<u64>) -> Result<u64, S
         return Err("expected a non-negative integer as `msg_id`".to_owned());
     };
 
-    // A reused id would let a late reply complete a later operation.
+    // Require increasing ids, because a reused id would let a late reply complete a later
+    // operation.
     match last_msg_id {
         Some(last) if msg_id <= last => Err(format!(
             "expected a `msg_id` greater than that of its last request, {last}"
