@@ -101,7 +101,8 @@ pub struct Guarantees {
     pub reaches_all: bool,
     /// `true` if delivery is also guaranteed despite message loss and temporary partitions.
     pub tolerates_loss: bool,
-    /// `true` if acknowledged values survive a kill of the node.
+    /// `true` if delivery is also guaranteed when nodes are killed and restarted at any time. Storing
+    /// values on disk is not enough, because a node misses the messages that arrive while it is down.
     pub survives_kill: bool,
 }
 

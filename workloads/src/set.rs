@@ -18,11 +18,11 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use rand::RngExt;
-use swelkie_checkers::catalog::MetricCatalog;
+use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::set::{self, Audiences, Duplicates, Rules};
 use swelkie_checkers::{
-    History, Operation, Outcome, ReadTracker, Value, ValueId, ValueTable, Verdict, stats,
+    History, Metrics, Operation, Outcome, ReadTracker, Value, ValueId, ValueTable, Verdict, stats,
 };
 use swelkie_protocol::Body;
 
@@ -162,6 +162,10 @@ impl Workload for SetWorkload {
         };
         self.next_id = id;
         Ok(self.add(cx))
+    }
+
+    fn audiences(&self) -> Option<&Audiences> {
+        Some(&self.audiences)
     }
 
     fn final_invocation(&self, _node: usize, step: usize) -> Option<Invocation> {
@@ -324,6 +328,10 @@ impl Workload for SetWorkload {
         set::register_metrics(catalog, &self.rules);
         if let Some(labels) = &self.labels {
             set::register_audience_metrics(catalog, &self.rules, &labels.classes());
+            for class in labels.classes() {
+                let name = format!("{}.propagation.time-to-all.{class}", self.protocol.name);
+                catalog.add_all(MetricKind::Duration, &name, &Metrics::QUANTILES);
+            }
         }
     }
 }

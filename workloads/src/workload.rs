@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::{Requests, Role};
 use swelkie_checkers::logs::LaggingNode;
+use swelkie_checkers::set::Audiences;
 use swelkie_checkers::{History, Operation, Value, ValueTable, Verdict};
 use swelkie_protocol::{Body, Rng};
 
@@ -112,6 +113,11 @@ pub trait Workload: Send {
     ) -> Result<Invocation, AdoptError> {
         let _ = (f, value, cx);
         Err(AdoptError::Unsupported)
+    }
+
+    /// Returns the audience and the priority of each value so far, if the workload spreads values.
+    fn audiences(&self) -> Option<&Audiences> {
+        None
     }
 
     /// Notifies the workload that a round of final reads has ended, and that another one follows.

@@ -9,7 +9,9 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use itertools::Itertools as _;
 use swelkie::internal::ValueLabels;
-use swelkie::suite::{self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile, SuiteKind};
+use swelkie::suite::{
+    self, Ranking, RankingKind, RankingMetric, Seeds, SuiteFile, SuiteKind, TestCase,
+};
 use swelkie::{ExitStatus, Harness, Keep, NodePath, Registry, RunSpec, UsageError};
 use swelkie_spec::Key;
 
@@ -80,7 +82,7 @@ fn overridden_keys() -> Vec<Key> {
     mut_args(hide_defaults(overridden_keys())),
     mut_args(list_only(&[
         Key::Bin, Key::Builtin, Key::Sim, Key::NodeCount, Key::Topology, Key::Latency,
-        Key::Nemesis, Key::Seed,
+        Key::Loss, Key::Nemesis, Key::Seed,
     ])),
     mut_arg("quiet", |argument| argument.help("Hide progress")),
     mut_arg("test_count", |argument| argument.help("Run each contender N times, with different seeds [default: 3, or 1 if a contender is not simulated]")),
@@ -251,6 +253,7 @@ impl CompareArguments {
             tests.push(test);
             plans.push(plan);
         }
+        check_distinct_names(&contenders, &tests)?;
         check_same_workload(&contenders, &plans)?;
 
         Ok(Suite::new("compare", tests, &self.test.runner))
@@ -258,9 +261,10 @@ impl CompareArguments {
 
     /// Returns the strategies of `--all`, then the built-in nodes, then the programs.
     fn contenders(&self, shared: &RunSpec, registry: &Registry) -> Vec<Contender> {
+        // A strategy that exists to demonstrate a storm would take most of the time, only to fail.
         let strategies = registry
             .entries()
-            .filter(|entry| self.all && entry.is_strategy())
+            .filter(|entry| self.all && entry.is_strategy() && !entry.causes_storm)
             .map(|entry| entry.name.to_owned());
         let builtins = strategies
             .chain(self.test.flags.builtins.clone())
@@ -314,6 +318,26 @@ impl CompareArguments {
         }
         Contender { name, spec }
     }
+}
+
+/// Checks that the `tests` of the `contenders` have different names, which planning may have changed.
+fn check_distinct_names(contenders: &[Contender], tests: &[TestCase]) -> Result<()> {
+    for [(first, test), (second, other)] in contenders.iter().zip(tests).array_combinations() {
+        if test.name != other.name {
+            continue;
+        }
+        let name = test.name.escape_debug();
+        if first.name == second.name {
+            bail_usage!("two contenders are called `{name}`\nhelp: remove one of them");
+        }
+        bail_usage!(
+            "`{}` and `{}` are the same contender, because on a topology both mean `{name}`\n\
+             help: remove one of them, or add `among=others` to let one choose from all nodes",
+            first.name.escape_debug(),
+            second.name.escape_debug()
+        );
+    }
+    Ok(())
 }
 
 /// Checks that all `contenders`, of which there is at least one, get the same workload.

@@ -727,7 +727,11 @@ fn only_simulations_have_latency_by_default() {
 fn option_without_effect_causes_a_warning() {
     let directory = tempfile::tempdir().unwrap();
     let schedule = directory.path().join("faults.toml");
-    std::fs::write(&schedule, r#"network = { latency = "9ms", fifo = false }"#).unwrap();
+    std::fs::write(
+        &schedule,
+        r#"network = { latency = "9ms", loss = "1%", fifo = false }"#,
+    )
+    .unwrap();
     let overriding = format!("-w echo --faults {}", schedule.display());
 
     let warned_about = |line: &str| -> Vec<String> {
@@ -779,6 +783,7 @@ fn option_without_effect_causes_a_warning() {
             "-w echo --nemesis kill",
         ),
         ("latency", "5", &overriding, "-w echo"),
+        ("loss", "5%", &overriding, "-w echo"),
         ("fifo", "", &overriding, "-w echo"),
     ] {
         assert_eq!(warned_about(&format!("{unused} --{key} {value}")), [key]);

@@ -46,7 +46,7 @@ impl Circumstances {
 
         if has_lossy_network(config) {
             let text = "the network loses messages even without faults";
-            let help = "move the loss from the schedule's `[network]` into a fault, which heals";
+            let help = "replace --loss, or the loss in the schedule's `[network]`, with a fault, which heals";
             all.add(
                 Circumstance::new(CircumstanceKind::MessageLoss, WHOLE_RUN, text).with_help(help),
             );

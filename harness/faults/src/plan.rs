@@ -54,6 +54,18 @@ pub struct NetworkPlan {
     pub permanent: Vec<PermanentFault>,
 }
 
+impl NetworkPlan {
+    /// Drops messages between nodes with this `probability`, as `loss` in `[network]` does.
+    pub fn add_loss(&mut self, probability: f64, cluster: &Participants) {
+        let loss = LinkFault::Loss(probability);
+        // The keys of `[network]` come first, and `loss` is the first of them.
+        self.permanent.insert(
+            0,
+            PermanentFault::new(cluster.between_nodes(), loss, cluster),
+        );
+    }
+}
+
 /// A link condition that lasts for the whole run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PermanentFault {

@@ -16,7 +16,7 @@ use super::interval::Confidence;
 use super::measure::{Measurements, Metric, Scale};
 
 /// The version of the result format and of the simulation. Older results are not reused.
-pub const VERSION: u32 = 10;
+pub const VERSION: u32 = 11;
 
 /// The result of running a cell.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

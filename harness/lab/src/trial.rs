@@ -148,6 +148,13 @@ impl Trial {
             .all(|rumor| rumor.time_to(Milestone::P100).is_some())
     }
 
+    /// Returns the fraction of the rumors that reached the whole audience.
+    pub(crate) fn reached_all_fraction(&self) -> f64 {
+        let rumors = self.rumors.iter();
+        let complete = rumors.filter(|rumor| rumor.time_to(Milestone::P100).is_some());
+        complete.count() as f64 / self.rumors.len().max(1) as f64
+    }
+
     /// Returns the lowest coverage of any rumor, in percent, rounded down.
     #[must_use]
     pub(crate) fn min_coverage_percent(&self) -> u8 {

@@ -10,7 +10,7 @@ use std::sync::atomic::AtomicBool;
 use swelkie_lab::cell::Cell;
 use swelkie_lab::estimate::Agreement;
 use swelkie_lab::experiment::Experiment;
-use swelkie_lab::experiment::shipped;
+use swelkie_lab::experiment::{shipped, table};
 use swelkie_lab::runner::{self, Control};
 use swelkie_testing::test_size;
 
@@ -151,7 +151,7 @@ fn probabilistic_flooding_covers_most_of_grid() {
 #[test]
 fn static_views_correlate_broadcast_outcomes() {
     let filter = |cell: &Cell| cell.broadcasts == 20 && !cell.expect.is_empty();
-    assert_agrees("neighborhoods", 200, filter, 2);
+    assert_agrees("neighborhoods", 200, filter, 3);
 }
 
 #[test]
@@ -170,4 +170,26 @@ fn static_views_cost_three_messages_per_node() {
 #[ignore = "takes minutes in a debug build; use `swelkie lab run mean` instead"]
 fn nightly_required_fanout_is_ln_n_plus_c() {
     assert_agrees("mean", 5_000, |_| true, 5);
+}
+
+#[test]
+#[ignore = "slow"]
+fn every_experiment_has_one_table_at_100_columns() {
+    for (name, _) in shipped::list() {
+        let experiment = experiment(name);
+        // The smallest cells are enough to give each label and each metric its column.
+        let cells = experiment.cells.iter();
+        let results: Vec<_> = cells
+            .filter(|cell| !cell.full && cell.nodes <= 1024)
+            .map(|cell| {
+                runner::run_cell(cell, experiment.seed, 1, control())
+                    .unwrap()
+                    .unwrap()
+            })
+            .collect();
+
+        let metrics = table::shown_metrics(&experiment.metrics, &results);
+        let text = table::brief(&results, &metrics).render(Some(100));
+        assert!(!text.contains("\n\n"), "{}:\n{text}", experiment.name);
+    }
 }

@@ -37,6 +37,8 @@ pub struct SuiteSummary<'a> {
     /// The results table: a row of titles, followed by the rows of the tests. A second line in a cell
     /// is the range of the figure in its first line.
     pub rows: Vec<Vec<String>>,
+    /// The indices in `rows` of those that belong to a failed test.
+    pub failed_rows: Vec<usize>,
     /// The number of columns at the left of the table that contain text instead of numbers.
     pub text_columns: usize,
     /// The explanations below the table.
@@ -101,8 +103,6 @@ pub struct FailedRun<'a> {
 pub struct ComparisonParts<'a> {
     /// The verdict, if something went wrong.
     pub badge: Option<Badge>,
-    /// The sentences that follow the headline.
-    pub remarks: Vec<String>,
     /// The charts, each of which is a `<figure>`.
     pub charts: Vec<Markup>,
     /// The contenders whose runs are invalid only because they lost values.
@@ -135,7 +135,6 @@ impl SuiteSummary<'_> {
             html! { ul { @for test in tests { li { (test.line(store)) } } } }
         };
         let body = html! {
-            @for remark in &parts.remarks { p.prose { (safe_line(remark)) } }
             (list_section("shards", "Incomplete shards", &self.shard_problems))
             @if !parts.charts.is_empty() { (page::section("charts", "Trade-offs", figures)) }
             @if !self.specs.is_empty() { (page::section("contenders", "Contenders", self.table())) }
@@ -206,7 +205,7 @@ impl SuiteSummary<'_> {
             return html! {};
         };
         html! {
-            div.scroll { table {
+            div.scroll.tall { table {
                 thead { tr {
                     @for (column, title) in titles.iter().enumerate() {
                         th.number[column >= self.text_columns] {
@@ -214,7 +213,7 @@ impl SuiteSummary<'_> {
                         }
                     }
                 } }
-                tbody { @for row in rows { tr {
+                tbody { @for (index, row) in (1..).zip(rows) { tr.failed[self.failed_rows.contains(&index)] {
                     @for (column, cell) in row.iter().enumerate() {
                         td.number[column >= self.text_columns] {
                             @match cell.split_once('\n') {

@@ -18,10 +18,10 @@ use swelkie_protocol::{Priority, Seed, Sensitivity};
 
 use crate::syntax::{
     ARGUMENT, AVAILABILITY, COMMAND, CONCURRENCY, COUNT, DATE, DISTRIBUTION, DUPLICATES,
-    FAULT_KIND, FAULTS, Form, GROUP_SIZE, InvalidValue, KEEP, LATENCY, LONG_COUNT, List, MILLIS,
-    MODEL, NAME, NEGATIVE_BALANCES, NODE_COUNT, NODE_PATH, NODES_FILE, PATH, POSITIVE_SECONDS,
-    PRIORITY, RATE, ROLE, SECONDS, SEED, SENSITIVITY, SIZE, SWITCH, Shorthand, Syntax as _, TEXT,
-    TOPOLOGY, TRACE, VARIABLE, Written,
+    FAULT_KIND, FAULTS, FRACTION, Form, GROUP_SIZE, InvalidValue, KEEP, LATENCY, LONG_COUNT, List,
+    MILLIS, MODEL, NAME, NEGATIVE_BALANCES, NODE_COUNT, NODE_PATH, NODES_FILE, PATH,
+    POSITIVE_SECONDS, PRIORITY, RATE, ROLE, SECONDS, SEED, SENSITIVITY, SIZE, SWITCH, Shorthand,
+    Syntax as _, TEXT, TOPOLOGY, TRACE, VARIABLE, Written,
 };
 use crate::values::{
     Concurrency, Faults, Keep, LatencyDistribution, ModelName, NodeList, NodePath, Role,
@@ -311,6 +311,10 @@ options! {
     /// lognormal(sd=20ms) or pareto(alpha=2.5)
     #[default = "constant"]
     LatencyDist("latency-dist") => latency_dist: LatencyDistribution = DISTRIBUTION;
+
+    /// Drop this share of the messages between nodes, such as 5%, from the start of the run to its end
+    #[default = "0%"]
+    Loss("loss") => loss: f64 = FRACTION;
 
     /// Delay each message between a client and a node by this long, such as 5ms or '5ms
     /// exponential'

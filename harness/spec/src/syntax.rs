@@ -13,7 +13,7 @@ use swelkie_engine::Rate;
 use swelkie_faults::{FaultKind, ScheduleSpec};
 use swelkie_network::Latency;
 use swelkie_protocol::text::alternatives;
-use swelkie_protocol::units::{Unit, exact_duration, parse_size};
+use swelkie_protocol::units::{Unit, exact_duration, exact_fraction, parse_fraction, parse_size};
 use swelkie_protocol::{Priority, Seed, Sensitivity};
 use swelkie_workloads::topology;
 
@@ -244,6 +244,12 @@ pub(crate) const SEED: Scalar<Seed> = Scalar::new(
 );
 pub(crate) const SIZE: Scalar<u64> =
     Scalar::new(|text| Ok(parse_size(utf8(text)?)?), write_size).checked(parse::check_size);
+
+pub(crate) const FRACTION: Scalar<f64> = Scalar::new(
+    |text| Ok(parse_fraction(utf8(text)?, true)?),
+    |&fraction| Written::display(&exact_fraction(fraction)),
+)
+.checked(|&fraction| parse::check_fraction(fraction));
 
 pub(crate) const SECONDS: Scalar<Duration> =
     Scalar::new(|text| parse::seconds(utf8(text)?), write_duration).checked(parse::check_duration);

@@ -11,6 +11,7 @@ use swelkie_checkers::set::ACKNOWLEDGED_LOST;
 use swelkie_checkers::{Anomaly, AnomalyKind, Metric, Metrics, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
+use swelkie_protocol::Priority;
 use swelkie_spec::RunSpec;
 use swelkie_workloads::labels::Labels;
 use swelkie_workloads::registry::{self, Options};
@@ -384,20 +385,40 @@ pub struct RunInfo {
 }
 
 impl Report {
-    /// Returns a `quantile`, such as `p50`, of the time that a value took to be delivered to all
-    /// nodes.
+    /// Returns `true` if the values could be followed through the messages of the nodes.
     ///
-    /// The contents of a program's messages are only inferred. The result is therefore `None` unless
-    /// the messages and the reads agree on the number of values that reached all nodes.
+    /// The contents of a program's messages are only inferred, so the messages must account for at
+    /// least as many values as reads found on all nodes. They can account for more, because a node
+    /// may receive a value and then lose it in a crash.
     #[must_use]
     #[doc(hidden)]
-    pub fn time_to_all(&self, quantile: &str) -> Option<Duration> {
+    pub fn has_followed_values(&self) -> bool {
         let workload = self.spec.workload();
-        let metric = |name: &str| self.metrics.get(&format!("{workload}.{name}"));
-        if metric("propagation.reached-all")? != metric("visibility.reached-all")? {
+        let reached_all = |source| {
+            self.metrics
+                .get(&format!("{workload}.{source}.reached-all"))
+        };
+        match (reached_all("propagation"), reached_all("visibility")) {
+            (Some(by_messages), Some(by_reads)) => by_messages.as_f64() >= by_reads.as_f64(),
+            _ => false,
+        }
+    }
+
+    /// Returns a `quantile`, such as `p50`, of the time in which messages took a value to all nodes,
+    /// for the values with this `priority` or for all. Returns `None` if no such value got there, or
+    /// if the values [could not be followed](Report::has_followed_values).
+    #[must_use]
+    #[doc(hidden)]
+    pub fn time_to_all(&self, priority: Option<Priority>, quantile: &str) -> Option<Duration> {
+        if !self.has_followed_values() {
             return None;
         }
-        match metric(&format!("propagation.time-to-all.{quantile}"))? {
+        let prefix = format!("{}.propagation.time-to-all", self.spec.workload());
+        let name = match priority {
+            Some(priority) => format!("{prefix}.{}.{quantile}", priority.as_str()),
+            None => format!("{prefix}.{quantile}"),
+        };
+        match self.metrics.get(&name)? {
             Metric::Duration(nanos) => Some(Duration::from_nanos(nanos)),
             _ => None,
         }

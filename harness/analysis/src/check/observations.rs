@@ -89,7 +89,12 @@ impl Observations {
         let is_measured = has_started && run.end_reason != EndReason::SafetyViolated;
         if is_measured {
             if let Some(propagation) = &journal.propagation {
-                propagation.set_metrics(&run.history, run.workload.name(), &mut found.metrics);
+                propagation.set_metrics(
+                    &run.history,
+                    run.workload.audiences(),
+                    run.workload.name(),
+                    &mut found.metrics,
+                );
             }
             for assertion in &requirements.assertions {
                 if let Err((validity, anomaly)) = limits::check(run, assertion, &found, &journal) {

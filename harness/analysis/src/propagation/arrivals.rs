@@ -1,7 +1,9 @@
 //! First arrivals of values at nodes, and the propagation metrics derived from them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use swelkie_checkers::set::Audiences;
 use swelkie_checkers::{History, Metric, Metrics, Nanos, ValueId};
 
 use super::endpoints::Endpoints;
@@ -52,6 +54,8 @@ struct Samples {
     time_to_node: Vec<Nanos>,
     time_to_ninety_percent: Vec<Nanos>,
     time_to_all: Vec<Nanos>,
+    /// The same times, by the class of the value, such as `urgent`.
+    time_to_all_by_class: BTreeMap<&'static str, Vec<Nanos>>,
     hops: Vec<u64>,
     /// The number of values that reached any node, and their redundant deliveries.
     delivered: u64,
@@ -61,7 +65,13 @@ struct Samples {
 impl Samples {
     /// Adds a value with the `times` that it took to reach some of `node_count` nodes, unless it
     /// reached none. Reorders `times`.
-    fn add_value(&mut self, times: &mut [Nanos], node_count: usize, redundant: u32) {
+    fn add_value(
+        &mut self,
+        times: &mut [Nanos],
+        node_count: usize,
+        class: Option<&'static str>,
+        redundant: u32,
+    ) {
         let Some(&slowest) = times.iter().max() else {
             return;
         };
@@ -77,6 +87,12 @@ impl Samples {
         }
         if times.len() == node_count {
             self.time_to_all.push(slowest);
+            if let Some(class) = class {
+                self.time_to_all_by_class
+                    .entry(class)
+                    .or_default()
+                    .push(slowest);
+            }
         }
     }
 }
@@ -150,10 +166,11 @@ impl Arrivals {
         &self,
         history: &History,
         added: &AddedValues,
+        audiences: Option<&Audiences>,
         workload: &str,
         metrics: &mut Metrics,
     ) {
-        let samples = self.samples(history, added);
+        let samples = self.samples(history, added, audiences);
         let prefix = format!("{workload}.propagation");
         metrics.count(format!("{prefix}.reached-all"), samples.time_to_all.len());
         for (name, times) in [
@@ -162,6 +179,9 @@ impl Arrivals {
             ("time-to-all", samples.time_to_all),
         ] {
             metrics.quantiles(&format!("{prefix}.{name}"), times);
+        }
+        for (class, times) in samples.time_to_all_by_class {
+            metrics.quantiles(&format!("{prefix}.time-to-all.{class}"), times);
         }
         if samples.delivered == 0 {
             return;
@@ -182,7 +202,12 @@ impl Arrivals {
     }
 
     /// Collects the arrivals at checked nodes of the values whose add did not definitely fail.
-    fn samples(&self, history: &History, added: &AddedValues) -> Samples {
+    fn samples(
+        &self,
+        history: &History,
+        added: &AddedValues,
+        audiences: Option<&Audiences>,
+    ) -> Samples {
         let checked: Vec<usize> = (0..self.nodes)
             .filter(|&node| history.nodes[node].checked)
             .collect();
@@ -195,7 +220,12 @@ impl Arrivals {
             };
 
             times.clear();
+            let mut node_count = 0;
             for &node in &checked {
+                if audiences.is_some_and(|audiences| !audiences.includes(value, node)) {
+                    continue;
+                }
+                node_count += 1;
                 if let Some(time) = self.first_arrival(value, node) {
                     times.push(time.saturating_sub(add.invoked));
                     samples.hops.push(self.hops(value, node));
@@ -203,7 +233,8 @@ impl Arrivals {
             }
 
             let redundant = self.redundant.get(value as usize).copied().unwrap_or(0);
-            samples.add_value(&mut times, checked.len(), redundant);
+            let class = audiences.and_then(|audiences| audiences.class(value));
+            samples.add_value(&mut times, node_count, class, redundant);
         }
         samples
     }

@@ -34,6 +34,7 @@ mod values;
 
 use std::io::{self, BufRead};
 
+use swelkie_checkers::set::Audiences;
 use swelkie_checkers::{Anomaly, AnomalyKind, History, Metrics, Nanos, ValueId, Verdict};
 use swelkie_protocol::NodeId;
 use swelkie_store::report::ValueSource;
@@ -148,17 +149,24 @@ impl Propagation {
     /// Sets the `<prefix>.propagation.*` metrics.
     ///
     /// - `time-to-node`, `time-to-90%` (of the nodes) and `time-to-all` are measured from the
-    ///   invocation of the add.
+    ///   invocation of the add. If values have classes, there is also `time-to-all.<class>`.
     /// - `reached-all` is the number of values that reached every node.
     /// - `redundant-deliveries` is the mean number of deliveries per value to a node that already
     ///   had it.
     /// - `hops` is the length of the path to a node, which is 0 if a client sent the value there.
     ///
-    /// Values whose add definitely failed and nodes that are not checked are excluded.
-    pub(crate) fn set_metrics(&self, history: &History, prefix: &str, metrics: &mut Metrics) {
+    /// Values whose add definitely failed are excluded, and so are the nodes that are not checked
+    /// or not in the audience of a value.
+    pub(crate) fn set_metrics(
+        &self,
+        history: &History,
+        audiences: Option<&Audiences>,
+        prefix: &str,
+        metrics: &mut Metrics,
+    ) {
         if !self.skipped {
             self.arrivals
-                .set_metrics(history, &self.added, prefix, metrics);
+                .set_metrics(history, &self.added, audiences, prefix, metrics);
         }
     }
 

@@ -112,6 +112,7 @@ fn help(key: Key) -> Help {
         Key::Branching => Help::long(OPERATIONS).number("N"),
         Key::Latency => Help::short(NETWORK).number("TIME"),
         Key::LatencyDist => Help::long(NETWORK).value("NAME"),
+        Key::Loss => Help::long(NETWORK).number("SHARE"),
         Key::ClientLatency => Help::long(NETWORK).number("TIME"),
         Key::Fifo => Help::long(NETWORK),
         Key::HostNetwork => Help::long(NETWORK),

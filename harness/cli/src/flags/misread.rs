@@ -16,9 +16,8 @@ const COMMON_SUBCOMMANDS: [Key; 2] = [Key::Server, Key::Store];
 
 /// The options that the lab and the commands that run tests spell differently: the name that was
 /// typed, the option that a command may have instead, and an example of its value.
-const COUNTERPARTS: [(&str, &str, &str); 10] = [
+const COUNTERPARTS: [(&str, &str, &str); 9] = [
     ("n", "node-count", "25"),
-    ("loss", "nemesis", "loss"),
     ("trials", "stress-count", "10"),
     ("out", "store", "DIR"),
     ("nodes", "node-count", "25"),
@@ -146,7 +145,7 @@ pub(crate) fn reject_dashes(
 }
 
 /// Improves an `error` about an option that belongs to another command. clap would suggest an
-/// unrelated option with a similar spelling, such as `--no-ssh` for `--loss`.
+/// unrelated option with a similar spelling.
 pub(crate) fn suggest_counterpart(
     error: clap::Error,
     definition: &Command,
@@ -351,8 +350,7 @@ mod tests {
     #[test]
     fn option_of_another_command_gets_its_counterpart() {
         for (line, help) in [
-            ("compare --loss 5%", "`--nemesis loss`"),
-            ("test --loss=5%", "`--nemesis loss`"),
+            ("test --trials=5", "`--stress-count 10`"),
             ("compare --n 25", "`--node-count 25`"),
             ("compare --vary fanout", "of `swelkie lab threshold`"),
             ("lab threshold --nodes 25", "`--node-count 25`"),

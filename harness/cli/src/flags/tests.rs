@@ -155,6 +155,7 @@ prop_compose! {
             select(vec![LatencyDistribution::Normal, LatencyDistribution::LogNormal]),
             shape().prop_map(LatencyDistribution::Exact),
         ]),
+        loss in maybe(0.0..1.0),
         client_latency in maybe((duration(), shape()).prop_map(|(mean, shape)| Latency { mean, shape })),
         nemesis in list(select(FaultKind::ALL.to_vec())),
         (nemesis_interval, disk_latency) in (maybe(duration()), maybe(duration())),
@@ -166,7 +167,7 @@ prop_compose! {
         RunSpec {
             start_date: start.map(|nanos| SystemTime::UNIX_EPOCH + Duration::from_nanos(nanos)),
             seed: Some(Seed(seed)),
-            latency, latency_dist, client_latency, nemesis,
+            latency, latency_dist, loss, client_latency, nemesis,
             nemesis_interval, disk_latency, faults, fifo, explore, host_network,
             ..RunSpec::default()
         }

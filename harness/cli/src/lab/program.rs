@@ -162,7 +162,8 @@ impl NodeProgram {
         cell: &Cell,
     ) -> Result<Option<ScheduleSpec>, UsageError> {
         let mut document = faults::document(cell);
-        if document == Document::default() {
+        // Without a schedule of the user's, `--loss` says all that there is to say.
+        if cell.faults.is_none() || document == Document::default() {
             return Ok(None);
         }
         if faults::has_faults(&document) {
@@ -194,6 +195,7 @@ impl NodeProgram {
             latency: run.latency,
             latency_dist: (shape != LatencyShape::Constant)
                 .then_some(LatencyDistribution::Exact(shape)),
+            loss: (schedule.is_none() && cell.loss > 0.0).then_some(cell.loss),
             // Half of the operations in a comparison are reads.
             rate: Some(Rate::PerSecond(2.0 * self.rate)),
             time_limit: run.time_limit,
@@ -349,7 +351,7 @@ fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> 
         acknowledged,
         reached_all,
         messages: (!is_sending).then(|| metrics.count_of("net.servers.msgs")),
-        median_time: report.time_to_all("p50"),
+        median_time: report.time_to_all(None, "p50"),
         is_spreading: reached_all < acknowledged && is_late(report.last_gossip.learned),
         left_topology: report.run.left_topology,
         met_fault: sets_network || report.faults.iter().any(|fault| fault.affected > 0),

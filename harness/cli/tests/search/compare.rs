@@ -68,7 +68,7 @@ fn lossy_strategy_ranks_last_and_is_reproducible() {
     );
     insta::assert_snapshot!(redact(&out));
 
-    let show = out.lines().find_map(|line| line.strip_prefix("first loss"));
+    let show = out.lines().find_map(|line| line.strip_prefix("details"));
     let words = shlex::split(show.expect(&out)).unwrap();
     let shown = program()
         .args(&words[1..])
@@ -109,7 +109,7 @@ fn conclusion_states_what_each_contender_achieved() {
 }
 
 #[test]
-fn long_comparison_describes_its_leading_contenders() {
+fn long_comparison_has_an_answer_of_three_sentences() {
     let directory = tempfile::tempdir().unwrap();
     let mut line = "--builtin flood --builtin hub --time-limit 1 --rate 20 --seed 7 \
                     --test-count 1 --no-store"
@@ -119,11 +119,91 @@ fn long_comparison_describes_its_leading_contenders() {
     }
 
     let out = text(&compare(directory.path(), &line).stdout);
-    assert!(out.starts_with("2 of 7 contenders passed"), "{out}");
+    let (answer, _) = out.split_once("\n\n").expect(&out);
+    assert_eq!(answer.lines().count(), 3, "{out}");
     assert!(
-        out.contains("hub reached all nodes with every value, at "),
+        answer.contains("hub (ignores topology) sent the fewest"),
         "{out}"
     );
+}
+
+/// Returns the answer of a comparison on a complete graph of 5 nodes, and the number of rings in each chart.
+fn answer_and_rings(options: &str) -> (String, Vec<usize>) {
+    let project = Project::new();
+    let comparison = project.run(&format!(
+        "compare {options} --node-count 5 --topology total --time-limit 2 --recovery 1 --seed 1 --keep none"
+    ));
+    let (answer, _) = comparison.stdout.split_once("\n\n").unwrap();
+    let page = project.read(comparison.fact("report"));
+    let charts = page.split("<figure>").skip(1);
+    let rings = charts.map(|chart| chart.matches(r#" r="5""#).count());
+    (answer.to_owned(), rings.collect())
+}
+
+#[test]
+fn contenders_that_lose_equally_many_values_are_ranked() {
+    // Both lose about a fifth of the values, because of messages that the network drops.
+    let (answer, _) = answer_and_rings(
+        "--builtin flood --builtin sample:probability=1,back=yes --loss 50% --rate 30",
+    );
+    assert!(
+        answer.contains("flood sent the fewest messages"),
+        "{answer}"
+    );
+}
+
+#[test]
+fn less_reliable_contender_beats_nobody_in_the_text_or_in_the_charts() {
+    // `flood` beats `flood-retry`, which also sends acknowledgments. The cheapest loses most values.
+    let (answer, rings) = answer_and_rings(
+        "--builtin flood --builtin flood-retry --builtin sample:probability=0.3 --rate 30",
+    );
+    assert!(
+        answer.contains("Of these, flood sent the fewest messages"),
+        "{answer}"
+    );
+    assert!(
+        answer.ends_with("sent fewer messages, but lost more values."),
+        "{answer}"
+    );
+    assert_eq!(rings, [2, 2]);
+}
+
+#[test]
+fn loss_option_drops_messages_and_is_reproduced() {
+    let project = Project::new();
+    let line = "test -w broadcast --sim --time-limit 3 --rate 20 --seed 1 --loss 50% --builtin";
+    assert_eq!(project.run(&format!("{line} flood-retry")).status, 0);
+
+    let lossy = project.run(&format!("{line} flood"));
+    assert_eq!(lossy.status, 1, "{lossy}");
+    assert!(lossy.fact("reproduce").contains("--loss 50%"), "{lossy}");
+
+    // The stored schedule has the loss too, and the two must not add up.
+    let again = project.run(&format!("{line} flood --faults store/latest/faults.toml"));
+    assert_eq!(again.stdout.lines().next(), lossy.stdout.lines().next());
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn crashed_contender_is_shown_with_its_signal_or_status() {
+    let project = Project::new();
+    project.write_script("segfault", "kill -SEGV $$");
+    project.write_script("quitter", "exit 3");
+    let comparison = project.run(&format!(
+        "compare --sim --bin ./segfault --bin ./quitter {SHORT}"
+    ));
+
+    for text in [
+        comparison.to_string(),
+        project.read(comparison.fact("report")),
+    ] {
+        assert!(
+            text.contains("SIGSEGV") && text.contains("status 3"),
+            "{text}"
+        );
+        assert!(!text.contains("--env"), "{text}");
+    }
 }
 
 #[test]
@@ -141,10 +221,10 @@ fn program_that_leaves_the_topology_is_marked_like_a_builtin() {
             .contains(&format!("{name} (ignores topology)"))
     };
     assert!(is_marked("./central") && !is_marked("./local"), "{on_grid}");
-    assert!(on_grid.stdout.contains("different rules"), "{on_grid}");
+    assert!(on_grid.stdout.contains("--topology total"), "{on_grid}");
 
     let on_equal_terms = project.run(&format!("{line} --topology total"));
-    for text in ["ignores topology", "different rules"] {
+    for text in ["ignores topology", "--topology total"] {
         assert!(!on_equal_terms.stdout.contains(text), "{on_equal_terms}");
     }
 }
@@ -179,7 +259,9 @@ fn node_that_refuses_values_is_not_the_cheapest() {
     );
 
     assert!(
-        comparison.stdout.contains("picky (live) is not ranked"),
+        comparison
+            .stdout
+            .contains("picky (live) acknowledged fewer values"),
         "{comparison}"
     );
     assert!(!comparison.stdout.contains("fewest"), "{comparison}");
@@ -200,7 +282,6 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
     );
     for part in [
         out.lines().next().unwrap(),
-        "The contenders played by different rules",
         "% of values that reached all nodes",
         "\nflood\n</text>",
         ">flood</li>",
@@ -289,6 +370,21 @@ fn each_priority_has_a_latency_with_a_unit() {
 }
 
 #[test]
+fn latency_of_a_priority_is_no_shorter_than_a_link() {
+    let project = Project::new();
+    for seed in 1..=3 {
+        let test = project.run(&format!(
+            "test -w broadcast --builtin leader --sim --node-count 6 --latency 50 --time-limit 3 \
+             --rate 30 --priorities urgent,bulk --sensitivities team,everyone --seed {seed}"
+        ));
+        assert!(!test.stdout.contains("stable after"), "{test}");
+        assert!(test.fact("propagation").contains("(median)"), "{test}");
+        let (median, _) = test.fact("urgent").split_once(" ms (median)").unwrap();
+        assert!(median.parse::<f64>().unwrap() >= 50.0, "{test}");
+    }
+}
+
+#[test]
 fn quiet_output_includes_the_seed() {
     let directory = tempfile::tempdir().unwrap();
     let line =
@@ -316,8 +412,10 @@ fn all_strategies_run_the_scoreboard_workload() {
     let strategies = program().args(["list", "strategies"]).output().unwrap();
     let strategies = text(&strategies.stdout);
     let names = strategies.lines().filter_map(|line| line.split_once("  ["));
-    let names: Vec<&str> = names.map(|(name, _)| name).collect();
+    let mut names: Vec<&str> = names.map(|(name, _)| name).collect();
     assert!(names.len() > 20, "{strategies}");
+    assert!(!out.contains("flood-forever"), "{out}");
+    names.retain(|&name| name != "flood-forever");
     let planned = out.replace(":among=neighbors: ", ": ");
     for name in &names {
         assert!(
@@ -346,12 +444,17 @@ fn all_strategies_are_sorted_by_fault_tolerance() {
         .collect();
     assert!(rows[0].contains("good for"), "{out}");
 
-    // The recommendations come first, and each names a strategy that tolerates loss.
-    for line in out.lines().filter(|line| !line.starts_with(' ')).take(3) {
-        let (_, advice) = line.split_once(": try ").expect(&out);
-        let name = advice.split(' ').next();
+    // The advice is that of the guide, and each alternative tolerates the same faults.
+    let (answer, _) = out.split_once("\n\n").expect(&out);
+    assert!(
+        answer.starts_with("Start with flood-retry, because"),
+        "{out}"
+    );
+    assert!(answer.contains(", try "), "{out}");
+    for advice in answer.split(", try ").skip(1) {
+        let name = advice.split(',').next();
         let row = rows.iter().find(|row| row.split(' ').next() == name);
-        assert!(row.expect(&out).contains("  loss "), "{out}");
+        assert!(row.expect(&out).contains("  loss and kills"), "{out}");
     }
     assert!(rows.iter().all(|row| row.chars().count() <= 100), "{out}");
     let tolerance_rank = |row: &&str| {
@@ -367,13 +470,7 @@ fn all_strategies_are_sorted_by_fault_tolerance() {
             .position(|label| row.contains(&format!("  {label}  ")))
     };
 
-    // A best-effort strategy does not fail by missing a node, but does by causing a storm.
-    let (failed, measured): (Vec<&str>, Vec<&str>) =
-        rows[1..].iter().partition(|row| row.contains("FAILED"));
-    assert_eq!(failed.len(), 1, "{out}");
-    assert!(failed[0].starts_with("flood-forever "), "{out}");
-
-    let order: Vec<Option<usize>> = measured.iter().map(tolerance_rank).collect();
+    let order: Vec<Option<usize>> = rows[1..].iter().map(tolerance_rank).collect();
     assert!(
         order.len() > 20 && order.iter().all(Option::is_some),
         "{out}"
@@ -391,6 +488,8 @@ fn usage_errors_are_reported_before_running() {
         "",
         "--builtin flod",
         "--contender 'a=./x 1' --contender 'a=./x 2'",
+        "--builtin flood --builtin flood",
+        "--builtin sample --builtin sample:among=neighbors --topology grid",
         "--contender a=",
         "--contender 'a=/missing/node 1'",
         "--bin ./x",

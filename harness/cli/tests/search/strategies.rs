@@ -15,6 +15,7 @@ use swelkie_protocol::Seed;
 use swelkie_store::report::Report;
 use swelkie_testing::test_size;
 
+use crate::common::project::Project;
 use crate::common::{Run, report_json, seed_count};
 
 /// A fault scenario.
@@ -50,21 +51,8 @@ const LOSS: Scenario = Scenario {
     guaranteed: |guarantees| guarantees.tolerates_loss,
 };
 
-/// Kills all nodes at once, so that no message is sent to a node that is down.
-const KILL_WHILE_IDLE: Scenario = Scenario {
-    name: "a kill of all nodes between operations",
-    schedule: r#"
-        [[fault]]
-        kind = "kill"
-        at = "4900ms"
-        for = "10ms"
-        targets = "all"
-    "#,
-    guaranteed: |guarantees| guarantees.reaches_all && guarantees.survives_kill,
-};
-
 const KILL: Scenario = Scenario {
-    name: "kills with messages in flight",
+    name: "kills of some nodes, and then of all",
     schedule: r#"
         [[fault]]
         kind = "kill"
@@ -77,8 +65,14 @@ const KILL: Scenario = Scenario {
         at = "3s"
         for = "1s"
         targets = "minority"
+
+        [[fault]]
+        kind = "kill"
+        at = "4900ms"
+        for = "10ms"
+        targets = "all"
     "#,
-    guaranteed: |guarantees| guarantees.tolerates_loss && guarantees.survives_kill,
+    guaranteed: |guarantees| guarantees.survives_kill,
 };
 
 /// Returns the seeds to run on each cluster.
@@ -208,20 +202,47 @@ fn loss_tolerance_guarantees_are_exact() {
 
 #[test]
 #[ignore = "slow"]
-fn durability_guarantees_are_exact() {
-    check_all_strategies(KILL_WHILE_IDLE, SMALL_CLUSTERS);
-}
-
-#[test]
-#[ignore = "slow"]
 fn kill_tolerance_guarantees_are_exact() {
     check_all_strategies(KILL, SMALL_CLUSTERS);
+}
+
+/// The guarantees are exact, but it is the text of `swelkie list` that a user believes.
+#[test]
+#[ignore = "slow"]
+fn every_strategy_tolerates_the_faults_that_its_label_names() {
+    let project = Project::new();
+    let listing = project.run("list strategies").stdout;
+
+    let mut name = "";
+    let mut checked = 0;
+    for line in listing.lines() {
+        if let Some((heading, _)) = line.split_once("  [") {
+            name = heading;
+        }
+        let Some(faults) = line.trim().strip_prefix("tolerates ") else {
+            continue;
+        };
+        for fault in faults.split(" and ") {
+            let nemesis = match fault {
+                "kills" => "kill",
+                "message loss" => "loss,partition",
+                other => panic!("{name} claims to tolerate {other}, which this test cannot check"),
+            };
+            let run = project.run(&format!(
+                "test -w broadcast --builtin {name} --sim --nemesis {nemesis} --nemesis-interval 1 \
+                 --time-limit 5 --latency 10 --seed 1 --stress-count 2 --no-store"
+            ));
+            assert_eq!(run.status, 0, "{name} is said to tolerate {fault}\n{run}");
+            checked += 1;
+        }
+    }
+    assert!(checked >= 20, "{listing}");
 }
 
 #[test]
 #[ignore = "nightly"]
 fn nightly_guarantees_are_exact_with_larger_clusters() {
-    for scenario in [FAULT_FREE, LOSS, KILL_WHILE_IDLE, KILL] {
+    for scenario in [FAULT_FREE, LOSS, KILL] {
         check_all_strategies(scenario, LARGE_CLUSTERS);
     }
 }

@@ -1,17 +1,21 @@
 //! The strategies that a program is compared with. Their values spread independently and without
 //! timers, so trials of single values measure them at any rate.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use itertools::Itertools as _;
 use swelkie_protocol::Seed;
 
+use super::comparison::{CONFIDENCE, Performance};
 use super::rows::Figures;
 use crate::cell::{Cell, CellError};
-use crate::interval::Proportion;
-use crate::measure::Detail;
-use crate::runner::Control;
-use crate::threshold::{FLOODING, STRATEGY_BUDGET, Search, min_trials};
+use crate::estimate::Estimate;
+use crate::interval::{Interval, Proportion};
+use crate::measure::{CutOff, Detail, Measurements, Metric, Scale};
+use crate::runner::{self, Control};
+use crate::threshold::{FLOODING, placeholder};
 use crate::{Cluster, Milestone};
 
 /// The strategy that a rule has to beat.
@@ -21,12 +25,21 @@ pub const SAMPLING: &str = "sample";
 /// its sender, and so cost more than flooding.
 pub const SAMPLING_SPEC: &str = "sample:back=no";
 
-/// The parameter of [`SAMPLING`] whose threshold is searched.
+/// The parameter of [`SAMPLING`] that is varied.
 pub const SAMPLING_PARAMETER: &str = "probability";
 
-/// The limits of that search, which is far more precise than a program's even with little work.
-const SAMPLING_BUDGET: u64 = STRATEGY_BUDGET / 4;
-const SAMPLING_TRIALS: u64 = 20_000;
+/// The number of steps from a probability of 0 to 1. On a tree of 25 nodes, a single step changes
+/// the reliability by a quarter of a percent.
+const STEPS: u32 = 10_000;
+
+/// The number of trials for each point of the curve of sampling.
+const CURVE_TRIALS: u64 = 4000;
+
+/// Near the reliability of a program, each point gets this many trials for each of the program's
+/// values, up to a limit. Sampling then adds little to the uncertainty of the comparison. It also
+/// adds little time, because a trial is hundreds of times faster than a value of a program.
+const TRIALS_PER_VALUE: u64 = 10;
+const MAX_TRIALS: u64 = 100_000;
 
 /// The number of trials from which a median time is taken.
 const TIMED_TRIALS: u64 = 1000;
@@ -62,67 +75,206 @@ impl Obstacle {
 #[derive(Clone, Debug)]
 pub(super) struct Baselines {
     pub flooding: Figures,
-    /// `None` if no probability was found to be enough.
-    pub sampling: Option<Sampling>,
+    pub sampling: SamplingCurve,
+    /// Sampling at the reliability of the program, which is known only at the end of the search.
+    pub tuned: Option<TunedSampling>,
 }
 
-/// The measurements of sampling, with the smallest probability that is known to be enough.
+/// Sampling with the probability that comes closest to the reliability of a program.
 #[derive(Clone, Debug)]
-pub(super) struct Sampling {
+pub(super) struct TunedSampling {
     /// The strategy with all its parameters, such as `sample:back=no,probability=0.3`.
     pub strategy: String,
     pub figures: Figures,
-    /// The messages per value with the largest probability that is known to fall short.
-    pub least_cost: f64,
+    /// `true` if the probability is 1, so that sampling cannot be more reliable.
+    pub is_at_limit: bool,
 }
 
 impl Baselines {
-    /// Measures the baselines under the conditions of `search`. Returns `None` if that was canceled.
-    pub(super) fn measure(
-        search: &Search,
+    /// Measures flooding under the conditions of `cell`, and starts an empty curve of sampling.
+    /// Returns `None` if that was canceled.
+    pub(super) fn new(
+        cell: &Cell,
         seed: Seed,
         control: Control,
     ) -> Result<Option<Baselines>, CellError> {
-        let search = Search {
-            trials: SAMPLING_TRIALS.max(10 * min_trials(search.target)),
-            budget: Some(SAMPLING_BUDGET),
-            ..search.clone()
+        let flooding = Cell {
+            strategy: FLOODING.to_owned(),
+            ..cell.clone()
         };
+        let flooding = run_timed(&flooding, seed, control)?;
+        Ok(flooding.map(|flooding| Baselines {
+            flooding,
+            sampling: SamplingCurve {
+                cell: cell.clone(),
+                seed,
+                points: BTreeMap::new(),
+            },
+            tuned: None,
+        }))
+    }
+}
+
+/// The reliability and cost of sampling, both of which rise with its probability.
+#[derive(Clone, Debug)]
+pub(super) struct SamplingCurve {
+    /// The conditions. The strategy has a placeholder for the probability.
+    cell: Cell,
+    seed: Seed,
+    /// The trials of each probability that was tried, by its number of [`STEPS`].
+    points: BTreeMap<u32, Measurements>,
+}
+
+impl SamplingCurve {
+    /// Returns the performance at each probability that was tried, in ascending order.
+    pub(super) fn performances(&self) -> Vec<Performance> {
+        let steps = self.points.keys();
+        steps.map(|&step| self.performance(step)).collect()
+    }
+
+    /// Measures the part of the curve with a reliability of `lowest` or more, well enough for a
+    /// chart. Returns early if that is canceled.
+    pub(super) fn outline(&mut self, lowest: f64, control: Control) -> Result<(), CellError> {
+        let range = Interval {
+            low: lowest,
+            high: 1.0,
+        };
+        self.refine(range, CURVE_TRIALS, control)
+    }
+
+    /// Measures the curve precisely around the reliability of `program`, and returns the sampling
+    /// that matches it. Returns `None` if that was canceled.
+    pub(super) fn tune(
+        &mut self,
+        program: &Performance,
+        control: Control,
+    ) -> Result<Option<TunedSampling>, CellError> {
+        let trials =
+            (TRIALS_PER_VALUE * program.reliability.trials).clamp(CURVE_TRIALS, MAX_TRIALS);
+        self.refine(program.reliability.interval, trials, control)?;
+        if control.stop.load(Ordering::Relaxed) {
+            return Ok(None);
+        }
+
+        // The end of the curve is expensive, and matters only for a program that costs even more.
+        if self.performance(STEPS).is_cheaper_than(program) {
+            self.extend(STEPS, trials, control)?;
+        }
+
+        let step = self.interpolate(program.shown_reliability());
+        self.extend(step, trials, control)?;
+        let cell = self.cell_at(step);
+        let Some(timed) = run_timed(&cell, self.seed, control)? else {
+            return Ok(None);
+        };
+
+        let reached_all = self.points[&step].reaching(Milestone::P100);
+        Ok(Some(TunedSampling {
+            strategy: cell.strategy,
+            figures: Figures {
+                reached_all,
+                runs: reached_all.trials,
+                cost: self.performance(step).cost.map(|cost| cost.value),
+                ..timed
+            },
+            is_at_limit: step == STEPS,
+        }))
+    }
+
+    /// Adds points until no two neighbors within the `range` of reliability are clearly different,
+    /// and gives each of them at least this many `trials`. Returns early if that is canceled.
+    fn refine(&mut self, range: Interval, trials: u64, control: Control) -> Result<(), CellError> {
+        for end in [0, STEPS] {
+            self.extend(end, CURVE_TRIALS, control)?;
+        }
+
+        while !control.stop.load(Ordering::Relaxed) {
+            let mut gaps = self.points.keys().tuple_windows();
+            let next = gaps.find_map(|(&low, &high)| self.next_in_gap([low, high], range, trials));
+            match next {
+                Some(step) => self.extend(step, trials, control)?,
+                None => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the step that [`refine`](Self::refine) must measure next between two neighboring
+    /// points, or at one of them.
+    fn next_in_gap(&self, [low, high]: [u32; 2], range: Interval, trials: u64) -> Option<u32> {
+        let [below, above] = [low, high].map(|step| self.performance(step).reliability);
+        // Beyond the first point without a loss, the curve is flat.
+        if above.value < range.low || below.value > range.high || below.value == 1.0 {
+            return None;
+        }
+
+        if below.interval.high < above.interval.low && high - low > 1 {
+            return Some(low.midpoint(high));
+        }
+        [low, high]
+            .into_iter()
+            .find(|step| self.points[step].trials() < trials)
+    }
+
+    /// Returns the step at which the curve first gets to `reliability`, or the last step if it never does.
+    fn interpolate(&self, reliability: f64) -> u32 {
+        let mut previous: Option<(u32, f64)> = None;
+        for &step in self.points.keys() {
+            let reached = self.performance(step).reliability.value;
+            if reached >= reliability {
+                let Some((low, below)) = previous else {
+                    return step;
+                };
+                let fraction = (reliability - below) / (reached - below);
+                return low + (fraction * f64::from(step - low)).round() as u32;
+            }
+            previous = Some((step, reached));
+        }
+        STEPS
+    }
+
+    /// Runs the trials that `step` lacks to have this many, unless that is canceled.
+    fn extend(&mut self, step: u32, trials: u64, control: Control) -> Result<(), CellError> {
+        let so_far = self.points.get(&step).map_or(0, Measurements::trials);
+        if so_far >= trials {
+            return Ok(());
+        }
+
+        // The progress counts only the values of the program.
         let silent = Control {
             progress: &|_| {},
             ..control
         };
-        let Some(threshold) = search.run(seed, silent, &|_| {})?.finished() else {
-            return Ok(None);
-        };
-
-        let mut sampling = None;
-        if let Some(sufficient) = threshold.sufficient() {
-            let [low, high] = threshold.range;
-            let Some(timed) = run_timed(&search.candidate_cell(high), seed, control)? else {
-                return Ok(None);
-            };
-            let short = threshold.observed.candidates.range(..low).next_back();
-            sampling = Some(Sampling {
-                strategy: search.candidate_cell(high).strategy,
-                figures: Figures {
-                    reached_all: sufficient.reached_all,
-                    runs: sufficient.reached_all.trials,
-                    cost: threshold.messages_per_value(),
-                    ..timed
-                },
-                least_cost: short.map_or(0.0, |(_, tally)| {
-                    tally.messages as f64 / tally.reached_all.trials as f64
-                }),
-            });
+        let batch = runner::run_trials(&self.cell_at(step), self.seed, so_far..trials, 0, silent)?;
+        if let Some(batch) = batch {
+            self.points.entry(step).or_default().merge(&batch);
         }
+        Ok(())
+    }
 
-        let cell = Cell {
-            strategy: FLOODING.to_owned(),
-            ..search.cell
+    fn cell_at(&self, step: u32) -> Cell {
+        let probability = (f64::from(step) / f64::from(STEPS)).to_string();
+        let placeholder = placeholder(SAMPLING_PARAMETER);
+        Cell {
+            strategy: self.cell.strategy.replace(&placeholder, &probability),
+            ..self.cell.clone()
+        }
+    }
+
+    /// Returns the performance at `step`, which must have been tried.
+    fn performance(&self, step: u32) -> Performance {
+        let measured = &self.points[&step];
+        // A trial has one value, and the length of a round does not affect a count of messages.
+        let scale = Scale {
+            nodes: self.cell.nodes,
+            rumors: 1,
+            round: 1,
         };
-        let flooding = run_timed(&cell, seed, control)?;
-        Ok(flooding.map(|flooding| Baselines { flooding, sampling }))
+        let cost = measured.observed(Metric::MessagesPerBroadcast, scale, CONFIDENCE);
+        Performance {
+            reliability: Estimate::proportion(measured.reaching(Milestone::P100), CONFIDENCE),
+            cost: cost.filter(|_| measured.cut_off == CutOff::default()),
+        }
     }
 }
 

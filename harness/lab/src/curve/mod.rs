@@ -7,10 +7,11 @@
 //!
 //! ```text
 //!   runs ─► rows, each with a verdict ─┬─► steps ─► more runs
-//!                                      └─► summary, with the baselines
+//!                                      └─► summary, and comparison with the baselines
 //! ```
 
 mod baselines;
+mod comparison;
 mod program;
 mod rows;
 mod steps;
@@ -19,6 +20,7 @@ mod summary;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use swelkie_protocol::Seed;
@@ -29,6 +31,7 @@ use crate::threshold::{Candidates, Search};
 use baselines::{Baselines, Obstacle};
 
 pub use baselines::{SAMPLING, SAMPLING_PARAMETER, SAMPLING_SPEC};
+pub(crate) use comparison::{CostCurves, Performance};
 pub use program::{Program, ProgramError, ProgramRun, VALUES_PER_RUN};
 pub use summary::{Rematch, write_csv};
 
@@ -45,7 +48,7 @@ pub struct Question {
     pub recovery: Duration,
     /// The maximum number of values per setting, which replaces the default limits on work.
     pub trials: Option<u64>,
-    /// The search for the threshold of [`SAMPLING`]. Its conditions and target are also the program's.
+    /// The conditions and the target, as a search over the probability of [`SAMPLING`].
     pub sampling: Search,
 }
 
@@ -124,11 +127,14 @@ impl Curve {
         // The baselines must not delay the first rows, but an interrupted search should have them.
         let lacks_baselines = self.baselines.is_none() && self.obstacle.is_none();
         if lacks_baselines && self.runs.len() >= steps::sweep(self).len() {
-            self.baselines = Baselines::measure(&self.question.sampling, seed, control)?;
+            self.baselines = Baselines::new(self.cell(), seed, control)?;
+            self.outline_sampling(control)?;
             return Ok(None);
         }
         let Some(step) = steps::next(self) else {
-            self.is_finished = true;
+            self.outline_sampling(control)?;
+            self.tune_sampling(control)?;
+            self.is_finished = !control.stop.load(Ordering::Relaxed);
             return Ok(None);
         };
 
@@ -149,5 +155,30 @@ impl Curve {
             .iter()
             .find(|row| row.candidate == step.candidate && (first == 0 || row.is_confirmed));
         Ok(news.map(|row| self.progress_line(row)))
+    }
+
+    /// Measures whatever the chart shows of the curve of sampling, and has not been measured yet.
+    fn outline_sampling(&mut self, control: Control) -> Result<(), CellError> {
+        let lowest = self
+            .baselines
+            .as_ref()
+            .map(|all| self.lowest_of_interest(all));
+        match (&mut self.baselines, lowest) {
+            (Some(baselines), Some(lowest)) => baselines.sampling.outline(lowest, control),
+            _ => Ok(()),
+        }
+    }
+
+    /// Finds the sampling that is as reliable as the program, unless no value of the program arrived.
+    fn tune_sampling(&mut self, control: Control) -> Result<(), CellError> {
+        let rows = self.rows();
+        let Some(row) = comparison::compared(&rows).filter(|row| row.share() > 0.0) else {
+            return Ok(());
+        };
+        let program = self.performance(row);
+        if let Some(baselines) = &mut self.baselines {
+            baselines.tuned = baselines.sampling.tune(&program, control)?;
+        }
+        Ok(())
     }
 }

@@ -109,6 +109,8 @@ pub(super) struct Row {
     pub verdict: Option<Side>,
     /// The number of values that are worth one independent trial.
     pub design_effect: f64,
+    /// The independent trials that the values are worth.
+    pub independent: Proportion,
 }
 
 impl Row {
@@ -196,6 +198,7 @@ impl Curve {
             is_confirmed: side == Some(ordering) && figures.runs >= self.min_runs(leaning),
             verdict: None,
             design_effect,
+            independent,
         }
     }
 

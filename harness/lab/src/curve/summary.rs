@@ -8,18 +8,15 @@ use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, grouped, list, three_digits};
 use swelkie_protocol::units::{exact_fraction, percent, short_duration};
 
-use super::baselines::{Obstacle, Sampling};
-use super::rows::{Figures, Row, Side, best, borders, cheapest, tail};
+use super::baselines::Obstacle;
+use super::comparison::{compared, format_messages};
+use super::rows::{Figures, Row, Side, borders, cheapest, tail};
 use super::steps::Step;
 use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
 use crate::effect::Activity;
 use crate::experiment::conclusion::{describe_setting, irrelevance, poor_saving};
 use crate::experiment::table::{NO_DATA, Table, format_optional};
 use crate::threshold::FLOODING;
-
-/// The factor between two costs that counts as a difference. The cost of a setting is a mean over
-/// hundreds of values, which varies by less.
-const COST_MARGIN: f64 = 1.03;
 
 /// The two contenders of a comparison that would follow up on a curve.
 #[derive(Clone, Debug)]
@@ -32,7 +29,7 @@ pub struct Rematch {
 
 impl Curve {
     /// Returns the paragraphs that summarize the [table](Curve::table): the [answer](Curve::answer),
-    /// followed by the details.
+    /// the comparison with sampling, and the details.
     #[must_use]
     pub fn conclusion(&self) -> Vec<String> {
         let mut paragraphs = Vec::new();
@@ -40,12 +37,13 @@ impl Curve {
             paragraphs.push("The search did not finish. These are its results so far.".to_owned());
         }
         paragraphs.push(self.answer());
+        paragraphs.extend(self.comparison());
         paragraphs.extend(self.details());
         paragraphs
     }
 
-    /// Returns the paragraphs that follow the answer: which settings are not enough or undecided,
-    /// and how the program compares with the baselines.
+    /// Returns the paragraphs that say which settings are not enough or undecided, and what limits
+    /// the answer.
     pub(crate) fn details(&self) -> Vec<String> {
         let rows = self.rows();
         let mut paragraphs = Vec::new();
@@ -54,17 +52,18 @@ impl Curve {
             if let [first, .., last] = stretch
                 && first.verdict == Some(Side::Enough)
             {
-                // A row that takes its verdict from a neighbor may have as few as two runs.
-                let caveat = if stretch.iter().all(|row| row.is_confirmed) {
-                    ""
-                } else {
-                    ", but some had too few runs to be sure"
-                };
                 paragraphs.push(format!(
-                    "Every tested setting from {} to {} met the target{caveat}.",
+                    "Every tested setting from {} to {} met the target.",
                     self.label(first),
                     self.label(last)
                 ));
+            }
+        }
+        // A row that takes its verdict from a neighbor may have as few as two runs. That matters only
+        // if the answer names the row.
+        for row in borders(&rows, Side::Enough) {
+            if !row.is_confirmed {
+                paragraphs.push(format!("{} had too few runs to be sure.", self.label(row)));
             }
         }
         if rows.len() > 1 && self.is_always_enough(&rows) {
@@ -80,8 +79,7 @@ impl Curve {
         }
         paragraphs.extend(self.describe_undecided(&rows));
 
-        let recommended = cheapest(&rows);
-        if let Some(row) = recommended.or(best(&rows))
+        if let Some(row) = compared(&rows)
             && row.is_flawless()
         {
             paragraphs.push(format!(
@@ -90,8 +88,7 @@ impl Curve {
                 counted(row.figures.runs, "run", "runs")
             ));
         }
-        if let Some(row) = recommended {
-            paragraphs.extend(self.compare_with_sampling(row, &rows));
+        if let Some(row) = cheapest(&rows) {
             paragraphs.extend(self.compare_with_flooding(row));
         }
         if self.baselines.is_some() && self.all_runs().any(|run| run.left_topology) {
@@ -144,11 +141,8 @@ impl Curve {
             return None;
         }
         let rows = self.rows();
-        let row = cheapest(&rows).or(best(&rows))?;
-        let sampling = self
-            .baselines
-            .as_ref()
-            .and_then(|all| all.sampling.as_ref());
+        let row = compared(&rows)?;
+        let sampling = self.baselines.as_ref().and_then(|all| all.tuned.as_ref());
         Some(Rematch {
             setting: self.question.candidates.format(row.candidate),
             baseline: sampling.map_or(FLOODING.to_owned(), |found| found.strategy.clone()),
@@ -259,40 +253,8 @@ impl Curve {
         format!("{}={values}", self.question.parameter)
     }
 
-    fn label(&self, row: &Row) -> String {
+    pub(super) fn label(&self, row: &Row) -> String {
         self.format_range(&(row.candidate..=row.candidate))
-    }
-
-    /// States what the `recommended` row and sampling delivered and cost, if both have a cost.
-    ///
-    /// One of the two may exceed the target by far more than the other, and pay for that. The ranking
-    /// therefore holds only for a user who needs no more than the target.
-    fn compare_with_sampling(&self, recommended: &Row, rows: &[Row]) -> Option<String> {
-        let Sampling {
-            figures,
-            least_cost,
-            ..
-        } = self.baselines.as_ref()?.sampling.as_ref()?;
-
-        // Both thresholds are only known within a range, so one range must be below the other.
-        let target = exact_fraction(self.target());
-        let ranking = if recommended.figures.cost? * COST_MARGIN < *least_cost {
-            format!("If {target} is all that you need, your node is the cheaper of the two.")
-        } else if self.is_finished && figures.cost? * COST_MARGIN < least_possible_cost(rows) {
-            format!("If {target} is all that you need, `{SAMPLING}` is the cheaper of the two.")
-        } else {
-            format!("The runs do not show which of the two needs fewer messages for {target}.")
-        };
-
-        Some(format!(
-            "At {}, {} of the values reached all nodes, and a value took {}. With `{SAMPLING}`, {} \
-             reached all nodes, and a value took {}. {ranking}",
-            self.label(recommended),
-            format_share(recommended.share()),
-            describe_cost(&recommended.figures)?,
-            format_share(figures.share()),
-            describe_cost(figures)?
-        ))
     }
 
     /// Says so if the `recommended` row costs about as much as flooding, or more.
@@ -338,27 +300,10 @@ impl Curve {
         line
     }
 
-    /// Returns the rows of the sweep, the extremes, and the rows that the conclusion names.
-    fn shown_rows(&self) -> Vec<Row> {
-        let mut rows = self.rows();
-        let mut shown = steps::sweep(self);
-        for stretch in rows.chunk_by(|left, right| left.verdict == right.verdict) {
-            shown.extend([stretch[0].candidate, stretch[stretch.len() - 1].candidate]);
-        }
-        let worst = rows
-            .iter()
-            .min_by(|left, right| left.share().total_cmp(&right.share()));
-        let notable = [cheapest(&rows).or(best(&rows)), worst];
-        shown.extend(notable.into_iter().flatten().map(|row| row.candidate));
-
-        rows.retain(|row| shown.contains(&row.candidate));
-        rows
-    }
-
     fn baseline_rows(&self) -> Vec<(String, Figures)> {
         let mut rows = Vec::new();
         if let Some(baselines) = &self.baselines {
-            if let Some(sampling) = &baselines.sampling {
+            if let Some(sampling) = &baselines.tuned {
                 rows.push((sampling.strategy.clone(), sampling.figures));
             }
             rows.push((FLOODING.to_owned(), baselines.flooding));
@@ -366,11 +311,11 @@ impl Curve {
         rows
     }
 
-    /// Returns a short table of settings, followed by the baselines.
+    /// Returns a table of all settings that were tried, followed by the baselines.
     #[must_use]
     pub fn table(&self) -> Table {
         let settings = self
-            .shown_rows()
+            .rows()
             .into_iter()
             .map(|row| (self.label(&row), row.figures));
         let mut rows = Vec::new();
@@ -404,7 +349,7 @@ impl Curve {
     /// Returns the lines that belong below the table.
     #[must_use]
     pub fn notes(&self) -> Vec<String> {
-        let shown: Vec<Figures> = self.shown_rows().iter().map(|row| row.figures).collect();
+        let shown: Vec<Figures> = self.rows().iter().map(|row| row.figures).collect();
         let mut notes = Vec::new();
         if shown.iter().any(|row| row.is_spreading) {
             notes.push("* Values were still spreading shortly before the runs ended. With a longer --recovery, more of them may arrive.");
@@ -493,59 +438,23 @@ impl Curve {
             ));
         }
 
-        Some(match self.baselines.as_ref()?.sampling {
-            Some(_) => format!(
+        let tuned = self.baselines.as_ref()?.tuned.as_ref();
+        tuned.map(|_| {
+            format!(
                 "The last two rows are built-in strategies. `{SAMPLING}` forwards a value to each \
-                 neighbor at random, and has the smallest probability that was found to be enough."
-            ),
-            None => format!(
-                "The built-in strategy `{SAMPLING}` is missing from the table, because no probability \
-                 was found to be enough for it."
-            ),
+                 neighbor at random, with the probability that comes closest to your node's reliability."
+            )
         })
     }
 }
 
-/// Returns the lowest cost that a sufficient setting within the bounds may have. An unknown cost
-/// counts as zero.
-fn least_possible_cost(rows: &[Row]) -> f64 {
-    let mut bounding: Vec<&Row> = rows
-        .iter()
-        .filter(|row| row.verdict != Some(Side::Short))
-        .collect();
-    // The untried settings next to a row that fell short may cost as little as that row.
-    for (low, high) in rows.iter().tuple_windows() {
-        if low.verdict != high.verdict && high.candidate - low.candidate > 1 {
-            bounding.extend([low, high]);
-        }
-    }
-    let costs = bounding.iter().map(|row| row.figures.cost.unwrap_or(0.0));
-    costs.fold(f64::INFINITY, f64::min)
-}
-
 /// Formats a share with a decimal, which tells the settings around a target apart.
-fn format_share(share: f64) -> String {
+pub(super) fn format_share(share: f64) -> String {
     if (0.1..=0.9).contains(&share) {
         format!("{:.1}%", share * 100.0)
     } else {
         percent(share)
     }
-}
-
-/// Returns a text such as `13.9 messages` or `1 message`.
-fn format_messages(count: f64) -> String {
-    let count = three_digits(count);
-    let noun = if count == "1" { "message" } else { "messages" };
-    format!("{count} {noun}")
-}
-
-/// Returns a text such as `13.9 messages and 4.00 ms`, or `None` if the cost is unknown.
-fn describe_cost(figures: &Figures) -> Option<String> {
-    let messages = format_messages(figures.cost?);
-    Some(match figures.time {
-        Some(time) => format!("{messages} and {}", short_duration(time)),
-        None => messages,
-    })
 }
 
 /// Writes every setting and baseline of `curves` as CSV. What is unknown is an empty field.

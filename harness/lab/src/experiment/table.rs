@@ -67,8 +67,28 @@ impl Table {
     /// Renders the table for a terminal with `max_width` columns, or without a limit if `None`.
     #[must_use]
     pub fn render(&self, max_width: Option<usize>) -> String {
-        let rows = [std::slice::from_ref(&self.headers), &self.rows].concat();
-        text::table::fitted(&rows, self.text_columns, max_width.unwrap_or(usize::MAX))
+        let max_width = max_width.unwrap_or(usize::MAX);
+        let mut rows = [std::slice::from_ref(&self.headers), &self.rows].concat();
+
+        // Headers are often wider than their numbers. Giving them two lines may avoid a second table.
+        let is_too_wide = text::table::total_width(&text::table::widths(&rows)) > max_width;
+        if is_too_wide && !self.headers.iter().any(|header| header.contains('\n')) {
+            rows[0] = self
+                .headers
+                .iter()
+                .map(|header| in_two_lines(header))
+                .collect();
+        }
+        text::table::fitted(&rows, self.text_columns, max_width)
+    }
+}
+
+/// Breaks `header` at the space that is closest to its middle. A single word goes in the second line.
+fn in_two_lines(header: &str) -> String {
+    let spaces = header.match_indices(' ').map(|(index, _)| index);
+    match spaces.min_by_key(|index| index.abs_diff(header.len() / 2)) {
+        Some(index) => format!("{}\n{}", &header[..index], &header[index + 1..]),
+        None => format!("\n{header}"),
     }
 }
 

@@ -14,6 +14,8 @@ use crate::Milestone;
 pub enum Metric {
     /// The fraction of trials in which every rumor ended with at least this coverage.
     Reached(Milestone),
+    /// The fraction of rumors that reached all nodes.
+    ValuesReachedAll,
     /// The fraction of broadcasts that no node accepted.
     Rejected,
     /// The fraction of trials that the horizon cut off before they reached all nodes.
@@ -49,7 +51,7 @@ pub enum Metric {
 }
 
 /// All metrics with their names and descriptions, in display order.
-const METRICS: [(Metric, &str, &str); 26] = [
+const METRICS: [(Metric, &str, &str); 27] = [
     (
         Metric::Reached(Milestone::P100),
         "reached-all",
@@ -69,6 +71,11 @@ const METRICS: [(Metric, &str, &str); 26] = [
         Metric::Reached(Milestone::P50),
         "reached-50",
         "fraction of trials that reached at least 50% of nodes",
+    ),
+    (
+        Metric::ValuesReachedAll,
+        "values-reached-all",
+        "fraction of values that reached all nodes",
     ),
     (
         Metric::Rejected,
@@ -197,6 +204,7 @@ impl Metric {
             Metric::Reached(milestone) => format!("reached {}", nodes_at(milestone)),
             Metric::Time(milestone) => format!("ms to reach {}", nodes_at(milestone)),
             Metric::Rounds(milestone) => format!("rounds to reach {}", nodes_at(milestone)),
+            Metric::ValuesReachedAll => "values that reached all".to_owned(),
             Metric::Coverage => "nodes reached".to_owned(),
             Metric::Residue => "nodes missed".to_owned(),
             Metric::LastTime => "ms to last delivery".to_owned(),
@@ -210,6 +218,7 @@ impl Metric {
         matches!(
             self,
             Metric::Reached(_)
+                | Metric::ValuesReachedAll
                 | Metric::Rejected
                 | Metric::TimedOut
                 | Metric::Coverage

@@ -51,6 +51,8 @@ enum Sum {
     Bytes,
     Redundancy,
     Load,
+    /// The fraction of rumors that reached the whole audience.
+    ValuesReachedAll,
     /// Nanoseconds until a milestone, in the trials that reached it.
     Time(Milestone),
 }
@@ -71,7 +73,8 @@ impl Sum {
             Sum::Bytes => 7,
             Sum::Redundancy => 8,
             Sum::Load => 9,
-            Sum::Time(milestone) => 10 + milestone as usize,
+            Sum::ValuesReachedAll => 10,
+            Sum::Time(milestone) => 11 + milestone as usize,
         }
     }
 }
@@ -139,6 +142,10 @@ impl Measurements {
         // `estimate` divides by the same scales.
         self.record(Sum::Rejected, billionths(trial.rejected_fraction()));
         self.record(Sum::Coverage, billionths(trial.coverage()));
+        self.record(
+            Sum::ValuesReachedAll,
+            billionths(trial.reached_all_fraction()),
+        );
 
         // A trial contributes one value per sum, so times are first averaged over its rumors.
         if let Some(mean) = mean_nanos(trial.accepted().map(|rumor| rumor.last_delivery)) {
@@ -287,6 +294,7 @@ impl Measurements {
                     .observed(Metric::Coverage, scale, confidence)
                     .map(complement);
             }
+            Metric::ValuesReachedAll => (Sum::ValuesReachedAll, 1.0 / BILLION),
             Metric::Rejected => (Sum::Rejected, 1.0 / BILLION),
             Metric::Coverage => (Sum::Coverage, 1.0 / BILLION),
             Metric::Time(milestone) => (Sum::Time(milestone), MILLIS_PER_NANO),
@@ -309,7 +317,7 @@ impl Measurements {
         }
 
         let mut estimate = Estimate::mean(moments, unit, confidence);
-        if matches!(metric, Metric::Rejected | Metric::Coverage) {
+        if metric.is_fraction() {
             estimate.interval = estimate.interval.of_fraction();
         }
         Some(estimate)

@@ -23,6 +23,8 @@ pub(crate) type Fact = (&'static str, String);
 const OUTCOMES: [(&str, &str); 3] = [("ok", "ok"), ("fail", "fail"), ("indeterminate", "info")];
 const PENDING: (&str, &str) = ("pending", "pending");
 
+const PRIORITIES: [Priority; 3] = [Priority::Urgent, Priority::Normal, Priority::Bulk];
+
 /// Returns the table of operation outcomes and latencies: a header row, then one row per function.
 /// The table is empty if there were no operations.
 pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
@@ -69,8 +71,7 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
     add_assertions(&mut facts, report);
     add_errors(&mut facts, metrics);
     add_network(&mut facts, report);
-    add_stable_latency(&mut facts, metrics, report.spec.workload());
-    add_propagation(&mut facts, metrics, report.spec.workload());
+    add_spreading(&mut facts, report, &describe_paths(report));
     add_recovery(&mut facts, report);
     add_lateness(&mut facts, report);
     add_exits(&mut facts, metrics);
@@ -88,12 +89,7 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
         facts.extend(messages_per_operation(report).map(|text| ("network", text)));
 
         let mut convergence = Vec::new();
-        add_stable_latency(&mut convergence, metrics, report.spec.workload());
-        if let [overall] = &mut convergence[..]
-            && let Some(text) = time_to_all_if_reads_are_rare(metrics, report.spec.workload())
-        {
-            *overall = ("propagation", text);
-        }
+        add_spreading(&mut convergence, report, " to reach all nodes");
         // A fixed recovery period measures nothing.
         if convergence.is_empty() && report.spec.recovery_fixed != Some(true) {
             add_recovery(&mut convergence, report);
@@ -318,6 +314,29 @@ fn messages_per_operation(report: &Report) -> Option<String> {
     Some(text)
 }
 
+/// Adds the time that values took to spread, overall and by priority.
+///
+/// Reads miss part of that time, so they are the source only if the values could not be followed
+/// through the messages. Otherwise the overall line ends with `suffix`.
+fn add_spreading(facts: &mut Vec<Fact>, report: &Report, suffix: &str) {
+    let metrics = &report.metrics;
+    let workload = report.spec.workload();
+    if !report.has_followed_values() {
+        add_stable_latency(facts, metrics, workload);
+        return;
+    }
+
+    let name = format!("{workload}.propagation.time-to-all");
+    if let Some(overall) = quantiles(metrics, &name) {
+        facts.push(("propagation", overall + suffix));
+    }
+    for priority in PRIORITIES.map(Priority::as_str) {
+        if let Some(text) = quantiles(metrics, &format!("{name}.{priority}")) {
+            facts.push((priority, text));
+        }
+    }
+}
+
 /// Adds the time until values became stable, overall and by priority.
 fn add_stable_latency(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
     // Maelstrom's definition of stable latency pools all nodes, so it misleads if a value was lost.
@@ -329,7 +348,7 @@ fn add_stable_latency(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) 
     };
 
     facts.push(("stable after", overall));
-    for priority in [Priority::Urgent, Priority::Normal, Priority::Bulk] {
+    for priority in PRIORITIES {
         let name = priority.as_str();
         if let Some(text) = stable_latency(metrics, &format!("{workload}.stable-latency.{name}")) {
             facts.push((name, text));
@@ -361,22 +380,12 @@ fn is_measured(metrics: &Metrics, name: &str) -> bool {
     }
 }
 
-/// Describes the time that messages took to reach all nodes, if reads were too rare to show it.
-fn time_to_all_if_reads_are_rare(metrics: &Metrics, workload: &str) -> Option<String> {
-    if is_measured(metrics, &format!("{workload}.stable-latency.p50")) {
-        return None;
-    }
-    let times = quantiles(metrics, &format!("{workload}.propagation.time-to-all"))?;
-    Some(format!("{times} to reach all nodes"))
-}
+/// Describes the hops and the redundancy with which values spread, as in `, at most 3 hops`.
+fn describe_paths(report: &Report) -> String {
+    let metrics = &report.metrics;
+    let prefix = format!("{}.propagation", report.spec.workload());
 
-/// Adds the time, hops and redundancy with which values reached all nodes.
-fn add_propagation(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
-    let prefix = format!("{workload}.propagation");
-    let Some(mut text) = quantiles(metrics, &format!("{prefix}.time-to-all")) else {
-        return;
-    };
-
+    let mut text = String::new();
     if let Some(max_hops) = metrics.get(&format!("{prefix}.hops.max")) {
         let hops = counted(max_hops.as_f64() as u64, "hop", "hops");
         let _ = write!(text, ", at most {hops}");
@@ -389,7 +398,7 @@ fn add_propagation(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
         );
         let _ = write!(text, ", {deliveries} per value");
     }
-    facts.push(("propagation", text));
+    text
 }
 
 /// Adds the time until the final reads converged.

@@ -37,6 +37,8 @@ pub(crate) fn valid() -> Report {
     metrics.quantiles("broadcast.stable-latency", vec![0, 81 * MS, 402 * MS]);
     metrics.set("broadcast.read-gap", Metric::Duration(20 * MS));
     metrics.quantiles("broadcast.propagation.time-to-all", vec![90 * MS, 250 * MS]);
+    metrics.count("broadcast.propagation.reached-all", 52);
+    metrics.count("broadcast.visibility.reached-all", 52);
     metrics.count("broadcast.propagation.hops.max", 3);
     metrics.set(
         "broadcast.propagation.redundant-deliveries",
@@ -162,7 +164,6 @@ broadcast   52     0              0          500 µs      1.00 ms
 read        52     0              0          500 µs      1.00 ms
 
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
-stable after  81.0 ms (median), 402 ms (99th percentile), 402 ms (max)
 propagation   90.0 ms (median), 250 ms (99th percentile), 250 ms (max), at most 3 hops, 1.25 redundant deliveries per value
 caught up     412 ms after the operations ended
 lateness      80.0 µs p99 scheduling delay in Swelkie itself
@@ -201,7 +202,6 @@ errors        timeout 2, node-down 1
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
 dropped       node-down 1,234, partition 9
 duplicated    1 message
-stable after  81.0 ms (median), 402 ms (99th percentile), 402 ms (max)
 propagation   90.0 ms (median), 250 ms (99th percentile), 250 ms (max), at most 3 hops, 1.25 redundant deliveries per value
 caught up     not within 27 rounds of reads
 lateness      80.0 µs p99 scheduling delay in Swelkie itself
@@ -221,9 +221,10 @@ files         store/broadcast/2026-11-22T11-27-32-7
 }
 
 #[test]
-fn stable_latency_is_shown_only_as_far_as_reads_measured_it() {
+fn stable_latency_is_shown_only_if_the_values_could_not_be_followed() {
     let brief = |report: &Report| wrapped_summary(report, false, usize::MAX, Detail::Brief);
     for (gap, expected) in [
+        (20, "stable after  81.0 ms (median)"),
         (
             100,
             "stable after  402 ms (max); no median, because reads were",
@@ -234,17 +235,19 @@ fn stable_latency_is_shown_only_as_far_as_reads_measured_it() {
         report
             .metrics
             .set("broadcast.read-gap", Metric::Duration(gap * MS));
-        assert!(summary(&report, false).contains(expected), "{gap}");
+        for text in [brief(&report), summary(&report, false)] {
+            assert!(text.contains("propagation   90.0 ms (median)"), "{text}");
+            assert!(!text.contains("stable after"), "{text}");
+        }
 
-        let text = brief(&report);
-        assert!(text.contains("propagation   90.0 ms (median)"), "{text}");
-        assert!(!text.contains("stable after"), "{text}");
-
+        // The messages do not explain how one of the values got to all nodes.
         report
             .metrics
-            .0
-            .retain(|name, _| !name.contains("propagation"));
-        assert!(brief(&report).contains(expected), "{gap}");
+            .count("broadcast.propagation.reached-all", 51);
+        for text in [brief(&report), summary(&report, false)] {
+            assert!(text.contains(expected), "{text}");
+            assert!(!text.contains("propagation"), "{text}");
+        }
     }
 }
 
@@ -259,7 +262,7 @@ Valid: all 52 acknowledged values reached all 5 nodes
 
 operations    104 ok
 network       at least 13.6 messages between nodes per operation (pass --recovery-fixed to count all)
-stable after  81.0 ms (median), 402 ms (99th percentile), 402 ms (max)
+propagation   90.0 ms (median), 250 ms (99th percentile), 250 ms (max) to reach all nodes
 faults        1 kill, 1 partition (1 without effect)
 seed          7  (5 nodes, took 20.7 s)
 ";

@@ -1,11 +1,13 @@
-// Tests the layout of the page of `swelkie compare`, with four contenders of which one is far worse.
+// Tests the layout of the pages of `swelkie compare` and `swelkie suite`.
 
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { saveScreenshot, withPage } from "./browser.mjs";
 import { runSwelkie, scratch } from "./runs.mjs";
 
+// One of these is far worse than the others.
 const CONTENDERS = ["flood", "hub", "sample:back=no,probability=0.293", "sample:back=no,probability=0.95"];
 
 test("page of a comparison shows all columns, and gives each contender one color", async () => {
@@ -26,5 +28,24 @@ test("page of a comparison shows all columns, and gives each contender one color
       .evaluateAll((figures) => figures.map((figure) => Array.from(figure.querySelectorAll("li[style]"), (item) => `${item.textContent} ${item.getAttribute("style")}`)));
     assert.deepEqual([first.length, second.length], [4, 3]);
     for (const entry of second) assert.ok(first.includes(entry), entry);
+  });
+});
+
+test("page of a suite shows its whole table, in which a failed test stands out", async () => {
+  const store = scratch();
+  const nodes = [...Array(19).fill("flood"), "broken-never-gossip"];
+  const tests = nodes.map((node, index) => `[[test]]\nname = "test ${index}"\nbuiltin = "${node}"\n`);
+  const file = join(store, "long.toml");
+  writeFileSync(file, `[defaults]\nworkload = "broadcast"\nsim = true\ntime-limit = "2s"\n${tests.join("")}`);
+  runSwelkie(["suite", file, "--seed", "1", "--store", store, "--keep", "none"], 1);
+
+  await withPage(join(store, "suite/long-1/report.html"), {}, async (page) => {
+    await saveScreenshot(page, "suite");
+    const hidden = await page.locator("#tests .scroll").evaluate((box) => box.scrollHeight - box.clientHeight);
+    assert.equal(hidden, 0);
+
+    const color = (name) => page.locator("#tests td", { hasText: name }).evaluate((cell) => getComputedStyle(cell).color);
+    assert.equal(await color("test 18"), await color("test 0"));
+    assert.notEqual(await color("test 19"), await color("test 0"));
   });
 });

@@ -159,6 +159,7 @@ impl<'a> Calibration<'a> {
             no_messages: None,
             faults: delays.schedule(Vec::new()),
             nemesis: None,
+            loss: None,
             checker: None,
             model: None,
             availability: None,

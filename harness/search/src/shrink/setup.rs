@@ -45,6 +45,7 @@ impl Setup {
             nemesis_interval: None,
             latency: None,
             latency_dist: None,
+            loss: None,
             client_latency: None,
             ..original.clone()
         };

@@ -7,6 +7,7 @@ use itertools::Itertools as _;
 use swelkie_engine::Interface;
 use swelkie_faults::{
     Action, FaultKind, Nemesis, NemesisError, Participants, RandomOptions, ResolvedFaults,
+    ScheduleSpec,
 };
 use swelkie_protocol::diagnostic::Diagnostic;
 use swelkie_spec::{Faults, Key, Role, RunSpec, UsageError};
@@ -51,6 +52,12 @@ pub(super) fn resolve(spec: &RunSpec, cluster: Participants) -> Result<ResolvedF
     plan.network
         .client_latency
         .get_or_insert(spec.client_latency());
+    if let Some(loss) = spec.loss
+        && loss > 0.0
+        && scheduled_loss(&schedule).is_none()
+    {
+        plan.network.add_loss(loss, &cluster);
+    }
     if spec.fifo() {
         plan.network.fifo.get_or_insert(true);
     }
@@ -62,6 +69,11 @@ pub(super) fn resolve(spec: &RunSpec, cluster: Participants) -> Result<ResolvedF
     Ok(ResolvedFaults { plan, cluster })
 }
 
+/// Returns the `loss` in the `[network]` table of a schedule, which overrides `--loss`.
+fn scheduled_loss(schedule: &ScheduleSpec) -> Option<f64> {
+    Some(schedule.document().network.as_ref()?.loss?.0)
+}
+
 /// Warns about each option to which the schedule's `[network]` gives another value.
 pub(super) fn overridden_options(
     faults: &ResolvedFaults,
@@ -69,9 +81,12 @@ pub(super) fn overridden_options(
 ) -> impl Iterator<Item = Warning> {
     let network = &faults.plan.network;
     let latency = network.latency.unwrap_or(spec.latency());
+    let schedule = spec.read_schedule().ok();
+    let loss = schedule.and_then(|schedule| scheduled_loss(&schedule));
     let differences = [
         (Key::Latency, latency.mean != spec.latency().mean),
         (Key::LatencyDist, latency.shape != spec.latency().shape),
+        (Key::Loss, loss.is_some() && loss != spec.loss),
         (
             Key::ClientLatency,
             network.client_latency != spec.client_latency,

@@ -45,6 +45,7 @@ pub(super) fn summarize<'a>(results: &Results<'a>, table: Option<Table>) -> Suit
             .map(ToString::to_string)
             .collect(),
         rows: table.rows,
+        failed_rows: table.failed_rows,
         text_columns: table.text_columns,
         notes: table.notes.into_iter().map(str::to_owned).collect(),
         failed: results.tests.iter().filter_map(failed_test).collect(),

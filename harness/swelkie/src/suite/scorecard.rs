@@ -51,6 +51,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
         .any(|test| test.test.expect.validity != Validity::Valid);
 
     let mut rows = Vec::new();
+    let mut failed_rows = Vec::new();
     let mut has_scores = false;
     let mut has_several_values = false;
     let mut has_lower_bound = false;
@@ -86,6 +87,10 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
             row.extend([score.label, score.measured, score.limit]);
             row.push(score.remark.to_owned());
             rows.push(row);
+            if test.counts().failed > 0 {
+                // The table will have the titles in its first row.
+                failed_rows.push(rows.len());
+            }
         }
     }
     if !has_scores && results.runs().count() <= 1 {
@@ -94,6 +99,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
 
     let titles = ["test", "expected", "result", "metric"];
     let mut table = Table::new(&titles, &["measured", "limit", ""], &rows);
+    table.failed_rows = failed_rows;
     if results.tests.iter().any(|test| test.test.added.is_some()) {
         table
             .notes

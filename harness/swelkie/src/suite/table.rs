@@ -28,6 +28,8 @@ const MAX_TEST_NAME: usize = 48;
 pub(super) struct Table {
     /// A row of titles, followed by the rows of the tests.
     pub rows: Vec<Vec<String>>,
+    /// The indices in `rows` of those that belong to a failed test.
+    pub failed_rows: Vec<usize>,
     /// The number of columns at the left that contain text. The others contain numbers.
     pub text_columns: usize,
     /// The explanations below the table.
@@ -47,7 +49,7 @@ impl Table {
         Table {
             rows: [&titles].into_iter().chain(rows).map(select).collect(),
             text_columns: used.partition_point(|&column| column < texts.len()),
-            notes: Vec::new(),
+            ..Table::default()
         }
     }
 

@@ -57,11 +57,7 @@ impl Strategy for OwnFile {
         summary: "stores each new value in its own file and forwards it to its neighbors once",
         parameters: &[BATCH],
         topology: TopologyUse::Always,
-        guarantees: Some(Guarantees {
-            reaches_all: true,
-            tolerates_loss: false,
-            survives_kill: true,
-        }),
+        guarantees: Some(Guarantees::FAULT_FREE),
     };
     const DURABLE: bool = true;
 

@@ -8,14 +8,13 @@ use itertools::Itertools as _;
 use rand::RngExt as _;
 use swelkie_nodes::Registry;
 
-use super::baselines::Sampling;
-use super::rows::{Figures, Side, borders, cheapest};
+use super::rows::{Side, borders, cheapest};
 use super::*;
 use crate::cell::Cell;
 use crate::experiment::Experiment;
-use crate::interval::Proportion;
 
 mod benchmark;
+mod comparison;
 
 const TARGET: f64 = 0.9;
 
@@ -83,42 +82,30 @@ impl Program for Model {
     }
 }
 
-/// Returns an empty curve on a line of three nodes, with made-up baselines that cost 9 to 10 messages.
+/// Returns an empty curve on a line of three nodes.
 fn curve(bounds: &str) -> Curve {
-    let text = "[[threshold]]\nparameter = 'probability'\ntarget = 0.9\nresolution = 0.04\n\
+    let text = "[[threshold]]\nparameter = 'probability'\ntarget = 0.9\n\
                 conditions = { strategy = 'sample:probability={probability}', nodes = 3, topology = 'line' }";
     let mut experiment = Experiment::parse("test", text, &Registry::new()).unwrap();
-    let mut curve = Curve::new(Question {
+    Curve::new(Question {
         parameter: "x".to_owned(),
         candidates: bounds.parse().unwrap(),
         rate: 100.0,
         recovery: Duration::from_secs(10),
         trials: None,
         sampling: experiment.searches.remove(0),
-    });
-
-    let figures = Figures {
-        reached_all: Proportion {
-            successes: 1000,
-            trials: 1000,
-        },
-        runs: 1000,
-        cost: Some(10.0),
-        time: Some(Duration::from_millis(2)),
-        is_spreading: false,
-    };
-    curve.baselines = Some(Baselines {
-        flooding: figures,
-        sampling: Some(Sampling {
-            strategy: "sample:probability=0.5".to_owned(),
-            figures,
-            least_cost: 9.0,
-        }),
-    });
-    curve
+    })
 }
 
+/// Runs a search without baselines, which would take most of the time.
 fn search(mut curve: Curve, model: &Model, seed: u64) -> Curve {
+    let obstacle = curve.obstacle.replace(Obstacle::ChangingFaults);
+    let mut found = search_with_baselines(curve, model, seed);
+    found.obstacle = obstacle;
+    found
+}
+
+fn search_with_baselines(mut curve: Curve, model: &Model, seed: u64) -> Curve {
     while !curve.is_finished && model.runs_left.load(Ordering::Relaxed) > 0 {
         curve.advance(model, Seed(seed), CONTROL).unwrap();
     }
@@ -322,7 +309,7 @@ fn notes_explain_the_wait() {
 
 #[test]
 fn page_shows_code_without_backticks() {
-    let found = search(curve("1..2"), &model(|_| 1.0), 0);
+    let found = search_with_baselines(curve("1..2"), &model(|_| 1.0), 0);
     let page = crate::experiment::html::render_curves(&[found]).into_string();
     assert!(page.contains("<code>sample</code>") && !page.contains('`'));
 }
@@ -344,7 +331,7 @@ fn page_shades_the_undecided_settings_and_leaves_the_answer_to_its_headline() {
 
 #[test]
 fn program_that_leaves_the_topology_is_not_compared_silently() {
-    let mut found = search(curve("1..2"), &model(|_| 1.0), 0);
+    let mut found = search_with_baselines(curve("1..2"), &model(|_| 1.0), 0);
     let warns = |curve: &Curve| curve.conclusion().join(" ").contains("--topology total");
     assert!(!warns(&found));
 
@@ -377,7 +364,7 @@ fn baselines_need_faults_that_are_the_same_for_every_value() {
         assert_eq!(curve.obstacle, obstacle, "{keys}");
 
         if obstacle.is_some() {
-            let found = search(curve, &model(|_| 1.0), 0);
+            let found = search_with_baselines(curve, &model(|_| 1.0), 0);
             assert!(found.baselines.is_none(), "{keys}");
             assert!(found.notes().join(" ").contains("are left out"), "{keys}");
         }
@@ -393,30 +380,15 @@ fn recommended_setting_gets_all_requested_trials() {
 }
 
 #[test]
-fn baselines_agree_with_theory() {
-    let baselines = Baselines::measure(&curve("0..1").question.sampling, Seed(0), CONTROL);
-    let Baselines { flooding, sampling } = baselines.unwrap().unwrap();
-    // Two of the three origins are two hops from the other end.
-    assert_eq!(flooding.time, Some(Duration::from_millis(2)));
-    assert_eq!(flooding.cost, Some(2.0));
-
-    // Both links must be used, and 0.92² < 0.9 < 0.96².
-    let sampling = sampling.unwrap();
-    assert_eq!(sampling.strategy, "sample:probability=0.96,among=neighbors");
-    assert!((sampling.figures.cost.unwrap() - 1.894).abs() < 0.02);
-    assert!((sampling.least_cost - 1.791).abs() < 0.05);
-}
-
-#[test]
 fn sentences_summarize_the_table() {
     let interrupted = |runs| Model {
         runs_left: AtomicU64::new(runs),
         ..model(|x| x / 20.0)
     };
     let models = [
-        ("cheap", model(|x| x / 4.0)),
-        ("like sampling", model(|x| 1.0 - (x - 10.0).abs() / 6.0)),
-        ("dear", model(|x| x / 20.0)),
+        ("steep", model(|x| x / 4.0)),
+        ("narrow hump", model(|x| 1.0 - (x - 10.0).abs() / 6.0)),
+        ("shallow", model(|x| x / 20.0)),
         ("always enough", model(|_| 1.0)),
         ("low hump", model(|x| 0.7 - (x - 10.0).abs() / 14.0)),
         ("on the target", model(|x| (x / 10.0).min(TARGET))),

@@ -11,6 +11,9 @@ const PLOTTABLE: Range<f64> = 1e-100..1e100;
 /// The ratio of the largest to the smallest value from which an axis is logarithmic.
 const LOGARITHMIC_RATIO: f64 = 50.0;
 
+/// The same for a [compact](Axis::compact) axis.
+const COMPACT_RATIO: f64 = 6.0;
+
 /// A linear axis starts at zero if the smallest value is below this fraction of the largest.
 const NEAR_ZERO: f64 = 0.6;
 
@@ -69,6 +72,20 @@ impl Axis {
         }
     }
 
+    /// Creates a [tight](Axis::tight) axis, which is logarithmic if one large value would otherwise
+    /// crowd the small ones into a corner.
+    pub(super) fn compact(values: impl Iterator<Item = f64> + Clone) -> Axis {
+        let min = values.clone().fold(f64::INFINITY, f64::min);
+        let max = values.clone().fold(f64::NEG_INFINITY, f64::max);
+        if min <= 0.0 || max / min < COMPACT_RATIO {
+            return Axis::tight(values);
+        }
+        Axis {
+            range: min / LOGARITHMIC_MARGIN..max * LOGARITHMIC_MARGIN,
+            logarithmic: true,
+        }
+    }
+
     /// Moves a value outside the range, such as an infinite one, to the nearest end of the axis.
     pub(super) fn clamp(&self, value: f64) -> f64 {
         value.max(self.range.start).min(self.range.end)
@@ -111,7 +128,12 @@ fn logarithmic_ticks(range: &Range<f64>, limit: usize) -> Vec<f64> {
     let exponents = libm::log10(range.start).floor() as i32..=libm::log10(range.end).floor() as i32;
 
     let mut ticks = Vec::new();
-    for multiples in [&[1.0, 2.0, 5.0][..], &[1.0, 3.0], &[1.0]] {
+    for multiples in [
+        &[1.0, 2.0, 3.0, 5.0, 7.0][..],
+        &[1.0, 2.0, 5.0],
+        &[1.0, 3.0],
+        &[1.0],
+    ] {
         ticks.clear();
         for exponent in exponents.clone() {
             let power = libm::pow(10.0, exponent.into());

@@ -111,6 +111,8 @@ pub(crate) struct Series {
 enum Kind {
     /// A colored line with dots and error bars.
     Measured,
+    /// A colored line without dots. Without a name, it is left out of the legend.
+    Line,
     /// Colored dots and error bars without a line.
     Scattered,
     /// A colored, dashed line across the chart, at the height of the only point.
@@ -118,7 +120,7 @@ enum Kind {
     /// A dashed line with rings.
     Reference,
     /// Rings without a line.
-    Expected,
+    Rings,
 }
 
 /// A point with a confidence interval for `y`.
@@ -180,10 +182,19 @@ impl Series {
         }
     }
 
-    pub(super) fn expected(points: Vec<Point>) -> Series {
+    pub(super) fn line(name: &str, points: Vec<Point>) -> Series {
         Series {
-            kind: Kind::Expected,
-            ..Series::measured("expected", points)
+            name: name.to_owned(),
+            points,
+            kind: Kind::Line,
+            color: None,
+        }
+    }
+
+    pub(super) fn rings(name: &str, points: Vec<Point>) -> Series {
+        Series {
+            kind: Kind::Rings,
+            ..Series::measured(name, points)
         }
     }
 }
@@ -237,6 +248,13 @@ impl Chart {
         self
     }
 
+    /// Replaces the axes. Whatever lies beyond them is drawn at their edge.
+    pub(super) fn with_axes(mut self, x: Axis, y: Axis) -> Chart {
+        self.x = x;
+        self.y = y;
+        self
+    }
+
     /// Renders the chart as a `<figure>`. The legend is HTML, so that long names can wrap.
     pub(super) fn render(&self) -> Markup {
         let svg = svg(SIZE, |canvas| self.draw(canvas));
@@ -246,11 +264,11 @@ impl Chart {
                 div role="img" aria-label=(self.title) { (svg) }
                 ul {
                     @for (series, RGBColor(red, green, blue)) in self.colored_series() {
-                        @if matches!(series.kind, Kind::Measured | Kind::Scattered | Kind::Baseline) {
-                            li.baseline[series.kind == Kind::Baseline]
-                                style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
-                        } @else {
+                        @if matches!(series.kind, Kind::Reference | Kind::Rings) {
                             li.reference { (series.name) }
+                        } @else if !series.name.is_empty() {
+                            li.baseline[series.kind == Kind::Baseline].line[series.kind == Kind::Line]
+                                style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
                         }
                     }
                     @for band in &self.bands { li.band { (band.name) } }
@@ -326,7 +344,7 @@ impl Chart {
         let positions = points.iter().map(|point| (point.x, point.y));
 
         match series.kind {
-            Kind::Measured => {
+            Kind::Measured | Kind::Line => {
                 let line = LineSeries::new(positions.clone(), color.stroke_width(LINE_WIDTH));
                 chart.draw_series(line)?;
             }
@@ -345,7 +363,7 @@ impl Chart {
                     DashedLineSeries::new(positions.clone(), DASH_LENGTH, DASH_GAP, BLACK.into());
                 chart.draw_series(line)?;
             }
-            Kind::Scattered | Kind::Expected => {}
+            Kind::Scattered | Kind::Rings => {}
         }
 
         let (radius, style) = match series.kind {
@@ -355,8 +373,8 @@ impl Chart {
                 }))?;
                 (DOT_RADIUS, color.filled())
             }
-            Kind::Baseline => return Ok(()),
-            Kind::Reference | Kind::Expected => (RING_RADIUS, BLACK.into()),
+            Kind::Line | Kind::Baseline => return Ok(()),
+            Kind::Reference | Kind::Rings => (RING_RADIUS, BLACK.into()),
         };
         chart.draw_series(positions.map(|position| Circle::new(position, radius, style)))?;
         Ok(())

@@ -10,6 +10,7 @@ mod chart;
 mod dimensions;
 mod histogram;
 mod labels;
+mod sampling;
 #[cfg(test)]
 mod tests;
 mod threshold;
@@ -93,10 +94,12 @@ pub fn render_curves(curves: &[Curve]) -> Markup {
         @for curve in curves {
             section {
                 @if curves.len() > 1 { h2 { (curve.heading()) } }
+                @if let Some(comparison) = curve.comparison() { p.prose { (with_code(&comparison)) } }
+                @if let Some(chart) = sampling::chart(curve) { div.figures.large { (chart.render()) } }
                 @for paragraph in curve.details() { p.prose { (with_code(&paragraph)) } }
-                (figures(&threshold::program_charts(curve)))
                 (render_table(&curve.table()))
                 @for note in curve.notes() { p.description { (with_code(&note)) } }
+                (figures(&threshold::program_charts(curve)))
             }
         }
     })
@@ -140,7 +143,7 @@ fn render_table(table: &Table) -> Markup {
     }
 
     html! {
-        div.scroll tabindex="0" {
+        div.scroll.tall tabindex="0" {
             table.unwrapped {
                 thead {
                     tr {
@@ -230,7 +233,7 @@ fn metric_chart(metric: Metric, grouping: &Grouping) -> Chart {
             series.push(Series::baseline(&name, estimate.value * scale));
         }
     }
-    series.push(Series::expected(expected_points));
+    series.push(Series::rings("expected", expected_points));
 
     Chart::new(
         title(metric.description(), grouping.groups.len()),

@@ -192,7 +192,10 @@ fn logarithmic_axis_has_several_ticks() {
     use plotters::coord::ranged1d::Ranged as _;
 
     let ticks = |values: [f64; 2]| axis::Axis::fit(values.into_iter()).key_points(9);
-    assert_eq!(ticks([12.0, 700.0]), [20.0, 50.0, 100.0, 200.0, 500.0]);
+    assert_eq!(
+        ticks([12.0, 1200.0]),
+        [20.0, 50.0, 100.0, 200.0, 500.0, 1000.0]
+    );
     for largest in [1e2, 1e3, 1e4, 1e5, 1e9, 1e10, 1e50] {
         let count = ticks([1.5, largest]).len();
         assert!((4..=9).contains(&count), "{largest}: {count}");
@@ -201,17 +204,18 @@ fn logarithmic_axis_has_several_ticks() {
 
 #[test]
 fn contender_has_the_same_color_in_every_chart() {
-    use tradeoff::{Better, Contender, Tradeoff};
+    use tradeoff::{Contender, Tradeoff};
 
     // A survey has more contenders than there are colors.
     for count in [4, 20] {
-        let chart = |better, first: u32| Tradeoff {
+        let chart = |first: u32| Tradeoff {
             title: "",
             axes: ["x", "y"],
-            better,
             contenders: (first..count)
                 .map(|index| Contender {
                     name: format!("node {index}"),
+                    suffix: String::new(),
+                    is_beaten: index > 3,
                     cost: index.into(),
                     value: index.min(3).into(),
                     low: 0.0,
@@ -220,7 +224,7 @@ fn contender_has_the_same_color_in_every_chart() {
                 .collect(),
         };
         // The first contender has no latency, because none of its values arrived.
-        let figures = tradeoff::figures(&[chart(Better::Higher, 0), chart(Better::Lower, 1)]);
+        let figures = tradeoff::figures(&[chart(0), chart(1)]);
 
         let [first, second] = [0, 1].map(|index| {
             let html = figures[index].clone().into_string();

@@ -144,20 +144,15 @@ fn dominates(better: &Point, worse: &Point) -> bool {
     (better.x <= worse.x && better.y > worse.y) || (better.x < worse.x && better.y >= worse.y)
 }
 
-/// The direction in which the values of a [`Tradeoff`] improve.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Better {
-    /// Higher is better, as for reliability.
-    Higher,
-    /// Lower is better, as for latency.
-    Lower,
-}
-
 /// A named point of a [`Tradeoff`].
 #[derive(Clone, Debug)]
 pub struct Contender {
     /// The name beside the point and in the legend. It must have no control characters.
     pub name: String,
+    /// What follows the name beside the point, such as ` (90%)`. It may be empty.
+    pub suffix: String,
+    /// `true` if another contender is better. The others get a ring.
+    pub is_beaten: bool,
     /// The position on the x axis. Lower is better.
     pub cost: f64,
     /// The position on the y axis.
@@ -175,8 +170,6 @@ pub struct Tradeoff {
     pub title: &'static str,
     /// The labels of the x axis and the y axis.
     pub axes: [&'static str; 2],
-    /// The direction in which the values on the y axis improve.
-    pub better: Better,
     /// The points.
     pub contenders: Vec<Contender>,
 }
@@ -214,19 +207,9 @@ impl Contender {
 }
 
 impl Tradeoff {
-    /// Returns `true` if another contender is better on one axis, and no worse on the other.
-    fn is_beaten(&self, contender: &Contender) -> bool {
-        let merit = |contender: &Contender| match self.better {
-            Better::Higher => Point::new(contender.cost, contender.value),
-            Better::Lower => Point::new(contender.cost, -contender.value),
-        };
-        let mut others = self.contenders.iter();
-        others.any(|other| dominates(&merit(other), &merit(contender)))
-    }
-
     /// Returns the contenders that are not beaten.
     fn front(&self) -> impl Iterator<Item = &Contender> {
-        self.contenders.iter().filter(|each| !self.is_beaten(each))
+        self.contenders.iter().filter(|each| !each.is_beaten)
     }
 
     /// Returns the chart, in which each of the `colored` names has the color with the same index.
@@ -246,17 +229,16 @@ impl Tradeoff {
         }
         series.push(Series::scattered("others", others).with_color(GRAY));
 
-        let mut front: Vec<Point> = self.front().map(Contender::point).collect();
-        front.sort_by(|left, right| left.x.total_cmp(&right.x));
-        series.push(Series::reference("not beaten on both axes", front));
+        let front = self.front().map(Contender::point).collect();
+        series.push(Series::rings(
+            "not beaten by a contender that is as reliable",
+            front,
+        ));
 
         // The labels of the front are placed first, in case there is no room for all.
-        let by_merit = self
-            .contenders
-            .iter()
-            .sorted_by_key(|each| self.is_beaten(each));
+        let by_merit = self.contenders.iter().sorted_by_key(|each| each.is_beaten);
         let labels = by_merit.map(|contender| Label {
-            text: contender.name.clone(),
+            text: format!("{}{}", contender.name, contender.suffix),
             point: contender.point(),
             color: color(contender).unwrap_or(GRAY),
         });

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use itertools::Itertools as _;
-use swelkie_lab::experiment::html::tradeoff::{self, Better, Contender, Tradeoff};
+use swelkie_checkers::{AnomalyKind, ViolationKind};
+use swelkie_lab::experiment::html::tradeoff::{self, Contender, Tradeoff};
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, excerpt, grouped, list, table, three_digits};
-use swelkie_protocol::units::percent;
+use swelkie_protocol::units::{exact_fraction, percent};
 use swelkie_report::page::{Badge, Page};
 use swelkie_report::shell;
 use swelkie_report::suite::ComparisonParts;
@@ -15,12 +16,14 @@ use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
 use super::conclusion::Conclusion;
+use super::evidence::is_better;
 use super::latency::{LatencySource, MEDIAN, Obstacle, obstacles};
 use super::{
     Ranking, RankingKind, RankingMetric, Spread, Standing, Tolerance, left_topology, measure,
     messages_per_value, reach_with_range, reached_all, registry_entry, reports, spread,
 };
 use crate::plan::{describe_saturated_sample, ignored_options};
+use crate::suite::aggregate::named_warnings;
 use crate::suite::failures::write_skipped;
 use crate::suite::table::{Table, describe_ignored, write_seeds, write_verdict};
 use crate::suite::{Counts, RunResult, TestResults, group_anomalies, page};
@@ -139,8 +142,8 @@ impl Ranking<'_> {
                 out.wrapped(&format!("  {}", safe(&problem.to_string())), 4);
             }
         }
-        let Conclusion { results, remarks } = self.conclusion();
-        for sentence in results.iter().chain(&remarks) {
+        let Conclusion { sentences, advice } = self.conclusion();
+        for sentence in &sentences {
             out.wrapped(sentence, 2);
         }
         self.terminal_table().write(out);
@@ -153,6 +156,9 @@ impl Ranking<'_> {
                 _ => continue,
             };
             out.wrapped(&format!("{label}  {}", describe_failure(node)), 2);
+            for line in first_crash(node).unwrap_or_default().lines() {
+                out.wrapped(&format!("  {}", safe(line)), 4);
+            }
         }
         let example = [
             ("first failure", Standing::Failed),
@@ -161,11 +167,21 @@ impl Ranking<'_> {
         ]
         .into_iter()
         .find_map(|(label, standing)| {
-            let mut runs = self.guaranteed().flat_map(|node| node.runs);
-            Some((label, runs.find(|run| Standing::of_run(run) == standing)?))
+            self.guaranteed().find_map(|node| {
+                let mut runs = node.runs.iter();
+                Some((
+                    label,
+                    node,
+                    runs.find(|run| Standing::of_run(run) == standing)?,
+                ))
+            })
         });
-        if let Some((label, run)) = example {
-            write_next_command(out, label, run);
+        if let Some((label, node, run)) = example {
+            out.fact(label, &format!("{}, {}", full_name(node), run.name()));
+            write_next_command(out, run);
+        }
+        if let Some(advice) = advice {
+            out.fact("more runs", &advice);
         }
         out.fact("conditions", &self.conditions());
         write_seeds(out, &self.results);
@@ -173,10 +189,13 @@ impl Ranking<'_> {
         for node in self.guaranteed() {
             write_skipped(out, node);
         }
-        summary::warnings(
-            out,
-            &[self.saturated_samples(), self.results.warnings()].concat(),
-        );
+        summary::warnings(out, &[self.saturated_samples(), self.warnings()].concat());
+    }
+
+    /// Returns the warnings of the contenders that have not crashed. For those that have, the crash
+    /// itself is shown, and guesses at its cause are left to the summary of the run.
+    fn warnings(&self) -> Vec<String> {
+        named_warnings(&self.results.tests, |node| first_crash(node).is_some())
     }
 
     /// Returns the page of the ranking, which belongs in a directory of `store`.
@@ -184,8 +203,9 @@ impl Ranking<'_> {
     pub fn page(&self, store: &Path) -> Page {
         let table = self.table(&Figure::ALL, Medium::Page);
         let mut summary = page::summarize(&self.results, Some(table));
-        let Conclusion { results, remarks } = self.conclusion();
-        summary.headline = results.join("\n");
+        let Conclusion { sentences, advice } = self.conclusion();
+        summary.headline = sentences.join("\n");
+        summary.warnings = self.warnings();
         if !self.is_complete() {
             summary.headline = format!("{INCOMPLETE}\n{}", summary.headline);
         }
@@ -193,18 +213,19 @@ impl Ranking<'_> {
             .notes
             .insert(0, format!("Conditions: {}.", self.conditions()));
         summary.notes.extend(self.saturated_samples());
+        summary
+            .notes
+            .extend(advice.map(|advice| format!("For more runs, {advice}.")));
 
         // `summarize` lists the contenders with a failed run, in the order of the ranking.
         let nodes = self.results.tests.iter();
-        let standings = nodes
-            .filter(|node| node.first_failure().is_some())
-            .map(Standing::of);
+        let nodes = nodes.filter(|node| node.first_failure().is_some());
         let mut lossy = Vec::new();
-        for (test, standing) in std::mem::take(&mut summary.failed)
-            .into_iter()
-            .zip(standings)
-        {
-            match standing {
+        for (mut test, node) in std::mem::take(&mut summary.failed).into_iter().zip(nodes) {
+            if let Some(crash) = first_crash(node) {
+                test.description += &format!(". {}", crash.split_whitespace().join(" "));
+            }
+            match Standing::of(node) {
                 Standing::LostValues => lossy.push(test),
                 _ => summary.failed.push(test),
             }
@@ -212,7 +233,6 @@ impl Ranking<'_> {
 
         let parts = ComparisonParts {
             badge: self.badge(),
-            remarks,
             charts: tradeoff::figures(&self.tradeoffs()),
             lossy,
         };
@@ -243,16 +263,15 @@ impl Ranking<'_> {
             tradeoffs.push(Tradeoff {
                 title: "Reliability against cost",
                 axes: [self.cost_unit(), "% of values that reached all nodes"],
-                better: Better::Higher,
-                contenders: self
-                    .contenders(|node| Some(reach_with_range(node)?.map(|share| share * 100.0))),
+                contenders: self.contenders(RankingMetric::Lost, |node| {
+                    Some(reach_with_range(node)?.map(|share| share * 100.0))
+                }),
             });
         }
         tradeoffs.push(Tradeoff {
             title: "Latency against cost, for the values that reached all nodes",
             axes: [self.cost_unit(), "median latency in ms"],
-            better: Better::Lower,
-            contenders: self.contenders(|node| {
+            contenders: self.contenders(RankingMetric::MedianLatency, |node| {
                 measure(node, RankingMetric::MedianLatency, self.source).map(Spread::to_array)
             }),
         });
@@ -302,6 +321,10 @@ impl Ranking<'_> {
             parts.push(part);
         }
         parts.push(format!("{} latency", spec.latency()));
+        parts.extend(
+            spec.loss
+                .map(|loss| format!("{} loss", exact_fraction(loss))),
+        );
         parts.extend(spec.nemesis().iter().map(|kind| kind.name().to_owned()));
         if spec.is_set(Key::Faults) {
             parts.push("scheduled faults".to_owned());
@@ -402,6 +425,11 @@ impl Ranking<'_> {
         };
         let titles: Vec<&str> = figures.iter().map(|figure| figure.title()).collect();
         let mut table = Table::new(labels, &titles, &rows);
+        // The table has the titles in its first row.
+        let failed = nodes
+            .iter()
+            .positions(|node| Standing::of(node) == Standing::Failed);
+        table.failed_rows = failed.map(|index| index + 1).collect();
         if figures.contains(&Figure::Reach) && self.has_losses() {
             table.notes.push(
                 "values that reached all: counted over all runs; other runs may lose more or fewer",
@@ -451,7 +479,7 @@ impl Ranking<'_> {
         }
         if self.kind == RankingKind::Comparison && nodes.iter().any(left_topology) {
             table.notes.push(
-                "ignores topology: its nodes sent messages to nodes that are not their neighbors",
+                "ignores topology: also sent to nodes that are not neighbors; for equal terms, pass --topology total",
             );
         }
         table
@@ -472,21 +500,13 @@ impl Ranking<'_> {
         lines
     }
 
-    /// Returns the name of `node` for a sentence. The topology gets a sentence of its own.
-    pub(super) fn name(&self, node: &TestResults) -> String {
-        self.name_with_remarks(node, Vec::new())
-    }
-
-    /// Returns the name of `node` for the table and the charts.
-    fn label(&self, node: &TestResults) -> String {
-        // The rows of a survey have no room for this remark.
-        let is_marked = self.kind == RankingKind::Comparison && left_topology(node);
-        self.name_with_remarks(node, Vec::from_iter(is_marked.then_some(Key::Topology)))
-    }
-
     /// Returns the name of `node`, followed by the ways in which its conditions differ from those
-    /// that the user named for all nodes. These include the options that it has `ignored`.
-    fn name_with_remarks(&self, node: &TestResults, mut ignored: Vec<Key>) -> String {
+    /// that the user named for all nodes.
+    pub(super) fn label(&self, node: &TestResults) -> String {
+        // The rows of a survey have no room for a remark about the topology.
+        let is_marked = self.kind == RankingKind::Comparison && left_topology(node);
+        let mut ignored = Vec::from_iter(is_marked.then_some(Key::Topology));
+
         let test = node.test;
         let mut remarks = Vec::new();
         let has_simulations = self.results.tests.iter().any(|node| node.test.spec.sim());
@@ -507,7 +527,16 @@ impl Ranking<'_> {
     }
 
     /// Returns the points of a chart: the messages of each node, and any `benefit` with its range.
-    fn contenders(&self, benefit: impl Fn(&TestResults) -> Option<[f64; 3]>) -> Vec<Contender> {
+    /// The benefit shows `metric`.
+    fn contenders(
+        &self,
+        metric: RankingMetric,
+        benefit: impl Fn(&TestResults) -> Option<[f64; 3]>,
+    ) -> Vec<Contender> {
+        // A contender that crashed early would look cheap.
+        let nodes = self.results.tests.iter();
+        let measured = nodes.filter(|node| Standing::of(node).is_measured());
+
         let point = |node: &TestResults| {
             let [value, low, high] = benefit(node)?;
             let cost = if self.spreads_values() {
@@ -515,19 +544,26 @@ impl Ranking<'_> {
             } else {
                 measure(node, RankingMetric::Messages, self.source)
             };
+            // The latency alone would not show what a cheap and fast contender has lost.
+            let suffix = match reached_all(node) {
+                Some(share) if share < 1.0 && metric.is_latency() => {
+                    format!(" ({} arrived)", percent(share))
+                }
+                _ => String::new(),
+            };
             Some(Contender {
                 name: self.label(node),
+                suffix,
+                is_beaten: measured
+                    .clone()
+                    .any(|rival| is_better(rival, node, metric, self.source)),
                 cost: cost?.median,
                 value,
                 low,
                 high,
             })
         };
-
-        // A contender that crashed early would look cheap.
-        let nodes = self.results.tests.iter();
-        let measured = nodes.filter(|node| Standing::of(node).is_measured());
-        measured.filter_map(point).collect()
+        measured.clone().filter_map(point).collect()
     }
 }
 
@@ -632,15 +668,23 @@ fn describe_failure(node: &TestResults) -> String {
     )
 }
 
+/// Returns the description of the first crash of `node`, which has its signal or exit status. The
+/// text is not escaped.
+fn first_crash<'a>(node: &'a TestResults) -> Option<&'a str> {
+    let mut anomalies = reports(node).flat_map(|report| &report.anomalies);
+    let crashed = AnomalyKind::Violation(ViolationKind::Crashed);
+    Some(&anomalies.find(|anomaly| anomaly.kind == crashed)?.text)
+}
+
 /// Writes the command that explains what went wrong in `run`.
-fn write_next_command(out: &mut SummaryWriter, label: &str, run: &RunResult) {
+fn write_next_command(out: &mut SummaryWriter, run: &RunResult) {
     if let Some(report) = run.report()
         && let Some(directory) = &report.run.directory
     {
         let show = shell::for_run(&report.run, "show", directory);
-        out.fact_unwrapped(label, &safe(&show));
+        out.fact_unwrapped("details", &safe(&show));
     } else {
-        out.fact(label, &safe(run.description()));
+        out.fact("", &safe(run.description()));
         out.fact_unwrapped("reproduce", &safe(&run.command));
     }
 }

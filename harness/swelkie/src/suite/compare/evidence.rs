@@ -4,10 +4,15 @@
 //! once, and one fault decides about many values. A difference therefore counts if it is significant
 //! across runs. One run has no variance to test against, so it shows only differences of a large
 //! factor. That is a rule of thumb, and the conclusion says when it rests on one run.
+//!
+//! Sending nothing is cheap, so one rule holds for the sentences and the charts alike: a contender is
+//! better than another only if it is not [less reliable](is_less_reliable).
 
-use swelkie_lab::interval::{Confidence, Moments};
+use swelkie_lab::interval::{Confidence, Moments, Proportion};
 
-use super::{LatencySource, RankingMetric, finished_report};
+use super::{
+    LatencySource, RankingMetric, Standing, finished_report, measure, reach_in_total, reports,
+};
 use crate::suite::{FaultActivity, RunSummary, TestResults};
 
 /// The factor between two figures that counts as a difference without a test.
@@ -16,6 +21,106 @@ const CLEAR_FACTOR: f64 = 2.0;
 /// The same for a run with faults, or with fewer than [`FEW_OPERATIONS`], whose figures vary more.
 const CLEAR_FACTOR_IF_NOISY: f64 = 5.0;
 const FEW_OPERATIONS: u64 = 100;
+
+/// The share of a rival's acknowledgments that a contender needs to count as equally reliable.
+const MIN_RELATIVE_AVAILABILITY: f64 = 0.9;
+
+/// The number of standard errors by which two shares must differ, for a confidence of 95%.
+const CLEAR_STANDARD_ERRORS: f64 = 1.96;
+
+/// Returns those of `nodes` that have not failed, and that are no less reliable than any other.
+pub(super) fn most_reliable<'a>(nodes: &[&'a TestResults<'a>]) -> Vec<&'a TestResults<'a>> {
+    let mut measured = nodes.to_vec();
+    measured.retain(|node| Standing::of(node).is_measured());
+
+    // A contender that refuses values may lose none of the rest, and must not set the standard.
+    let mut available = measured.clone();
+    available.retain(|node| !measured.iter().any(|other| refuses_more(node, other)));
+
+    let mut reliable = available.clone();
+    reliable.retain(|node| !available.iter().any(|other| loses_more(node, other)));
+    reliable
+}
+
+/// Returns `true` if `first` is better than `second` by messages and by `metric`: it is no less
+/// reliable, no worse by either, and clearly better by one.
+pub(super) fn is_better(
+    first: &TestResults,
+    second: &TestResults,
+    metric: RankingMetric,
+    source: LatencySource,
+) -> bool {
+    let mut is_clearly_better = false;
+    for metric in [RankingMetric::Messages, metric] {
+        if metric == RankingMetric::Lost {
+            is_clearly_better |= is_less_reliable(second, first);
+            continue;
+        }
+        match [first, second].map(|node| measure(node, metric, source)) {
+            [Some(own), Some(other)] if own.median <= other.median => {}
+            _ => return false,
+        }
+        is_clearly_better |= is_lower(first, second, metric, source);
+    }
+    is_clearly_better && !is_less_reliable(first, second)
+}
+
+/// Returns `true` if `first` refused or lost clearly more values than `second`.
+fn is_less_reliable(first: &TestResults, second: &TestResults) -> bool {
+    refuses_more(first, second) || loses_more(first, second)
+}
+
+/// Returns `true` if `first` acknowledged clearly fewer values than `second`. A node that refuses
+/// values has nothing to spread, and would look cheap.
+pub(super) fn refuses_more(first: &TestResults, second: &TestResults) -> bool {
+    matches!(
+        [first, second].map(acknowledged),
+        [Some(own), Some(other)] if own < MIN_RELATIVE_AVAILABILITY * other
+    )
+}
+
+/// Returns the share of the values that `node` acknowledged, if its workload has values.
+pub(super) fn acknowledged(node: &TestResults) -> Option<f64> {
+    let workload = node.test.spec.workload();
+    let total = |name: &str| -> u64 {
+        let metric = format!("{workload}.{name}");
+        reports(node)
+            .map(|report| report.metrics.count_of(&metric))
+            .sum()
+    };
+    let share = Proportion {
+        successes: total("acknowledged-count"),
+        trials: total("attempt-count"),
+    };
+    share.estimate()
+}
+
+/// Returns `true` if `first` lost a clearly larger share of its values than `second`.
+fn loses_more(first: &TestResults, second: &TestResults) -> bool {
+    match [first, second].map(reach_in_total) {
+        [Some(own), Some(other)] => share_is_lower(own, other),
+        // If the losses were not counted, then any loss has to count as a clear one.
+        _ => Standing::of(first) > Standing::of(second),
+    }
+}
+
+/// Returns `true` if the `first` share is lower than the `second`, by a two-proportion z-test.
+///
+/// Unlike the other tests, this one treats the values of a run as independent, and so may see a
+/// difference where there is none. That is the safe side: it only keeps a contender from winning,
+/// and a test across three runs would let one win that loses every tenth value.
+fn share_is_lower(first: Proportion, second: Proportion) -> bool {
+    let mut both = first;
+    both += second;
+    let [Some(own), Some(other), Some(pooled)] = [first, second, both].map(Proportion::estimate)
+    else {
+        return false;
+    };
+
+    let variance =
+        pooled * (1.0 - pooled) * (1.0 / first.trials as f64 + 1.0 / second.trials as f64);
+    other - own > CLEAR_STANDARD_ERRORS * variance.sqrt()
+}
 
 /// The figures of two contenders in their runs with the same seed.
 #[derive(Clone, Copy)]
@@ -73,6 +178,21 @@ fn first_is_lower(pairs: &[Pair]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn share_is_lower_only_if_there_are_enough_values_to_show_it() {
+        let is_lower = |first, second, trials| {
+            let [first, second] = [first, second].map(|successes| Proportion { successes, trials });
+            share_is_lower(first, second)
+        };
+        assert!(!is_lower(0, 0, 0));
+        assert!(!is_lower(100, 100, 100));
+        assert!(!is_lower(99, 100, 100));
+        assert!(!is_lower(900, 915, 1000));
+        assert!(is_lower(94, 100, 100));
+        assert!(!is_lower(100, 94, 100));
+        assert!(is_lower(9000, 9150, 10_000));
+    }
 
     #[test]
     fn small_difference_counts_only_if_runs_agree_on_it() {

@@ -1,6 +1,6 @@
 //! The latency of the values that reached all nodes.
 //!
-//! As in the summary of a test, reads measure the latency if they can, and messages otherwise. Reads
+//! As in the summary of a test, messages measure the latency if they can, and reads otherwise. Reads
 //! give lower figures than messages, so one source serves all contenders.
 
 use std::time::Duration;
@@ -42,12 +42,10 @@ pub(super) enum Obstacle {
 impl LatencySource {
     /// Returns the source for a comparison of `nodes`.
     pub(super) fn choose(nodes: &[TestResults]) -> LatencySource {
-        // Messages give no figure for a single priority.
-        let messages_suffice = nodes.iter().flat_map(reports).all(|report| {
-            report.spec.priorities.is_none()
-                && (stable(report, None, MEDIAN).is_none() || report.time_to_all(MEDIAN).is_some())
-        });
-        if messages_suffice && !obstacles(nodes).is_empty() {
+        // A run in which no value reached all nodes has no latency by either source.
+        let mut runs = nodes.iter().flat_map(reports);
+        if runs.all(|report| report.has_followed_values() || stable(report, None, MEDIAN).is_none())
+        {
             LatencySource::Messages
         } else {
             LatencySource::Reads
@@ -64,8 +62,8 @@ impl LatencySource {
     ) -> Result<Option<f64>, Obstacle> {
         // Reads measure nothing if they end before the faults do, but messages still have a latency.
         let by_messages = report
-            .time_to_all(quantile)
-            .filter(|_| priority.is_none() && report.metrics.get(MESSAGES_PER_OPERATION).is_some());
+            .time_to_all(priority, quantile)
+            .filter(|_| report.metrics.get(MESSAGES_PER_OPERATION).is_some());
         if self == LatencySource::Messages {
             return Ok(by_messages.map(millis));
         }

@@ -23,19 +23,15 @@ use swelkie_store::{BYTES_PER_OPERATION, ExitStatus, MESSAGES_PER_OPERATION};
 use self::latency::{LatencySource, MAX, MEDIAN, Obstacle};
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
 
-/// The share of its values that a contender must take to all nodes to be called the cheapest or the
-/// fastest. Sending nothing would otherwise win. This is the lowest share that is shown as 99.0%.
-const RELIABLE: f64 = 0.9895;
-
 /// A metric by which nodes are compared. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RankingMetric {
     /// The messages between nodes, per operation.
     Messages,
-    /// The median stable latency of the values that reached all nodes.
+    /// The median latency of the values that reached all nodes.
     MedianLatency,
-    /// The maximum stable latency of the values that reached all nodes.
+    /// The maximum latency of the values that reached all nodes.
     MaxLatency,
     /// The bytes between nodes, per operation.
     Bytes,
@@ -104,7 +100,7 @@ pub enum RankingKind {
     Survey,
 }
 
-/// The results of a comparison, with valid nodes first and the best node at the top.
+/// The results of a comparison, with the most reliable nodes first and the best of those at the top.
 pub struct Ranking<'a> {
     /// The results in ranking order.
     pub results: Results<'a>,
@@ -119,7 +115,14 @@ impl<'a> Ranking<'a> {
     #[must_use]
     pub fn new(mut results: Results<'a>, metric: RankingMetric, kind: RankingKind) -> Ranking<'a> {
         let source = LatencySource::choose(&results.tests);
-        results.tests.sort_by(|a, b| rank(a, b, metric, source));
+        let nodes: Vec<&TestResults> = results.tests.iter().collect();
+        let reliable: Vec<String> = evidence::most_reliable(&nodes)
+            .iter()
+            .map(|node| node.test.name.clone())
+            .collect();
+        results
+            .tests
+            .sort_by(|a, b| rank(a, b, &reliable, metric, source));
         if kind == RankingKind::Survey {
             // The sort is stable, so nodes with the same tolerance stay ranked by the metric.
             results
@@ -371,11 +374,16 @@ fn messages_per_value(node: &TestResults) -> Option<Spread> {
 ///
 /// The share has no confidence interval, because lucky runs do not reveal that a whole run can fail.
 fn reached_all(node: &TestResults) -> Option<f64> {
+    reach_in_total(node)?.estimate()
+}
+
+/// Returns the counts behind [`reached_all`].
+fn reach_in_total(node: &TestResults) -> Option<Proportion> {
     let mut total = Proportion::default();
     for run in reach_by_run(node)? {
         total += run;
     }
-    total.estimate()
+    Some(total)
 }
 
 /// Returns the share of all values that reached all nodes, and the lowest and highest share of a run.
@@ -409,25 +417,27 @@ fn reach_by_run(node: &TestResults) -> Option<Vec<Proportion>> {
     Some(runs)
 }
 
-/// Returns `true` if `node` lost too many values to be called the cheapest or the fastest.
-fn is_unreliable(node: &TestResults) -> bool {
-    reached_all(node).is_some_and(|share| share < RELIABLE)
-}
-
-/// Orders nodes by their [`Standing`], then by the median of `metric`, by messages, and by name.
-/// Within a standing, the nodes that are less than [`RELIABLE`] come last, the least reliable at the end.
+/// Orders the nodes that are named in `reliable` by the median of `metric`, then by messages, and by
+/// name. The others follow in the order of their [`Standing`], the least reliable at the end.
 fn rank(
     a: &TestResults,
     b: &TestResults,
+    reliable: &[String],
     metric: RankingMetric,
     source: LatencySource,
 ) -> Ordering {
-    // All reliable nodes are equal in this respect, so that the metric decides between them.
-    let reliability = |node| reached_all(node).map_or(RELIABLE, |share| share.min(RELIABLE));
+    // The reliable nodes are equal in both respects, so that the metric decides between them.
+    let [(standing_a, reach_a), (standing_b, reach_b)] = [a, b].map(|node| {
+        if reliable.contains(&node.test.name) {
+            (None, 1.0)
+        } else {
+            (Some(Standing::of(node)), reached_all(node).unwrap_or(1.0))
+        }
+    });
 
-    Standing::of(a)
-        .cmp(&Standing::of(b))
-        .then_with(|| reliability(b).total_cmp(&reliability(a)))
+    standing_a
+        .cmp(&standing_b)
+        .then_with(|| reach_b.total_cmp(&reach_a))
         .then_with(|| compare_medians(a, b, metric, source))
         .then_with(|| compare_medians(a, b, RankingMetric::Messages, source))
         .then_with(|| a.test.name.cmp(&b.test.name))

@@ -1,0 +1,268 @@
+//! Compares a program with sampling at equal reliability.
+//!
+//! A program may exceed the target by far, and pays for that. Its cost is therefore set against that
+//! of sampling which is just as reliable. A winner is named only if one measurement is both cheaper
+//! and more reliable than the other, beyond the intervals of both:
+//!
+//! ```text
+//!   reliability │      ┼ program    · ·     The point `s` is less reliable than the program, and
+//!               │              ·            costs more. Sampling that is as reliable as the
+//!               │         s                 program costs more still, so the program wins.
+//!               │      ·
+//!               └───────────────────── cost
+//! ```
+
+use swelkie_protocol::text::three_digits;
+
+use super::baselines::{Baselines, TunedSampling};
+use super::rows::{Row, Side, best, borders, cheapest, tail};
+use super::summary::format_share;
+use super::{Curve, SAMPLING, VALUES_PER_RUN};
+use crate::estimate::Estimate;
+use crate::interval::{Confidence, Moments};
+
+/// The confidence of the intervals that decide a comparison. It is high, because the search has
+/// picked the setting for its good results.
+pub(super) const CONFIDENCE: Confidence = Confidence(0.01);
+
+/// The measured reliability and cost of a setting, with their intervals.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Performance {
+    /// The fraction of the values that reached all nodes.
+    pub reliability: Estimate,
+    /// The messages per value, or `None` if the nodes may not have stopped sending.
+    pub cost: Option<Estimate>,
+}
+
+impl Performance {
+    /// Returns the reliability that sampling has to match. No number of values shows that a setting
+    /// never loses one, so without a loss, this is the lower end of the interval.
+    pub(super) fn shown_reliability(&self) -> f64 {
+        if self.is_flawless() {
+            self.reliability.interval.low
+        } else {
+            self.reliability.value
+        }
+    }
+
+    fn is_flawless(&self) -> bool {
+        self.reliability.value == 1.0
+    }
+
+    /// Returns `true` if this costs less than `other`, by more than chance explains.
+    pub(super) fn is_cheaper_than(&self, other: &Performance) -> bool {
+        matches!(
+            (self.cost, other.cost),
+            (Some(own), Some(other)) if own.interval.high < other.interval.low
+        )
+    }
+
+    /// Returns `true` if this is more reliable than `other`, by more than chance explains.
+    fn is_more_reliable_than(&self, other: &Performance) -> bool {
+        self.reliability.interval.low > other.reliability.interval.high
+    }
+
+    fn beats(&self, other: &Performance) -> bool {
+        self.is_cheaper_than(other) && self.is_more_reliable_than(other)
+    }
+}
+
+/// The one that needs fewer messages for the same reliability.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Winner {
+    Program,
+    Sampling,
+}
+
+/// Returns the winner, if the measurements show one. `sampling` is in ascending order of probability.
+pub(super) fn winner(program: &Performance, sampling: &[Performance]) -> Option<Winner> {
+    if sampling.iter().any(|point| program.beats(point)) {
+        return Some(Winner::Program);
+    }
+
+    // No interval is above that of a program that hardly loses anything. But nothing is gained by
+    // paying more than for flooding, which is the end of the curve, if that has lost no value.
+    let flooding = sampling.last()?;
+    let flooding_suffices = flooding.is_flawless() && flooding.is_cheaper_than(program);
+    let is_beaten = flooding_suffices || sampling.iter().any(|point| point.beats(program));
+    is_beaten.then_some(Winner::Sampling)
+}
+
+/// The contents of the chart of reliability against cost.
+pub(crate) struct CostCurves {
+    /// The settings of the program with their names, in ascending order.
+    pub program: Vec<(String, Performance)>,
+    /// The index in `program` of the setting that the sentences compare with sampling.
+    pub compared: usize,
+    /// The points of sampling, in ascending order of probability.
+    pub sampling: Vec<Performance>,
+    /// The cost and the reliability of flooding, and of the sampling in the table.
+    pub flooding: Option<(f64, f64)>,
+    pub tuned: Option<(f64, f64)>,
+    /// The lowest reliability that is of interest.
+    pub lowest: f64,
+}
+
+/// Returns the row that stands for the program: the recommended one, or else the most reliable.
+pub(super) fn compared(rows: &[Row]) -> Option<&Row> {
+    cheapest(rows).or(best(rows))
+}
+
+impl Curve {
+    pub(super) fn performance(&self, row: &Row) -> Performance {
+        let mut messages = Moments::default();
+        for count in self.runs[&row.candidate]
+            .iter()
+            .filter_map(|run| run.messages)
+        {
+            messages.record(count.cast_signed());
+        }
+        let cost = Estimate::mean(messages, 1.0 / VALUES_PER_RUN as f64, CONFIDENCE);
+
+        // This is the interval with which the row was tested against the target.
+        let confidence = Confidence(2.0 * tail(row.share()));
+        Performance {
+            reliability: Estimate {
+                value: row.share(),
+                interval: row.independent.interval(confidence),
+                trials: row.figures.reached_all.trials,
+            },
+            cost: row.figures.cost.map(|_| cost),
+        }
+    }
+
+    /// Returns the lowest reliability that the chart shows: 90% for the usual targets, and less if
+    /// the target, flooding or the compared setting would otherwise be out of sight.
+    pub(super) fn lowest_of_interest(&self, baselines: &Baselines) -> f64 {
+        let allowed_loss = 1.0 - self.target();
+        let mut loss = (10.0 * allowed_loss).min(0.1);
+
+        let rows = self.rows();
+        let compared = compared(&rows).map(Row::share);
+        for share in compared
+            .into_iter()
+            .chain([self.target(), baselines.flooding.share()])
+        {
+            loss = loss.max(1.5 * (1.0 - share));
+        }
+        (1.0 - loss).max(0.0)
+    }
+
+    /// Returns the curves of the program and of sampling, or `None` if the cost of either is unknown.
+    pub(crate) fn cost_curves(&self) -> Option<CostCurves> {
+        let baselines = self.baselines.as_ref()?;
+        let mut rows = self.rows();
+        let compared = compared(&rows)?.candidate;
+        rows.retain(|row| row.figures.cost.is_some());
+
+        let flooding = &baselines.flooding;
+        let tuned = baselines.tuned.as_ref().map(|tuned| &tuned.figures);
+        Some(CostCurves {
+            program: rows
+                .iter()
+                .map(|row| (self.label(row), self.performance(row)))
+                .collect(),
+            compared: rows.iter().position(|row| row.candidate == compared)?,
+            sampling: baselines.sampling.performances(),
+            flooding: flooding.cost.map(|cost| (cost, flooding.share())),
+            tuned: tuned.and_then(|tuned| Some((tuned.cost?, tuned.share()))),
+            lowest: self.lowest_of_interest(baselines),
+        })
+    }
+
+    /// Returns the paragraph that says whether the program beats sampling. Returns `None` if the
+    /// search did not finish, or if a cost is unknown.
+    pub(crate) fn comparison(&self) -> Option<String> {
+        let baselines = self.baselines.as_ref()?;
+        let tuned = baselines.tuned.as_ref()?;
+        let rows = self.rows();
+        let row = compared(&rows)?;
+        let program = self.performance(row);
+
+        let figures = describe_figures(&self.label(row), &program, tuned)?;
+        let sampling = baselines.sampling.performances();
+        let is_out_of_reach = program.is_more_reliable_than(sampling.last()?);
+        let verdict = match (winner(&program, &sampling), is_out_of_reach) {
+            (Some(Winner::Program), true) => {
+                format!("Your node beats `{SAMPLING}`: it is both more reliable and cheaper.")
+            }
+            (Some(Winner::Program), false) => {
+                format!("Your node beats `{SAMPLING}`: it is cheaper at the same reliability.")
+            }
+            (Some(Winner::Sampling), _) => {
+                format!("`{SAMPLING}` beats your node: it is cheaper at the same reliability.")
+            }
+            (None, true) => format!("Your node is more reliable than `{SAMPLING}` can be."),
+            (None, false) => {
+                let open = self.describe_open_comparison(row, &rows, baselines);
+                return Some(format!("{figures} {open}"));
+            }
+        };
+        Some(format!("{verdict} {figures}"))
+    }
+
+    /// Says that there is no winner at `row`, and names one at the next best setting if there is one.
+    fn describe_open_comparison(&self, row: &Row, rows: &[Row], baselines: &Baselines) -> String {
+        let mut text = if row.is_flawless() {
+            "Your node may be more reliable than that, so neither is clearly cheaper.".to_owned()
+        } else {
+            "Neither is clearly cheaper, because the difference could be chance.".to_owned()
+        };
+
+        // A setting that loses more values has a better known reliability. Only one is tested,
+        // because each test is another opportunity for chance to name a winner.
+        let short = borders(rows, Side::Short).into_iter();
+        if let Some(other) = short.max_by(|left, right| left.share().total_cmp(&right.share()))
+            && other.candidate != row.candidate
+            && other.share() >= self.lowest_of_interest(baselines)
+            && let Some(winner) =
+                winner(&self.performance(other), &baselines.sampling.performances())
+        {
+            let name = match winner {
+                Winner::Program => "your node".to_owned(),
+                Winner::Sampling => format!("`{SAMPLING}`"),
+            };
+            text += &format!(
+                " At the lower reliability of {}, {name} is cheaper.",
+                self.label(other)
+            );
+        }
+        text
+    }
+}
+
+/// States what the `program` achieved with this `setting`, and what sampling needs for the same.
+/// Returns `None` if a cost is unknown.
+fn describe_figures(setting: &str, program: &Performance, tuned: &TunedSampling) -> Option<String> {
+    let own_cost = format_messages(program.cost?.value);
+    let other_cost = three_digits(tuned.figures.cost?);
+    let reliability = format_share(program.shown_reliability());
+
+    let own = if program.is_flawless() {
+        format!(
+            "At {setting}, your node sends {own_cost} per value. It lost none, which suggests that \
+             at least {reliability} reach all nodes."
+        )
+    } else {
+        format!(
+            "At {setting}, your node sends {own_cost} per value, and {reliability} of the values \
+             reach all nodes."
+        )
+    };
+    let other = if tuned.is_at_limit {
+        format!(
+            "When `{SAMPLING}` forwards to every neighbor, it sends {other_cost} and achieves {}.",
+            format_share(tuned.figures.share())
+        )
+    } else {
+        format!("To be as reliable, `{SAMPLING}` needs about {other_cost}.")
+    };
+    Some(format!("{own} {other}"))
+}
+
+/// Returns a text such as `13.9 messages` or `1 message`.
+pub(super) fn format_messages(count: f64) -> String {
+    let count = three_digits(count);
+    let noun = if count == "1" { "message" } else { "messages" };
+    format!("{count} {noun}")
+}

@@ -1,0 +1,147 @@
+//! The chart that sets a program beside sampling: reliability against messages per value.
+
+use itertools::Itertools as _;
+
+use super::axis::Axis;
+use super::chart::{Chart, GRAY, Label, Point, Series};
+use super::scaled_point;
+use crate::curve::{CostCurves, Curve, Performance, SAMPLING};
+use crate::threshold::FLOODING;
+use swelkie_protocol::units::exact_fraction;
+
+// Indices in the palette.
+const PROGRAM_COLOR: usize = 0;
+const SAMPLING_COLOR: usize = 1;
+const FLOODING_COLOR: usize = 2;
+
+/// The number of straight pieces in the line between two points.
+const PIECES: u32 = 16;
+
+/// The loss, in percent, that is added before a logarithm is taken, so that 100% has one.
+const LOSS_OFFSET: f64 = 0.05;
+
+/// Returns the chart, or `None` if the program has no baselines or no known cost.
+pub(super) fn chart(curve: &Curve) -> Option<Chart> {
+    let CostCurves {
+        program,
+        compared,
+        sampling,
+        flooding,
+        tuned,
+        lowest,
+    } = curve.cost_curves()?;
+    let bottom = lowest * 100.0;
+
+    let mut labels = Vec::new();
+    for (name, performance) in &program {
+        labels.push(Label {
+            text: name.clone(),
+            point: point(performance)?,
+            color: PROGRAM_COLOR,
+        });
+    }
+    let own: Vec<Point> = labels.iter().map(|label| label.point).collect();
+    let other: Vec<Point> = sampling.iter().filter_map(point).collect();
+    let [flooding, tuned] =
+        [flooding, tuned].map(|place| place.map(|(cost, share)| Point::new(cost, share * 100.0)));
+
+    // The first labels get a place even if there is no room for all.
+    labels.swap(0, compared);
+    if let Some(point) = flooding {
+        let label = Label {
+            text: FLOODING.to_owned(),
+            point,
+            color: FLOODING_COLOR,
+        };
+        labels.insert(1, label);
+    }
+    labels.retain(|label| label.point.y >= bottom);
+
+    let own_line = line(&own, bottom);
+    let other_line = line(&other, bottom);
+    let visible = own_line.iter().chain(&other_line).chain(&flooding);
+    let x = Axis::compact(visible.map(|point| point.x).chain([own[compared].x]));
+    let y = Axis::tight([bottom, 100.0].into_iter());
+
+    let dots = own.into_iter().filter(|point| point.y >= bottom).collect();
+    let target = curve.target();
+    let series = vec![
+        Series::line(
+            &format!("{SAMPLING}, from low to high probability"),
+            other_line,
+        )
+        .with_color(SAMPLING_COLOR),
+        Series::rings(&format!("{SAMPLING} in the table"), Vec::from_iter(tuned)),
+        Series::line("", own_line).with_color(PROGRAM_COLOR),
+        Series::scattered("your node, with bars for what chance explains", dots)
+            .with_color(PROGRAM_COLOR),
+        Series::scattered(FLOODING, Vec::from_iter(flooding)).with_color(FLOODING_COLOR),
+        Series::baseline(
+            &format!("target {}", exact_fraction(target)),
+            target * 100.0,
+        )
+        .with_color(GRAY),
+    ];
+
+    let title = "Reliability against cost. At the same height, the curve on the left is cheaper.";
+    let chart = Chart::new(
+        title.to_owned(),
+        "messages per value",
+        "% of values that reached all nodes",
+        series,
+    );
+    Some(chart.with_axes(x, y).with_labels(labels))
+}
+
+fn point(performance: &Performance) -> Option<Point> {
+    Some(scaled_point(
+        performance.cost?.value,
+        &performance.reliability,
+        100.0,
+    ))
+}
+
+/// Returns the corners of a line through `points`, as far as it is above `bottom`.
+///
+/// Each further message removes about the same share of the remaining losses, so the line is
+/// straight in the logarithm of the loss. A plain chord would sag, and would make a program with
+/// few settings look worse than sampling even if it were the same rule.
+fn line(points: &[Point], bottom: f64) -> Vec<Point> {
+    let log_loss = |y: f64| libm::log(100.0 - y + LOSS_OFFSET);
+
+    let mut corners = Vec::new();
+    for (from, to) in points.iter().tuple_windows() {
+        if from.y < bottom && to.y < bottom {
+            continue;
+        }
+
+        // The part of the way from `from` to `to` that is visible.
+        let rise = log_loss(to.y) - log_loss(from.y);
+        let crossing = (log_loss(bottom) - log_loss(from.y)) / rise;
+        let start = if from.y < bottom { crossing } else { 0.0 };
+        let end = if to.y < bottom { crossing } else { 1.0 };
+
+        for piece in 0..=PIECES {
+            let part = start + (end - start) * f64::from(piece) / f64::from(PIECES);
+            let loss = libm::exp(log_loss(from.y) + part * rise) - LOSS_OFFSET;
+            corners.push(Point::new(from.x + part * (to.x - from.x), 100.0 - loss));
+        }
+    }
+    corners
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn line_starts_at_the_bottom_and_follows_an_exponential_loss() {
+        // The loss falls by a factor of ten with each message.
+        let points = [(0.0, 0.0), (2.0, 99.0)].map(|(x, y)| Point::new(x, y));
+        let corners = line(&points, 90.0);
+        let (first, last) = (corners[0], corners[corners.len() - 1]);
+        assert!((first.x - 1.0).abs() < 0.02 && (first.y - 90.0).abs() < 1e-9);
+        assert!((last.x - 2.0).abs() < 1e-9 && (last.y - 99.0).abs() < 1e-9);
+        assert!(line(&points, 99.5).is_empty());
+    }
+}
