@@ -500,6 +500,7 @@ fn effective_values(spec: &RunSpec) -> String {
     );
     let network = (
         spec.latency(),
+        spec.loss.unwrap_or_default(),
         spec.client_latency(),
         spec.nemesis_interval(),
     );
@@ -538,7 +539,7 @@ fn documented_defaults_match_the_library() {
             checked += 1;
         }
     }
-    assert_eq!(checked, 21);
+    assert_eq!(checked, 22);
 }
 
 /// A test that uses every form of value, and the equivalent command line.

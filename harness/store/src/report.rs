@@ -387,9 +387,9 @@ pub struct RunInfo {
 impl Report {
     /// Returns `true` if the values could be followed through the messages of the nodes.
     ///
-    /// The contents of a program's messages are only inferred, so the messages must account for at
-    /// least as many values as reads found on all nodes. They can account for more, because a node
-    /// may receive a value and then lose it in a crash.
+    /// The contents of a program's messages are only inferred, so the messages and the reads must
+    /// agree on the number of values that reached all nodes. In a valid run, the messages may show
+    /// more, because nodes may drop a value that was never acknowledged.
     #[must_use]
     #[doc(hidden)]
     pub fn has_followed_values(&self) -> bool {
@@ -399,7 +399,10 @@ impl Report {
                 .get(&format!("{workload}.{source}.reached-all"))
         };
         match (reached_all("propagation"), reached_all("visibility")) {
-            (Some(by_messages), Some(by_reads)) => by_messages.as_f64() >= by_reads.as_f64(),
+            (Some(by_messages), Some(by_reads)) => {
+                let has_more = by_messages.as_f64() > by_reads.as_f64();
+                by_messages == by_reads || (has_more && self.validity == Validity::Valid)
+            }
             _ => false,
         }
     }

@@ -96,9 +96,8 @@ pub(crate) struct CostCurves {
     pub compared: usize,
     /// The points of sampling, in ascending order of probability.
     pub sampling: Vec<Performance>,
-    /// The cost and the reliability of flooding, and of the sampling in the table.
+    /// The cost and the reliability of flooding.
     pub flooding: Option<(f64, f64)>,
-    pub tuned: Option<(f64, f64)>,
     /// The lowest reliability that is of interest.
     pub lowest: f64,
 }
@@ -156,7 +155,6 @@ impl Curve {
         rows.retain(|row| row.figures.cost.is_some());
 
         let flooding = &baselines.flooding;
-        let tuned = baselines.tuned.as_ref().map(|tuned| &tuned.figures);
         Some(CostCurves {
             program: rows
                 .iter()
@@ -165,7 +163,6 @@ impl Curve {
             compared: rows.iter().position(|row| row.candidate == compared)?,
             sampling: baselines.sampling.performances(),
             flooding: flooding.cost.map(|cost| (cost, flooding.share())),
-            tuned: tuned.and_then(|tuned| Some((tuned.cost?, tuned.share()))),
             lowest: self.lowest_of_interest(baselines),
         })
     }
@@ -195,18 +192,20 @@ impl Curve {
             (None, true) => format!("Your node is more reliable than `{SAMPLING}` can be."),
             (None, false) => {
                 let open = self.describe_open_comparison(row, &rows, baselines);
-                return Some(format!("{figures} {open}"));
+                return Some(format!(
+                    "Neither your node nor `{SAMPLING}` is clearly cheaper. {figures} {open}"
+                ));
             }
         };
         Some(format!("{verdict} {figures}"))
     }
 
-    /// Says that there is no winner at `row`, and names one at the next best setting if there is one.
+    /// Says why there is no winner at `row`, and names one at the next best setting if there is one.
     fn describe_open_comparison(&self, row: &Row, rows: &[Row], baselines: &Baselines) -> String {
         let mut text = if row.is_flawless() {
-            "Your node may be more reliable than that, so neither is clearly cheaper.".to_owned()
+            "The runs do not show how much more reliable than that your node is.".to_owned()
         } else {
-            "Neither is clearly cheaper, because the difference could be chance.".to_owned()
+            "The difference could be chance.".to_owned()
         };
 
         // A setting that loses more values has a better known reliability. Only one is tested,

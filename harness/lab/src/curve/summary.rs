@@ -48,6 +48,13 @@ impl Curve {
         let rows = self.rows();
         let mut paragraphs = Vec::new();
 
+        if self.baselines.is_some() && self.all_runs().any(|run| run.left_topology) {
+            paragraphs.push(format!(
+                "Your node played by different rules: it sent messages to nodes that are not its \
+                 neighbors, while `{SAMPLING}` and `{FLOODING}` kept to the topology. To put them on \
+                 equal terms, pass --topology total."
+            ));
+        }
         for stretch in rows.chunk_by(|left, right| left.verdict == right.verdict) {
             if let [first, .., last] = stretch
                 && first.verdict == Some(Side::Enough)
@@ -90,13 +97,6 @@ impl Curve {
         }
         if let Some(row) = cheapest(&rows) {
             paragraphs.extend(self.compare_with_flooding(row));
-        }
-        if self.baselines.is_some() && self.all_runs().any(|run| run.left_topology) {
-            paragraphs.push(format!(
-                "Your node played by different rules: it sent messages to nodes that are not its \
-                 neighbors, while `{SAMPLING}` and `{FLOODING}` kept to the topology. To put them on \
-                 equal terms, pass --topology total."
-            ));
         }
         paragraphs
     }

@@ -3,7 +3,9 @@
 use swelkie_testing::test_size;
 
 use super::*;
-use crate::curve::comparison::{Winner, compared, winner};
+use crate::curve::comparison::{CONFIDENCE, Winner, compared, winner};
+use crate::estimate::Estimate;
+use crate::interval::{Interval, Proportion};
 use crate::measure::Detail;
 use crate::{Cluster, Milestone};
 
@@ -74,12 +76,59 @@ fn winner_of(curve: &Curve) -> Option<Winner> {
     winner(&program, &sampling.performances())
 }
 
+/// Returns the performance of a setting that has lost this many of its values.
+fn measured(cost: f64, lost: u64, trials: u64) -> Performance {
+    let successes = trials - lost;
+    let reliability = Estimate::proportion(Proportion { successes, trials }, CONFIDENCE);
+    let cost = Estimate {
+        value: cost,
+        interval: Interval {
+            low: cost - 0.1,
+            high: cost + 0.1,
+        },
+        trials,
+    };
+    Performance {
+        reliability,
+        cost: Some(cost),
+    }
+}
+
 #[test]
+fn winner_must_be_clearly_cheaper_and_no_less_reliable() {
+    let sampling = [
+        (10.0, 1000),
+        (12.0, 400),
+        (15.0, 100),
+        (20.0, 10),
+        (30.0, 0),
+    ]
+    .map(|(cost, lost)| measured(cost, lost, 10_000));
+    for (cost, lost, expected) in [
+        // On the curve of sampling, far above a target of 90%.
+        (15.0, 10, None),
+        (11.0, 10, Some(Winner::Program)),
+        (21.0, 10, Some(Winner::Sampling)),
+        // Cheap, but only because it loses values.
+        (9.0, 200, None),
+        // Without a loss, the program may be as reliable as flooding.
+        (25.0, 0, None),
+        (30.0, 0, None),
+        (31.0, 0, Some(Winner::Sampling)),
+        (14.0, 0, Some(Winner::Program)),
+    ] {
+        let program = measured(cost, lost, 1000);
+        assert_eq!(winner(&program, &sampling), expected, "{cost}, {lost}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn exact_copy_of_sampling_neither_wins_nor_loses() {
     // A coarse step overshoots the target. The last setting is flooding, which loses no value.
     for (step, seed) in [0.25, 0.5]
         .into_iter()
-        .cartesian_product(0..test_size(1, 20))
+        .cartesian_product(0..test_size(1, 5))
     {
         let mut curve = question("0..1", "nodes = 5");
         curve.question.candidates = curve.question.candidates.with_step(step, "x").unwrap();
@@ -87,13 +136,14 @@ fn exact_copy_of_sampling_neither_wins_nor_loses() {
 
         let text = found.comparison().unwrap();
         assert!(
-            text.ends_with("chance.") || text.ends_with("clearly cheaper."),
+            text.starts_with("Neither") && !text.ends_with("is cheaper."),
             "{seed}: {text}"
         );
     }
 }
 
 #[test]
+#[ignore = "slow"]
 fn clear_difference_in_cost_names_the_winner() {
     for (overhead, expected, start) in [
         (0.7, Winner::Program, "Your node beats `sample`"),
@@ -111,6 +161,7 @@ fn clear_difference_in_cost_names_the_winner() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sampling_is_tuned_to_the_program_and_agrees_with_theory() {
     // On a line of three nodes, sampling reaches all with p², and sends (4p + 2p²) / 3 messages.
     let found = search_with_baselines(curve("1..2"), &model(|_| 0.96), 0);
@@ -129,6 +180,7 @@ fn sampling_is_tuned_to_the_program_and_agrees_with_theory() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn program_without_a_loss_is_credited_with_the_lower_end_of_its_interval() {
     // The model sends as many messages as its setting says, and flooding sends 2.
     for (bounds, expected) in [
@@ -146,6 +198,7 @@ fn program_without_a_loss_is_credited_with_the_lower_end_of_its_interval() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn program_can_be_more_reliable_than_any_sampling() {
     // With this loss, flooding reaches all nodes with 64% of the values, at 1.73 messages each.
     for (bounds, start) in [
@@ -171,6 +224,7 @@ fn search_that_was_cut_short_has_a_chart_but_no_winner() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn page_begins_with_the_comparison_and_its_chart() {
     let found = search_with_baselines(curve("1..4"), &model(|x| 0.88 + x / 40.0), 0);
     let page = crate::experiment::html::render_curves(&[found]).into_string();

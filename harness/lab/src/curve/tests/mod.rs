@@ -309,9 +309,9 @@ fn notes_explain_the_wait() {
 
 #[test]
 fn page_shows_code_without_backticks() {
-    let found = search_with_baselines(curve("1..2"), &model(|_| 1.0), 0);
+    let found = search(curve("1..2"), &model(|_| 1.0), 0);
     let page = crate::experiment::html::render_curves(&[found]).into_string();
-    assert!(page.contains("<code>sample</code>") && !page.contains('`'));
+    assert!(page.contains("<code>x</code>") && !page.contains('`'));
 }
 
 #[test]
@@ -331,7 +331,8 @@ fn page_shades_the_undecided_settings_and_leaves_the_answer_to_its_headline() {
 
 #[test]
 fn program_that_leaves_the_topology_is_not_compared_silently() {
-    let mut found = search_with_baselines(curve("1..2"), &model(|_| 1.0), 0);
+    let mut found = search(curve("1..2"), &model(|_| 1.0), 0);
+    found.baselines = Baselines::new(found.cell(), Seed(0), CONTROL).unwrap();
     let warns = |curve: &Curve| curve.conclusion().join(" ").contains("--topology total");
     assert!(!warns(&found));
 

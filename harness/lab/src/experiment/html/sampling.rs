@@ -1,21 +1,21 @@
 //! The chart that sets a program beside sampling: reliability against messages per value.
 
 use itertools::Itertools as _;
+use swelkie_protocol::units::exact_fraction;
 
 use super::axis::Axis;
 use super::chart::{Chart, GRAY, Label, Point, Series};
 use super::scaled_point;
 use crate::curve::{CostCurves, Curve, Performance, SAMPLING};
 use crate::threshold::FLOODING;
-use swelkie_protocol::units::exact_fraction;
 
 // Indices in the palette.
 const PROGRAM_COLOR: usize = 0;
 const SAMPLING_COLOR: usize = 1;
 const FLOODING_COLOR: usize = 2;
 
-/// The number of straight pieces in the line between two points.
-const PIECES: u32 = 16;
+/// The number of straight pieces in the part of a line in which the loss changes by a factor of e.
+const PIECES: f64 = 3.0;
 
 /// The loss, in percent, that is added before a logarithm is taken, so that 100% has one.
 const LOSS_OFFSET: f64 = 0.05;
@@ -27,7 +27,6 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
         compared,
         sampling,
         flooding,
-        tuned,
         lowest,
     } = curve.cost_curves()?;
     let bottom = lowest * 100.0;
@@ -42,8 +41,7 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
     }
     let own: Vec<Point> = labels.iter().map(|label| label.point).collect();
     let other: Vec<Point> = sampling.iter().filter_map(point).collect();
-    let [flooding, tuned] =
-        [flooding, tuned].map(|place| place.map(|(cost, share)| Point::new(cost, share * 100.0)));
+    let flooding = flooding.map(|(cost, share)| Point::new(cost, share * 100.0));
 
     // The first labels get a place even if there is no room for all.
     labels.swap(0, compared);
@@ -71,9 +69,9 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
             other_line,
         )
         .with_color(SAMPLING_COLOR),
-        Series::rings(&format!("{SAMPLING} in the table"), Vec::from_iter(tuned)),
-        Series::line("", own_line).with_color(PROGRAM_COLOR),
-        Series::scattered("your node, with bars for what chance explains", dots)
+        Series::scattered("your node; a bar shows the margin of error", dots)
+            .with_color(PROGRAM_COLOR),
+        Series::guess("your node, guessed between its settings", own_line)
             .with_color(PROGRAM_COLOR),
         Series::scattered(FLOODING, Vec::from_iter(flooding)).with_color(FLOODING_COLOR),
         Series::baseline(
@@ -83,7 +81,7 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
         .with_color(GRAY),
     ];
 
-    let title = "Reliability against cost. At the same height, the curve on the left is cheaper.";
+    let title = "Reliability against cost. A dot to the left of the curve of sample is cheaper.";
     let chart = Chart::new(
         title.to_owned(),
         "messages per value",
@@ -121,8 +119,9 @@ fn line(points: &[Point], bottom: f64) -> Vec<Point> {
         let start = if from.y < bottom { crossing } else { 0.0 };
         let end = if to.y < bottom { crossing } else { 1.0 };
 
-        for piece in 0..=PIECES {
-            let part = start + (end - start) * f64::from(piece) / f64::from(PIECES);
+        let pieces = (PIECES * rise.abs() * (end - start)).ceil().max(1.0);
+        for piece in 0..=pieces as u32 {
+            let part = start + (end - start) * f64::from(piece) / pieces;
             let loss = libm::exp(log_loss(from.y) + part * rise) - LOSS_OFFSET;
             corners.push(Point::new(from.x + part * (to.x - from.x), 100.0 - loss));
         }

@@ -90,6 +90,11 @@ impl Writer<'_> {
         match reliable[..] {
             [] => {}
             [only] => sentences.push(self.describe_single(only)),
+            // Of those that delivered nothing, the cheapest is no winner.
+            _ if reliable.iter().all(|node| reached_all(node) == Some(0.0)) => {
+                let names = self.names(&reliable);
+                sentences.push(format!("{names} {}.", describe_reach(&reliable)));
+            }
             _ => {
                 let (subject, among) = match nodes.len() {
                     count if count > reliable.len() => (self.names(&reliable), "Of these, "),

@@ -479,7 +479,7 @@ impl Ranking<'_> {
         }
         if self.kind == RankingKind::Comparison && nodes.iter().any(left_topology) {
             table.notes.push(
-                "ignores topology: also sent to nodes that are not neighbors; for equal terms, pass --topology total",
+                "ignores topology: sent to more than its neighbors; for equal terms, pass --topology total",
             );
         }
         table
