@@ -432,7 +432,7 @@ fn all_strategies_run_the_scoreboard_workload() {
 fn all_strategies_are_sorted_by_fault_tolerance() {
     let directory = tempfile::tempdir().unwrap();
     let line =
-        "--all -q --node-count 5 --time-limit 1 --recovery 2 --rate 5 --seed 7 --stress-count 1";
+        "--all -q --node-count 5 --time-limit 3 --recovery 2 --rate 50 --seed 7 --stress-count 1";
     let output = compare(directory.path(), line);
     let out = text(&output.stdout);
     let rows: Vec<&str> = out

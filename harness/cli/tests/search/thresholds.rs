@@ -156,10 +156,13 @@ fn program_has_a_threshold() {
         assert_eq!(cells[1..3], ["100%", "2"], "{search}");
         assert!(cells[3].starts_with("2.") && cells[4] == "ms", "{search}");
     }
-    assert!(
-        search.stdout.contains("sample:back=no,probability=0.6"),
-        "{search}"
-    );
+    // Sampling is tuned to the 56% that the program achieves, and not to the target.
+    let reached: f64 = row(&search.stdout, "sample:")[1]
+        .trim_end_matches('%')
+        .parse()
+        .unwrap();
+    assert!((48.0..65.0).contains(&reached), "{search}");
+    assert!(search.stdout.contains("Neither your node nor"), "{search}");
 }
 
 #[test]
@@ -167,7 +170,7 @@ fn program_has_a_threshold() {
 fn baseline_on_a_complete_graph_does_not_send_back() {
     let project = Project::new();
     project.write("share.py", include_str!("../nodes/share.py"));
-    // Sending back would cost more than one message at the last target. The first one is cheap.
+    // Sending back would cost more than one message.
     let search = project.run(
         "lab threshold --bin python3 --vary p=1..2 --n 2 --target 0.1%,80% --trials 100 -- share.py {p}",
     );
@@ -214,7 +217,7 @@ fn values_need_not_reach_a_node_that_is_stopped_for_good() {
         ),
     ] {
         project.write("down.toml", &format!("[[fault]]\n{keys}"));
-        // The search for the sampling baseline is long, unless only one node remains.
+        // The baselines are quickest to measure if only one node remains.
         let node_count = if has_baselines { 2 } else { 3 };
         let search = project.run(&format!(
             "lab threshold --bin ./node --vary k=1..2 --node-count {node_count} --target 80% \
@@ -297,7 +300,6 @@ fn row<'a>(out: &'a str, setting: &str) -> Vec<&'a str> {
 fn rate_and_wait_decide_about_a_program_with_a_timer() {
     let project = Project::new();
     project.write("ticker.py", include_str!("../nodes/ticker.py"));
-    // A low target shortens the search for the sampling baseline.
     let search = |options: &str| {
         let line = format!(
             "lab threshold --bin python3 --vary ms=100..101 --n 2 --target 0.1% --trials 100 {options} -- ticker.py {{ms}}"
