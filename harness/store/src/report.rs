@@ -388,8 +388,8 @@ impl Report {
     /// Returns `true` if the values could be followed through the messages of the nodes.
     ///
     /// The contents of a program's messages are only inferred, so the messages and the reads must
-    /// agree on the number of values that reached all nodes. In a valid run, the messages may show
-    /// more, because nodes may drop a value that was never acknowledged.
+    /// agree on the number of values that reached all nodes. A node can receive a value and then
+    /// drop it, so the messages may show more if their format is known, or if the run is valid.
     #[must_use]
     #[doc(hidden)]
     pub fn has_followed_values(&self) -> bool {
@@ -401,7 +401,9 @@ impl Report {
         match (reached_all("propagation"), reached_all("visibility")) {
             (Some(by_messages), Some(by_reads)) => {
                 let has_more = by_messages.as_f64() > by_reads.as_f64();
-                by_messages == by_reads || (has_more && self.validity == Validity::Valid)
+                let is_exact = self.propagation.as_ref().is_some_and(|source| source.exact);
+                let may_have_more = is_exact || self.validity == Validity::Valid;
+                by_messages == by_reads || (has_more && may_have_more)
             }
             _ => false,
         }

@@ -51,8 +51,21 @@ const LOSS: Scenario = Scenario {
     guaranteed: |guarantees| guarantees.tolerates_loss,
 };
 
+/// Kills all nodes at once, so that only their disks have the values.
+const KILL_ALL: Scenario = Scenario {
+    name: "a kill of all nodes between operations",
+    schedule: r#"
+        [[fault]]
+        kind = "kill"
+        at = "4900ms"
+        for = "10ms"
+        targets = "all"
+    "#,
+    guaranteed: |guarantees| guarantees.survives_kill,
+};
+
 const KILL: Scenario = Scenario {
-    name: "kills of some nodes, and then of all",
+    name: "kills with messages in flight",
     schedule: r#"
         [[fault]]
         kind = "kill"
@@ -65,12 +78,6 @@ const KILL: Scenario = Scenario {
         at = "3s"
         for = "1s"
         targets = "minority"
-
-        [[fault]]
-        kind = "kill"
-        at = "4900ms"
-        for = "10ms"
-        targets = "all"
     "#,
     guaranteed: |guarantees| guarantees.survives_kill,
 };
@@ -198,6 +205,15 @@ fn delivery_guarantees_are_exact() {
 #[ignore = "slow"]
 fn loss_tolerance_guarantees_are_exact() {
     check_all_strategies(LOSS, SMALL_CLUSTERS);
+}
+
+#[test]
+#[ignore = "slow"]
+fn strategies_that_tolerate_kills_are_durable() {
+    // The converse does not hold: `own-file` is durable, but misses what is sent while it is down.
+    for entry in strategies().filter(|entry| entry.guarantees.unwrap().survives_kill) {
+        check_guarantee(entry, KILL_ALL, SMALL_CLUSTERS).unwrap_or_else(|error| panic!("{error}"));
+    }
 }
 
 #[test]
