@@ -1,4 +1,5 @@
-//! A minimal driver, whose processes are a function from a delivered message to their writes.
+//! Runs the engine for the fuzz targets, without spawning processes. A closure plays every node: it
+//! is given each delivered message, and returns what the recipient writes in response.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead};
@@ -39,7 +40,8 @@ pub(crate) enum NodeAction {
 }
 
 impl Delivery<'_> {
-    /// Returns a message from the recipient to `dest`. `fields` is the inside of its body.
+    /// Returns a message from the recipient to `dest`. `fields` is the JSON text of the body,
+    /// without the enclosing braces.
     pub(crate) fn send(&self, dest: &NodeId, fields: &[u8]) -> NodeAction {
         let start = format!(r#"{{"src":"{}","dest":"{dest}","body":{{"#, self.dest);
         NodeAction::Stdout([start.as_bytes(), fields, b"}}"].concat().into())
@@ -140,7 +142,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
         init_timeout: TIMEOUT,
         rpc_timeout: TIMEOUT,
         recovery: Recovery {
-            // Rounds of final reads would otherwise take most of the time.
+            // Keep the timeout short. Rounds of final reads would otherwise take most of the time.
             timeout: Duration::from_millis(200),
             fixed: false,
         },
@@ -238,7 +240,8 @@ impl Processes {
                     self.perform(id, actions);
                 }
             }
-            // These processes have neither clocks nor work of their own to pause.
+            // Ignore the other outputs. These processes have no clocks to change, and no background
+            // work to pause.
             _ => {}
         }
     }

@@ -26,7 +26,7 @@ pub use words::replace_word;
 #[macro_export]
 macro_rules! entry_points {
     ($target:ident) => {
-        // Rejected inputs would otherwise make up most of the corpus.
+        // Keep rejected inputs out of the corpus, which would otherwise consist mostly of them.
         libfuzzer_sys::fuzz_target!(|input: &[u8]| -> libfuzzer_sys::Corpus {
             match $crate::$target(input) {
                 Some(_) => libfuzzer_sys::Corpus::Keep,
@@ -148,7 +148,8 @@ fn resolve(text: &str, participants: &Participants, seed: Seed) -> Result<Plan, 
     faults::resolve(&spec, participants, seed)
 }
 
-/// Asserts that the schedule that a run would store resolves to `plan` with another seed.
+/// Asserts that `plan` survives being saved: its TOML form, as a run would store it, must resolve
+/// to the same faults even with a different seed.
 fn assert_round_trip(plan: &Plan, participants: &Participants) {
     let stored = faults::to_toml(&plan.schedule, &plan.network, participants, "", |_| None);
     let restored =

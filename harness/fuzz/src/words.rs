@@ -1,4 +1,4 @@
-//! A mutation that keeps JSON, EDN and TOML well formed.
+//! A mutation of fuzz inputs that replaces one word, and so keeps JSON, EDN and TOML well formed.
 //!
 //! Almost all of libFuzzer's byte-level mutations end in a syntax error, so on their own they
 //! rarely reach the code behind the parsers.
