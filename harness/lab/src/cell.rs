@@ -30,7 +30,7 @@ pub struct Cell {
     pub strategy: String,
     /// The registry in which the strategy is looked up.
     pub registry: Registry,
-    /// A hash of the program that contains the strategy, or `None` if the strategy is built in.
+    /// A hash of the executable that contains the strategy, or `None` if the strategy is built in.
     pub build: Option<u64>,
     /// The number of nodes.
     pub nodes: u32,
@@ -38,7 +38,7 @@ pub struct Cell {
     pub topology: CellTopology,
     /// The message latency.
     pub latency: Latency,
-    /// The phase of the nodes' rounds.
+    /// Whether all nodes start their gossip rounds at the same time.
     pub clocks: ClockMode,
     /// The probability that a message is lost.
     pub loss: f64,
@@ -66,7 +66,7 @@ pub struct Cell {
     pub idle: Option<Duration>,
     /// The time limit of a trial.
     pub horizon: Duration,
-    /// The length of a round in metrics.
+    /// The length of a round, for metrics that measure time in rounds.
     pub round: Duration,
     /// `true` if the cell is expensive and runs only with `--full`.
     pub full: bool,
@@ -79,10 +79,10 @@ pub struct Cell {
     pub expect: Vec<Expectation>,
 }
 
-/// The phase of the nodes' rounds.
+/// The timing of the nodes' gossip rounds relative to each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClockMode {
-    /// Each node has a random phase.
+    /// Each node starts its rounds at a random offset.
     Unsynchronized,
     /// All nodes start their rounds at the same time.
     Synchronized,
@@ -158,13 +158,13 @@ pub struct Expectation {
     pub expected: ExpectedValue,
 }
 
-/// The name of the strategy among a cell's labels and named conditions.
+/// The name under which the strategy appears in a cell's labels and in [`Cell::named_conditions`].
 pub(crate) const STRATEGY: &str = "strategy";
 
-/// The name of the round length among a cell's named conditions.
+/// The name under which the round length appears in [`Cell::named_conditions`].
 pub(crate) const ROUND_MS: &str = "round-ms";
 
-/// The value of a limit that is not set, among a cell's named conditions.
+/// The value that [`Cell::named_conditions`] gives to a limit that is not set.
 const UNLIMITED: &str = "inf";
 
 /// A trial with more messages or timer events than this is a message storm.
@@ -195,7 +195,7 @@ pub(crate) fn adjacency(topology: &Topology) -> Adjacency {
     }))
 }
 
-/// Returns a fault that kills `nodes` at time zero, which removes them from the audience.
+/// Returns a fault that kills `nodes` at time zero. Rumors are not required to reach these nodes.
 fn immunity_fault(nodes: Vec<usize>) -> Fault {
     Fault {
         name: "immune".to_owned(),
@@ -289,7 +289,7 @@ impl Cell {
 
     /// Returns the key of the cell's stored results: [`Cell::key`], and the build of the strategy.
     ///
-    /// A user edits a strategy without renaming it, so the results of another build must not be
+    /// A user may edit a strategy without renaming it, so the results of another build must not be
     /// reused. Seeds do not depend on the build.
     #[must_use]
     pub(crate) fn result_key(&self) -> String {
@@ -491,7 +491,8 @@ impl Cell {
         (fraction * f64::from(self.nodes)).round() as usize
     }
 
-    /// Chooses the immune nodes: first the hubs, then random nodes. A fixed origin is never immune.
+    /// Chooses the immune nodes, which are down for the whole trial: first the hubs (the nodes of
+    /// highest degree), then random nodes. A fixed origin is never immune.
     fn draw_immune(&self, neighbors: Option<&Adjacency>, seed: Seed) -> Vec<usize> {
         let hubs = self.count_nodes(self.immune_hubs);
         let total = hubs + self.count_nodes(self.immune);

@@ -143,10 +143,12 @@ impl Simulation {
         self.notify_all(transport, MemberInput::Neighbors);
 
         let end_reason = self.run_to_end(transport, stop);
-        // A trial can end in the middle of a multicast, which has then left the transport's queue.
+        // Use the counters to detect messages in flight. The transport's queue is not enough: if a
+        // trial ends in the middle of a multicast, that multicast has already left the queue.
         let traffic = &self.members.counters.trial.traffic;
         let is_in_flight = traffic.sent > traffic.received + traffic.dropped;
-        // A fault that is still to come does not count, because the nodes have nothing left to do.
+        // The trial was cut off if a message, timer or broadcast is pending. A pending fault does
+        // not count, because the nodes have nothing left to do.
         let is_cut_off = (self.members.counters.finished && is_in_flight)
             || transport.next_due() != Time::MAX
             || self.members.timers.next_due().is_some()
@@ -229,7 +231,7 @@ impl Simulation {
         silence > timeout && self.next_broadcast == self.broadcasts.len()
     }
 
-    /// Draws a node of the audience by rejection sampling.
+    /// Draws a random node from those that rumors must reach, by rejection sampling.
     fn random_origin(&mut self) -> Peer {
         loop {
             let node = Peer(self.origins.random_range(0..self.members.shared.size));

@@ -164,7 +164,7 @@ pub struct Broadcast {
 pub enum Origin {
     /// A fixed node.
     Node(Peer),
-    /// A node of the audience, chosen at random in each trial.
+    /// A node chosen at random in each trial, from those that no fault has stopped permanently.
     Random,
 }
 

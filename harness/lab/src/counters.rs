@@ -14,7 +14,8 @@ use swelkie_protocol::{Peer, Seed, Time};
 use super::conditions::Conditions;
 use super::trial::{EndReason, Milestone, Reach, Trial, TrialTraffic};
 
-/// The goal of a rumor that has passed every milestone. No count of nodes reaches it.
+/// The value of `RumorProgress::goal` once a rumor has passed every milestone. It exceeds any
+/// number of nodes.
 const NO_GOAL: u32 = u32::MAX;
 
 /// The running measurements of a trial.
@@ -29,13 +30,15 @@ pub(crate) struct Counters {
     max_events: u64,
     /// The limit on messages in flight.
     max_in_flight: u64,
-    /// For each node, `true` if it has left the audience. Empty if no node has.
+    /// For each node, `true` if a fault has stopped it permanently, which removes it from the
+    /// [audience](Trial::audience). Empty if no node has been stopped.
     stopped: Vec<bool>,
     until_reached_all: bool,
     rumors: Vec<RumorProgress>,
     /// The number of rumors that have not reached all nodes, including future broadcasts.
     incomplete_rumors: u32,
-    /// Hop counts, indexed by rumor and then node. Unreached entries are stale from earlier trials.
+    /// Hop counts, indexed by rumor and then by node. If a rumor has not reached a node, the entry
+    /// still holds a value from an earlier trial.
     hops: Vec<u16>,
     load: Vec<Load>,
     /// The load window in nanoseconds, or `None` if neither load nor hops are measured.
@@ -263,7 +266,7 @@ impl Counters {
 
         let was_complete = met_before == Milestone::ALL.len();
         let is_complete = met_now == Milestone::ALL.len();
-        // The trial waits for a complete rumor again if a node has lost it.
+        // If a node has lost a rumor that all nodes had, the trial must wait for that rumor again.
         if was_complete && !is_complete {
             self.incomplete_rumors += 1;
         } else if is_complete && !was_complete {

@@ -141,7 +141,8 @@ impl Cell {
     }
 
     fn why_topology_is_ineffective(&self) -> Option<Reason> {
-        // A strategy that sends to whomever it likes does follow the complete graph.
+        // The complete graph is never marked, because even a strategy that ignores the topology
+        // sends only along its edges.
         if matches!(self.topology, CellTopology::Shape(Shape::Total)) {
             return None;
         }

@@ -8,8 +8,8 @@ use rustc_hash::FxHasher;
 
 /// Returns a hash of the running executable.
 ///
-/// Unlike a timestamp, the hash is the same for copies of the program on other machines, so the
-/// results of their shards can be merged.
+/// Unlike a timestamp, the hash is the same for copies of the executable. Results that several
+/// machines computed for one experiment can therefore be merged.
 pub(crate) fn digest() -> io::Result<u64> {
     static DIGEST: OnceLock<u64> = OnceLock::new();
     if let Some(&digest) = DIGEST.get() {

@@ -1,10 +1,12 @@
 //! Monte Carlo simulation of gossip strategies.
 //!
-//! The lab runs the same strategies as a test does, but in virtual time and with typed
-//! messages instead of JSON. A *trial* simulates one cluster with its own seed, so results do not
-//! depend on the number of threads. A [*cell*](cell::Cell) is one combination of conditions, which
-//! is run for many trials. The [`experiment`] module reads experiment files, stores results and
-//! writes reports.
+//! The lab runs the same strategies as a test does, but in virtual time and with typed messages
+//! instead of JSON. A *trial* simulates one cluster with its own seed, so results do not depend on
+//! the number of threads. In a trial, clients broadcast values, called *rumors*, which must reach
+//! the *audience*: all nodes that no fault stops permanently.
+//!
+//! A [*cell*](cell::Cell) is one combination of conditions, which is run for many trials. The
+//! [`experiment`] module reads experiment files, stores results and writes reports.
 //!
 //! ```
 //! use std::time::Duration;

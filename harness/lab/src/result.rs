@@ -91,7 +91,8 @@ impl CellResult {
 
     /// Formats a condition for a chart, as in `loss 0.05` or `topology grid (no effect)`.
     pub(crate) fn format_condition(&self, name: &str, value: &str) -> String {
-        // The name of a condition has its unit as a suffix, and a key has not.
+        // Conditions that are durations have the suffix `-ms`, which their keys in the experiment
+        // lack.
         let key = name.strip_suffix("-ms").unwrap_or(name);
         match self
             .ineffective
@@ -127,7 +128,8 @@ impl CellResult {
             Metric::MessagesPerNode | Metric::MessagesPerBroadcast | Metric::BytesPerBroadcast => {
                 while_spreading + cut_off.idle > 0
             }
-            // An idle cluster has stopped sending rumors.
+            // These counts are complete after an idle timeout, because no more rumors were being
+            // sent.
             Metric::RumorMessagesPerNode | Metric::CopiesPerNode => while_spreading > 0,
             _ => false,
         }

@@ -120,7 +120,7 @@ impl TrialQueue<'_> {
             for _ in 1..threads {
                 match thread::Builder::new().spawn_scoped(scope, || self.work()) {
                     Ok(helper) => helpers.push(helper),
-                    // The existing threads do the remaining work.
+                    // If a thread cannot be spawned, the existing threads do the remaining work.
                     Err(_) => break,
                 }
             }

@@ -1,5 +1,8 @@
-//! The strategies that a program is compared with. Their values spread independently and without
-//! timers, so trials of single values measure them at any rate.
+//! Measures the two built-in strategies that a user's program is compared with: flooding, and
+//! sampling, which forwards a value to each peer with some probability.
+//!
+//! Neither strategy uses timers, and each value spreads independently of the others. Trials with a
+//! single value therefore give results that hold at any rate of broadcasts.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -18,11 +21,12 @@ use crate::runner::{self, Control};
 use crate::threshold::{FLOODING, placeholder};
 use crate::{Cluster, Milestone};
 
-/// The strategy that a rule has to beat.
+/// The name of the sampling strategy, which the user's program has to beat.
 pub const SAMPLING: &str = "sample";
 
-/// [`SAMPLING`] as it is measured. On a complete graph, it would by default also send a value back to
-/// its sender, and so cost more than flooding.
+/// [`SAMPLING`] with the parameters that it is measured with. Without `back=no`, a node in a
+/// complete graph could send a value back to its sender, and sampling could cost more than
+/// flooding.
 pub const SAMPLING_SPEC: &str = "sample:back=no";
 
 /// The parameter of [`SAMPLING`] that is varied.
@@ -35,9 +39,12 @@ const STEPS: u32 = 10_000;
 /// The number of trials for each point of the curve of sampling.
 const CURVE_TRIALS: u64 = 4000;
 
-/// Near the reliability of a program, each point gets this many trials for each of the program's
-/// values, up to a limit. Sampling then adds little to the uncertainty of the comparison. It also
-/// adds little time, because a trial is hundreds of times faster than a value of a program.
+/// The number of trials of sampling per value that the program broadcast, up to `MAX_TRIALS`. It
+/// applies to the points of the curve that are about as reliable as the program.
+///
+/// With this many trials, sampling adds little uncertainty to the comparison. The trials also add
+/// little time, because the lab simulates a value hundreds of times faster than a program spreads
+/// it.
 const TRIALS_PER_VALUE: u64 = 10;
 const MAX_TRIALS: u64 = 100_000;
 
@@ -54,15 +61,16 @@ pub(super) enum Obstacle {
 }
 
 impl Obstacle {
-    /// Returns the obstacle under the conditions of `cell`, if there is one. The program gets its
-    /// values over a period of `load`.
+    /// Returns the obstacle under the conditions of `cell`, if there is one. `load` is the period
+    /// over which clients broadcast values to the program.
     pub(super) fn find(cell: &Cell, load: Duration) -> Option<Obstacle> {
         let Ok(plan) = cell.draw_faults(Seed(0)) else {
             return Some(Obstacle::UnsupportedFault);
         };
 
-        // A trial broadcasts its value at time zero, so it stands for all values only if they meet
-        // the same faults. The last value takes at most one hop per node.
+        // Accept only faults that last from time zero until the last value has spread, which takes
+        // at most one hop per node. A trial broadcasts a single value at time zero, so it
+        // represents the program's values only if they all meet the same faults.
         let spreading_ends = load + cell.latency.mean * cell.nodes;
         let is_constant = plan?.schedule.faults.iter().all(|fault| {
             fault.at.is_zero() && fault.duration.is_none_or(|time| time > spreading_ends)
@@ -76,7 +84,8 @@ impl Obstacle {
 pub(super) struct Baselines {
     pub flooding: Figures,
     pub sampling: SamplingCurve,
-    /// Sampling at the reliability of the program, which is known only at the end of the search.
+    /// Sampling that is tuned to be as reliable as the program. `None` until the end of the search,
+    /// when the program's reliability is known.
     pub tuned: Option<TunedSampling>,
 }
 
@@ -156,7 +165,8 @@ impl SamplingCurve {
             return Ok(None);
         }
 
-        // The end of the curve is expensive, and matters only for a program that costs even more.
+        // Give the last point, at probability 1, more trials only if the program costs even more.
+        // That point is expensive to measure, and otherwise does not affect the comparison.
         if self.performance(STEPS).is_cheaper_than(program) {
             self.extend(STEPS, trials, control)?;
         }
@@ -181,8 +191,9 @@ impl SamplingCurve {
         }))
     }
 
-    /// Adds points until no two neighbors within the `range` of reliability are clearly different,
-    /// and gives each of them at least this many `trials`. Returns early if that is canceled.
+    /// Adds points within the `range` of reliability, until no two adjacent points differ
+    /// significantly. Gives each of these points at least `trials` trials. Returns early if
+    /// canceled.
     fn refine(&mut self, range: Interval, trials: u64, control: Control) -> Result<(), CellError> {
         for end in [0, STEPS] {
             self.extend(end, CURVE_TRIALS, control)?;
@@ -233,14 +244,14 @@ impl SamplingCurve {
         STEPS
     }
 
-    /// Runs the trials that `step` lacks to have this many, unless that is canceled.
+    /// Runs more trials at `step` until it has `trials` in total. Returns early if canceled.
     fn extend(&mut self, step: u32, trials: u64, control: Control) -> Result<(), CellError> {
         let so_far = self.points.get(&step).map_or(0, Measurements::trials);
         if so_far >= trials {
             return Ok(());
         }
 
-        // The progress counts only the values of the program.
+        // Do not report these trials as progress, which counts only the values of the program.
         let silent = Control {
             progress: &|_| {},
             ..control
@@ -278,8 +289,9 @@ impl SamplingCurve {
     }
 }
 
-/// Runs trials one by one, because the sums of the runner have no median. Returns `None` if they
-/// were canceled.
+/// Measures `cell`, including the median time to reach all nodes. Returns `None` if canceled.
+///
+/// This does not use the parallel runner, which keeps only sums and so cannot give a median.
 fn run_timed(cell: &Cell, seed: Seed, control: Control) -> Result<Option<Figures>, CellError> {
     let mut times = Vec::new();
     let mut messages = 0;

@@ -1,8 +1,10 @@
-//! Compares a program with sampling at equal reliability.
+//! Decides whether a user's program needs fewer messages than the built-in sampling strategy, at
+//! equal reliability.
 //!
-//! A program may exceed the target by far, and pays for that. Its cost is therefore set against that
-//! of sampling which is just as reliable. A winner is named only if one measurement is both cheaper
-//! and more reliable than the other, beyond the intervals of both:
+//! A program may be far more reliable than the target requires, which costs extra messages. It is
+//! therefore compared with sampling that is just as reliable, and not with sampling that only meets
+//! the target. A winner is named only if one measurement is both cheaper and more reliable than the
+//! other, and their confidence intervals do not overlap:
 //!
 //! ```text
 //!   reliability │      ┼ program    · ·     The point `s` is less reliable than the program, and
@@ -35,8 +37,9 @@ pub(crate) struct Performance {
 }
 
 impl Performance {
-    /// Returns the reliability that sampling has to match. No number of values shows that a setting
-    /// never loses one, so without a loss, this is the lower end of the interval.
+    /// Returns the reliability that sampling has to match. If no value was lost, this is the lower
+    /// end of the interval and not 100%, because no number of trials can prove that values are
+    /// never lost.
     pub(super) fn shown_reliability(&self) -> f64 {
         if self.is_flawless() {
             self.reliability.interval.low
@@ -67,7 +70,7 @@ impl Performance {
     }
 }
 
-/// The one that needs fewer messages for the same reliability.
+/// The contender that needs fewer messages for the same reliability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Winner {
     Program,
@@ -80,8 +83,9 @@ pub(super) fn winner(program: &Performance, sampling: &[Performance]) -> Option<
         return Some(Winner::Program);
     }
 
-    // No interval is above that of a program that hardly loses anything. But nothing is gained by
-    // paying more than for flooding, which is the end of the curve, if that has lost no value.
+    // If the program loses almost nothing, no point of sampling can be significantly more reliable.
+    // Sampling therefore also wins if flooding, the last point of its curve, lost no value and
+    // costs less than the program.
     let flooding = sampling.last()?;
     let flooding_suffices = flooding.is_flawless() && flooding.is_cheaper_than(program);
     let is_beaten = flooding_suffices || sampling.iter().any(|point| point.beats(program));
@@ -200,7 +204,8 @@ impl Curve {
         Some(format!("{verdict} {figures}"))
     }
 
-    /// Says why there is no winner at `row`, and names one at the next best setting if there is one.
+    /// Explains why the comparison at `row` has no winner. If the comparison at a slightly less
+    /// reliable setting has a winner, names that winner.
     fn describe_open_comparison(&self, row: &Row, rows: &[Row], baselines: &Baselines) -> String {
         let mut text = if row.is_flawless() {
             "The runs do not show how much more reliable than that your node is.".to_owned()
@@ -208,8 +213,9 @@ impl Curve {
             "The difference could be chance.".to_owned()
         };
 
-        // A setting that loses more values has a better known reliability. Only one is tested,
-        // because each test is another opportunity for chance to name a winner.
+        // Repeat the comparison at a setting that falls just short of the target. It loses more
+        // values, so its reliability is known better. Try only one such setting, because each test
+        // is another opportunity for chance to name a winner.
         let short = borders(rows, Side::Short).into_iter();
         if let Some(other) = short.max_by(|left, right| left.share().total_cmp(&right.share()))
             && other.candidate != row.candidate

@@ -1,9 +1,15 @@
-//! Measures how the reliability of an ordinary program depends on one of its parameters.
+//! Measures how the reliability of a user's node program depends on one of its parameters.
 //!
-//! A [threshold search](crate::threshold) affords millions of independent trials, and assumes that
-//! more is better. A program affords a few hundred runs, whose values may fail together, and its
-//! curve can have any shape. The result is therefore the measured [`Curve`], which sentences only
-//! summarize.
+//! A [threshold search](crate::threshold) of a strategy can afford millions of independent trials,
+//! and assumes that a larger parameter is more reliable. A real program can be run only a few
+//! hundred times, the values of one run may be lost together, and its curve can have any shape. The
+//! result is therefore the whole measured [`Curve`], and not a single threshold.
+//!
+//! A *setting* is one value of the parameter. A *run* executes the program with one setting, and
+//! broadcasts many *values*. A *row* holds the measurements of one setting. Its *verdict* says
+//! whether the setting is *enough* to meet the target reliability, or falls *short*. The
+//! *baselines* are the built-in strategies that the program is compared with: flooding and
+//! sampling.
 //!
 //! ```text
 //!   runs ─► rows, each with a verdict ─┬─► steps ─► more runs
@@ -111,8 +117,8 @@ impl Curve {
         self.question.sampling.target
     }
 
-    /// Takes the next step of the search, or marks the search as finished. Returns the line of the
-    /// measured setting, if that setting is new or has just been decided.
+    /// Takes the next step of the search, or marks the search as finished. Returns a progress line
+    /// for the setting that was measured, if that setting is new or has just been decided.
     ///
     /// Finished runs are kept even if the step is canceled or fails.
     ///
@@ -124,7 +130,9 @@ impl Curve {
         seed: Seed,
         control: Control,
     ) -> Result<Option<String>, CurveError> {
-        // The baselines must not delay the first rows, but an interrupted search should have them.
+        // Measure the baselines right after the first sweep over the range. Measuring them earlier
+        // would delay the first rows, and measuring them last would leave an interrupted search
+        // without them.
         let lacks_baselines = self.baselines.is_none() && self.obstacle.is_none();
         if lacks_baselines && self.runs.len() >= steps::sweep(self).len() {
             self.baselines = Baselines::new(self.cell(), seed, control)?;
@@ -143,7 +151,8 @@ impl Curve {
         let first = self.runs.get(&step.candidate).map_or(0, Vec::len) as u64;
         let numbers = first..first + step.runs;
         for outcome in program::run_all(program, &value, cell, seed, numbers, control) {
-            // Runs that lose their values end sooner, so those after a canceled run would be biased.
+            // Discard all runs after a canceled one. Runs that lose their values end sooner, so the
+            // later runs that happened to finish would be a biased sample.
             let Some(run) = outcome.map_err(CurveError::Program)? else {
                 return Ok(None);
             };
@@ -157,7 +166,7 @@ impl Curve {
         Ok(news.map(|row| self.progress_line(row)))
     }
 
-    /// Measures whatever the chart shows of the curve of sampling, and has not been measured yet.
+    /// Measures the part of the sampling curve that the chart shows, as far as it is still missing.
     fn outline_sampling(&mut self, control: Control) -> Result<(), CellError> {
         let lowest = self
             .baselines
@@ -169,7 +178,8 @@ impl Curve {
         }
     }
 
-    /// Finds the sampling that is as reliable as the program, unless no value of the program arrived.
+    /// Tunes sampling to be as reliable as the program. Does nothing if none of the program's
+    /// values reached all nodes.
     fn tune_sampling(&mut self, control: Control) -> Result<(), CellError> {
         let rows = self.rows();
         let Some(row) = comparison::compared(&rows).filter(|row| row.share() > 0.0) else {

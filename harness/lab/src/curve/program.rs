@@ -1,4 +1,5 @@
-//! Runs of an ordinary program, which the caller executes because the lab has no engine.
+//! The interface through which the lab runs a user's node program. The caller implements it,
+//! because the lab does not depend on the engine that runs processes.
 
 use std::error::Error;
 use std::ops::Range;
@@ -44,11 +45,14 @@ pub struct ProgramRun {
     pub acknowledged: u64,
     /// The number of values that were acknowledged and reached all nodes.
     pub reached_all: u64,
-    /// The number of messages between nodes, or `None` if they were still sending late in the wait.
+    /// The number of messages between nodes. `None` if the nodes were still sending late in the
+    /// [`wait`](Self::wait), so that the total is unknown.
     pub messages: Option<u64>,
-    /// The median time in which those values reached all nodes, if the messages show it.
+    /// The median time that a value took to reach all nodes, among the values that did. `None` if
+    /// the messages do not show it.
     pub median_time: Option<Duration>,
-    /// `true` if some values did not reach all nodes, and nodes still learned values late in the wait.
+    /// `true` if some values did not reach all nodes, and nodes were still learning values late in
+    /// the [`wait`](Self::wait).
     pub is_spreading: bool,
     /// `true` if a node sent a message to another node that is not its neighbor.
     pub left_topology: bool,

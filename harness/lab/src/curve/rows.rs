@@ -1,9 +1,14 @@
-//! The figures of each setting, and whether they are above or below the target.
+//! Sums up the runs of each setting of a program's parameter in a row, and tests whether the
+//! setting is above or below the target reliability.
 //!
 //! The values of one run may succeed or fail together, for example if a node draws its peers once.
-//! Their number is therefore divided by the design effect: the ratio of the variance between runs to
-//! that of independent values (Rao and Scott, Biometrics 48, 1992). Lucky runs show no such variance,
-//! so the test only guards against the chance that the runs reveal, and yields no confidence level.
+//! The number of values is therefore divided by the design effect: the ratio of the variance
+//! between runs to the variance that independent values would have (Rao and Scott, Biometrics 48,
+//! 1992).
+//!
+//! The design effect is estimated from the runs, which may by luck contain no such joint failure.
+//! The test allows only for the variance that was observed, so it has no guaranteed confidence
+//! level.
 
 use std::cmp::Ordering;
 use std::time::Duration;
@@ -16,12 +21,13 @@ use crate::interval::{Confidence, Proportion};
 /// The probability with which one test may put a setting on the wrong side of the target.
 const TAIL: f64 = 0.005;
 
-/// The same for a setting that has lost no value. Other settings are tested again after every step,
-/// but the first loss ends this test for good, so its errors do not add up.
+/// Replaces `TAIL` for a setting that has lost no value. Other settings are tested again after
+/// every step, so their chances of error add up. This test ends for good at the first loss, and can
+/// therefore be less strict.
 const TAIL_IF_FLAWLESS: f64 = 0.05;
 
-/// The fewest runs that confirm a verdict, so that differences between runs have a chance to show.
-/// A user acts on a setting that is enough, which therefore needs more.
+/// The fewest runs that can confirm a verdict. Several are needed to reveal differences between
+/// runs. The verdict "enough" needs more runs, because the user will act on it.
 const MIN_RUNS_IF_ENOUGH: u64 = 12;
 const MIN_RUNS_IF_SHORT: u64 = 4;
 
@@ -101,15 +107,15 @@ pub(super) struct Row {
     /// The index of the setting among the candidates.
     pub candidate: usize,
     pub figures: Figures,
-    /// The side of the target on which the measured share is, perhaps by chance.
+    /// The side of the target on which the measured share lies. This may be due to chance.
     pub leaning: Side,
     /// `true` if the row's own runs confirm its leaning.
     pub is_confirmed: bool,
-    /// The leaning, if it is confirmed or if the row is beyond its confirmed neighbors.
+    /// The leaning, if the row's own runs confirm it or its confirmed neighbors imply it.
     pub verdict: Option<Side>,
-    /// The number of values that are worth one independent trial.
+    /// The number of values that carry as much information as one independent trial.
     pub design_effect: f64,
-    /// The independent trials that the values are worth.
+    /// The measured share, with the number of values divided by the design effect.
     pub independent: Proportion,
 }
 
@@ -179,8 +185,9 @@ impl Curve {
         let own = chi_squared(runs).map_or(1.0, |(sum, df)| sum / df);
         let design_effect = match pooled {
             Some(pooled) => own.max(pooled).min(worst),
-            // Every setting delivers all values or none. Assuming the worst would take hundreds of
-            // runs to confirm a rule that is not even random.
+            // No setting shows a variance that can be measured, so treat the values of a flawless
+            // setting as independent. Assuming the worst would take hundreds of runs to confirm a
+            // program that may not even be random.
             None if share == 1.0 => 1.0,
             None => worst,
         };
@@ -204,9 +211,10 @@ impl Curve {
 
     /// Returns the design effect over all settings, or `None` if none has differences to measure.
     ///
-    /// A setting that has never failed shows nothing about how its failures would be spread over
-    /// runs, so it relies on the settings that have. An estimate from few runs is raised by the
-    /// ratio of Student's t to the normal quantile (Korn and Graubard, Survey Methodology 24, 1998).
+    /// A setting that has never lost a value does not show how its losses would be spread over
+    /// runs, so it uses this estimate from the other settings. An estimate from few runs is raised
+    /// by the squared ratio of Student's t to the normal quantile (Korn and Graubard, Survey
+    /// Methodology 24, 1998).
     fn pooled_design_effect(&self) -> Option<f64> {
         let mut sum = 0.0;
         let mut degrees_of_freedom = 0.0;
@@ -260,13 +268,15 @@ pub(super) fn confirmed_neighbors(rows: &[Row], index: usize) -> Vec<&Row> {
 fn is_implied(rows: &[Row], index: usize) -> bool {
     let row = &rows[index];
 
-    // Without a crossing, nothing shows toward which end the curve approaches the target.
+    // If all rows lean the same way, the first and last need their own confirmation. The curve
+    // could approach the target at either end.
     let is_end = index == 0 || index == rows.len() - 1;
     if is_end && rows.iter().all(|other| other.leaning == row.leaning) {
         return false;
     }
 
-    // On the way to a setting that seems to fall short, a few good runs may be luck.
+    // A row that seems to be enough needs its own confirmation if it is in a stretch of unconfirmed
+    // rows of which one seems to fall short. Its few good runs may be luck.
     let is_open = |other: &&Row| !other.is_confirmed;
     let below = rows[..index].iter().rev().take_while(is_open);
     let mut open = below.chain(rows[index..].iter().take_while(is_open));
@@ -281,7 +291,8 @@ fn is_implied(rows: &[Row], index: usize) -> bool {
     neighbors.iter().all(|other| other.leaning == row.leaning)
         && neighbors.iter().any(|other| match row.leaning {
             Side::Enough => row.share() >= other.share(),
-            // The best of these rows matters only while no setting is enough.
+            // Once some setting is enough, a short row needs no confirmation even if it did better
+            // than its neighbors. The best short row is then of no interest.
             Side::Short => row.share() <= other.share() || has_answer,
         })
 }
@@ -306,7 +317,8 @@ pub(super) fn borders(rows: &[Row], side: Side) -> Vec<&Row> {
     borders
 }
 
-/// Returns the cheapest row that is confirmed to be enough. Without costs, prefers a border.
+/// Returns the cheapest row that is confirmed to be enough. If costs are unknown or tied, prefers a
+/// row at the edge of a range of sufficient settings.
 pub(super) fn cheapest(rows: &[Row]) -> Option<&Row> {
     borders(rows, Side::Enough)
         .into_iter()

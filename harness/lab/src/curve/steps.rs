@@ -1,4 +1,5 @@
-//! Chooses the runs that a curve needs next. The choice depends only on the runs so far.
+//! Chooses which setting of a program's parameter to run next, in the search for the settings that
+//! meet a target reliability. The choice depends only on the runs so far.
 //!
 //! 1. Sweep the range, and halve each wide gap in which the curve may cross the target.
 //! 2. If there is no such gap, give more runs to the undecided setting whose verdict is expected to
@@ -16,14 +17,15 @@ use crate::interval::divergence;
 /// The number of parts into which the sweep divides the range.
 const SWEEP_PARTS: usize = 4;
 
-/// The number of parts into which new settings divide an undecided range, at most.
+/// The maximum number of parts into which new settings may divide an undecided range.
 const UNDECIDED_PARTS: usize = 8;
 
-/// The runs of a new setting. It takes two to see how much they differ.
+/// The number of runs with which a new setting starts. Two are needed to see how much runs differ.
 const INITIAL_RUNS: u64 = 2;
 
-/// A setting is assumed to need at most this many times the runs that it has. A few runs that happen
-/// to be close to the target would otherwise postpone it forever.
+/// Caps the estimate of the runs that a setting needs, as a multiple of the runs that it has.
+/// Without the cap, a setting whose first runs happen to be close to the target would look too
+/// expensive ever to get more.
 const MAX_FORESEEN_GROWTH: f64 = 8.0;
 
 /// The default limit on work, in events and system calls: a few CPU minutes. Unlike a time limit, it
@@ -33,12 +35,12 @@ pub(super) const BUDGET: u64 = 5_000_000;
 /// The least work that a run is charged, which limits the number of runs of a cheap program.
 const MIN_WORK_PER_RUN: u64 = BUDGET / 100;
 
-/// The factor by which a search may exceed its budget to find any sufficient setting at all. If
-/// whole runs fail, a target of 99% takes 300 flawless runs of one setting.
+/// The factor by which a search may exceed its budget while it has found no sufficient setting. If
+/// runs lose all their values or none, confirming a target of 99% takes 300 flawless runs.
 const BUDGET_WITHOUT_ANSWER: u64 = 5;
 
-/// The width of a crossing, relative to its upper bound, that is narrow enough. Halving the width
-/// takes four times the runs.
+/// The search stops narrowing the gap in which the curve crosses the target once its width is this
+/// fraction of its upper bound. Halving the width would take four times the runs.
 const TOLERANCE: f64 = 0.06;
 
 /// A request for more runs of one setting.
@@ -108,13 +110,15 @@ impl Planner<'_> {
     fn is_worth_splitting(&self, low: &Row, high: &Row, best: &Row) -> bool {
         let candidates = self.curve.question.candidates.len();
         if best.leaning == Side::Short {
-            // A hump is most likely next to the best setting. On a flat curve, it could be anywhere.
+            // No setting seems to be enough, so look for a peak in the gaps next to the best
+            // setting. If the curve is flat, a peak could be anywhere, so split only the wide gaps.
             let is_flat = low.share() == high.share();
             let is_wide = distance(low, high) as f64 > (TOLERANCE * candidates as f64).ceil();
             return low.share().max(high.share()) == best.share() && (is_wide || !is_flat);
         }
 
-        // A setting that stays undecided may lie on the target, and then only others can narrow the range.
+        // A setting that stays undecided despite extra runs may lie exactly on the target. Only new
+        // settings beside it can then narrow the range.
         let is_stuck = |row: &Row| row.figures.runs > INITIAL_RUNS && !row.is_flawless();
         let may_cross = match (low.verdict, high.verdict) {
             _ if low.leaning != high.leaning => true,
@@ -124,8 +128,10 @@ impl Planner<'_> {
             (Some(_), Some(_)) => false,
         };
 
-        // A leaning may be chance, so bisection must not get far ahead of the verdicts. If whole runs
-        // fail, the first runs of a setting say almost nothing, and the budget affords few verdicts.
+        // Limit how finely an undecided range is divided, because the leanings that guide the
+        // bisection may be due to chance. If runs tend to lose all their values together, only
+        // halve the range: the first runs of a setting then say almost nothing, and the budget
+        // allows for few verdicts.
         let do_whole_runs_fail = best.design_effect > VALUES_PER_RUN as f64 / 2.0;
         let parts = if do_whole_runs_fail && self.curve.question.trials.is_none() {
             2
@@ -143,7 +149,8 @@ impl Planner<'_> {
         may_cross && distance(low, high) * parts > undecided
     }
 
-    /// Extends the undecided setting that is expected to settle the most candidates per work.
+    /// Gives more runs to the undecided setting that is expected to settle the most candidates per
+    /// unit of work.
     fn decide(&self) -> Option<Step> {
         let has_losses = !self.rows.iter().all(Row::is_flawless);
         let mut options = Vec::new();
@@ -153,7 +160,9 @@ impl Planner<'_> {
                 neighbors[..],
                 [low, high] if low.leaning != high.leaning && self.are_close(low, high)
             );
-            // Flawless rows need equally many runs, and the one next to the losses implies the rest.
+            // Postpone a flawless row between flawless rows. Every flawless row takes the same
+            // number of runs to confirm, and confirming the one next to the lossy rows implies the
+            // others.
             let can_wait = has_losses
                 && !self.has_answer()
                 && around(&self.rows, index).iter().all(Row::is_flawless);
@@ -182,7 +191,8 @@ impl Planner<'_> {
         let runs = &self.curve.runs[&row.candidate];
         let work_per_run = work_of(runs) as f64 / so_far;
 
-        // By the Chernoff bound, which is exact for a setting that has lost no value.
+        // Estimate the trials needed for a verdict with the Chernoff bound, which is exact for a
+        // setting that has lost no value.
         let trials = -libm::log(tail(row.share())) / divergence(row.share(), self.curve.target());
         let needed = (trials * row.design_effect / VALUES_PER_RUN as f64)
             .max(self.curve.min_runs(row.leaning) as f64)
@@ -194,7 +204,8 @@ impl Planner<'_> {
         };
 
         let limit = self.curve.requested_runs().unwrap_or(u64::MAX);
-        // Growing by at least a quarter limits the number of tests, and by at most double the waste.
+        // Grow the number of runs by 25% to 100%. Smaller steps would mean too many significance
+        // tests, and larger steps could waste runs.
         let total = (needed.clamp(1.25 * so_far, 2.0 * so_far).ceil() as u64).min(limit);
         let step = Step {
             candidate: row.candidate,
@@ -224,12 +235,15 @@ impl Planner<'_> {
     /// Returns `true` if the settings between two rows are not worth telling apart.
     fn are_close(&self, low: &Row, high: &Row) -> bool {
         let candidates = &self.curve.question.candidates;
-        // That the upper bound is enough, such as a probability of 1, is rarely news.
+        // Require adjacent candidates if the user chose the number of trials, or if `high` is the
+        // last candidate. An answer such as "a probability of 1 is enough" would tell the user
+        // little.
         if self.curve.question.trials.is_some() || high.candidate == candidates.len() - 1 {
             return distance(low, high) <= 1;
         }
 
-        // Narrow bounds ask for a precise answer, however large their values are.
+        // Apply the tolerance to the span of all candidates if that is smaller than the value. A
+        // user who gives narrow bounds wants a precise answer.
         let span = candidates.value(candidates.len() - 1) - candidates.value(0);
         let [from, to] = [low, high].map(|row| candidates.value(row.candidate));
         distance(low, high) <= 1 || to - from <= TOLERANCE * to.min(span)

@@ -1,4 +1,5 @@
-//! The table of a curve, and the sentences that summarize it.
+//! Presents the measured reliability of a program at each setting of its parameter: as a table, as
+//! summary sentences and as CSV.
 
 use std::io::{self, Write};
 use std::ops::RangeInclusive;
@@ -18,10 +19,10 @@ use crate::experiment::conclusion::{describe_setting, irrelevance, poor_saving};
 use crate::experiment::table::{NO_DATA, Table, format_optional};
 use crate::threshold::FLOODING;
 
-/// The two contenders of a comparison that would follow up on a curve.
+/// The two contenders to suggest for a follow-up comparison, once a curve has been measured.
 #[derive(Clone, Debug)]
 pub struct Rematch {
-    /// The best setting of the program's parameter, as the program gets it.
+    /// The best setting of the parameter, formatted as it is passed to the program.
     pub setting: String,
     /// The built-in strategy to compare that setting with, with its parameters.
     pub baseline: String,
@@ -66,8 +67,8 @@ impl Curve {
                 ));
             }
         }
-        // A row that takes its verdict from a neighbor may have as few as two runs. That matters only
-        // if the answer names the row.
+        // Warn if the answer names a row whose verdict is only implied by a neighbor. Such a row
+        // may have as few as two runs.
         for row in borders(&rows, Side::Enough) {
             if !row.is_confirmed {
                 paragraphs.push(format!("{} had too few runs to be sure.", self.label(row)));
@@ -149,8 +150,9 @@ impl Curve {
         })
     }
 
-    /// Returns a limit on runs that goes well beyond those of the undecided rows, and that confirms a
-    /// flawless setting even if each run is worth only one trial.
+    /// Returns the limit on runs to suggest to the user. It is well above the runs that the
+    /// undecided rows have had, and suffices to confirm a flawless setting even if each run counts
+    /// as one trial.
     fn suggested_runs(&self, rows: &[Row]) -> u64 {
         let flawless = (libm::log(tail(1.0)) / libm::log(self.target())).ceil() as u64;
         let undecided = rows.iter().filter(|row| row.verdict.is_none());
@@ -193,7 +195,8 @@ impl Curve {
         )
     }
 
-    /// Returns the line that tells the progress of this search from that of others.
+    /// Returns the heading above this search's progress lines, which distinguishes it from other
+    /// searches.
     #[must_use]
     pub fn heading(&self) -> String {
         let nodes = counted(self.question.sampling.cell.nodes.into(), "node", "nodes");
@@ -257,7 +260,7 @@ impl Curve {
         self.format_range(&(row.candidate..=row.candidate))
     }
 
-    /// Says so if the `recommended` row costs about as much as flooding, or more.
+    /// Returns a remark if the `recommended` row costs about as much as flooding, or more.
     fn compare_with_flooding(&self, recommended: &Row) -> Option<String> {
         let flooding = self.baselines.as_ref()?.flooding.cost?;
         let saving = poor_saving(recommended.figures.cost?, flooding)?;
@@ -448,7 +451,7 @@ impl Curve {
     }
 }
 
-/// Formats a share with a decimal, which tells the settings around a target apart.
+/// Formats a share as a percentage with enough decimals to distinguish the settings near a target.
 pub(super) fn format_share(share: f64) -> String {
     if (0.1..=0.9).contains(&share) {
         format!("{:.1}%", share * 100.0)

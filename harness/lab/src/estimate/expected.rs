@@ -75,10 +75,11 @@ impl ExpectedValue {
         }
     }
 
-    /// Compares this value with a metric whose `estimate` allows for outcomes that no trial had, and
-    /// is therefore wider than what was `observed`.
+    /// Compares this value with two estimates of a metric. `observed` reflects only the trials that
+    /// ran. `estimate` is wider, because it allows for rare outcomes that no trial had.
     ///
-    /// The trials that took place can bear a value out, but only `estimate` can rule it out.
+    /// The value is confirmed if it agrees with `observed`, but is ruled out only if it disagrees
+    /// with `estimate`.
     pub(crate) fn check_allowing_for_unseen(
         &self,
         observed: &Estimate,
@@ -119,7 +120,8 @@ impl ExpectedValue {
         self.agreement(estimate)
     }
 
-    /// Returns the agreement with `estimate`, whose precision is the distance to the farther bound.
+    /// Returns [`Agreement::Agrees`]. Its precision is the distance from this value to the farther
+    /// bound of `estimate`.
     fn agreement(&self, estimate: &Estimate) -> Agreement {
         let interval = estimate.interval;
         let margin = (interval.high - self.value).max(self.value - interval.low);

@@ -91,7 +91,8 @@ impl Estimate {
             return format!("{percent}%");
         }
 
-        // Three digits are enough, but near 100% the digits that matter are those of the rest.
+        // Show three significant digits. Near 100%, show more, so that the distance to 100% has
+        // two.
         let wanted = places_for(percent, 3).max(places_for(100.0 - percent, 2));
         let half_width = self.interval.half_width() * 100.0;
         let places = supported_places(half_width, wanted.min(MAX_PERCENT_PLACES));

@@ -25,7 +25,8 @@ const COST: Metric = Metric::MessagesPerNode;
 /// table may round this fraction to 99%, and the sentence must not contradict the table.
 const RELIABLE: f64 = 0.985;
 
-/// The share of the messages of flooding from which a setting is said to save almost nothing.
+/// A setting is said to "save almost nothing" if it sends at least this fraction of the messages
+/// that flooding sends.
 const NEARLY_FLOODING: f64 = 0.95;
 
 /// The maximum number of strategies that a sentence names.
@@ -122,8 +123,9 @@ fn recommend(cells: &[CellResult]) -> Option<String> {
         return Some(format!("Only {} reached all nodes {standard}.", only.name));
     }
 
-    // Strategies whose intervals overlap are tied. A count that was cut off can show that a strategy
-    // is dearer than another, but not that it is cheaper.
+    // Strategies whose intervals overlap are tied. If trials were cut off, the message count is
+    // only a lower bound. It can show that a strategy costs more than another, but not that it
+    // costs less.
     let cheapest = reliable.iter().filter(|rival| rival.cost.low <= bound);
     if cheapest.clone().any(|rival| rival.is_cut_off) {
         return Some(format!(
@@ -152,7 +154,8 @@ fn list_names<'a>(rivals: impl Iterator<Item = &'a Rival>) -> String {
     list(&names, MAX_NAMED)
 }
 
-/// Returns the strategy of `rows` for a sentence, which says so if it did not follow the topology.
+/// Returns the name of the strategy of `rows` for use in a sentence, with a remark if the strategy
+/// did not follow the topology.
 fn name_of(rows: &[&CellResult]) -> String {
     let spec = &rows[0].strategy;
     let mut conditions = rows.iter().flat_map(|row| &row.ineffective);
@@ -168,7 +171,8 @@ fn name_of(rows: &[&CellResult]) -> String {
     }
 }
 
-/// Estimates a metric for a recommendation, which speaks only of the trials that took place.
+/// Estimates a metric without allowing for rare outcomes that no trial had, because a
+/// recommendation makes claims only about the trials that ran.
 fn estimate(cell: &CellResult, metric: Metric) -> Option<Estimate> {
     cell.measurements
         .observed(metric, cell.scale, Confidence::P95)
@@ -199,8 +203,9 @@ fn total_cost(cells: &[&CellResult]) -> Option<Interval> {
     total.high.is_finite().then_some(total)
 }
 
-/// Returns the sentences for the first threshold and its cost, and for the last comparable one.
-/// `thresholds` are the results of the first `searches`.
+/// Returns sentences that state the first threshold, its cost, and one more threshold: the last
+/// with the same target, or else the last of all. `thresholds[i]` is the result of `searches[i]`,
+/// and later searches may have no result.
 #[must_use]
 pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<String> {
     let results: Vec<(&Search, &Threshold)> = searches.iter().zip(thresholds).collect();
@@ -216,7 +221,8 @@ pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<Strin
     sentences.extend(cost(first.1));
     if let Some((search, threshold)) = last {
         sentences.push(sentence(search, threshold));
-        // The table has every cost, so this one is repeated only if it is a disappointment.
+        // Mention this cost only if it saves little or nothing over flooding. The table lists all
+        // costs anyway.
         if saving_of(threshold).is_some() {
             sentences.extend(cost(threshold));
         }
@@ -230,8 +236,8 @@ fn sentence(search: &Search, threshold: &Threshold) -> String {
     let cell = search.candidate_cell(0);
     let parameter = &search.parameter;
     let mut setting = describe_setting(&cell, &threshold.ineffective);
-    // The rest of the sentence covers the searched parameter. The requirement of `sample` also says
-    // among which peers it chooses.
+    // List the strategy's fixed parameters, except those that the rest of the sentence mentions:
+    // the searched parameter and, for `sample`, the peers among which it chooses.
     let is_smallest_enough = threshold.range == [0, 0] && !threshold.is_falling;
     let names_peers = cell.parsed_strategy().entry.name == "sample"
         && threshold.values()[1].is_some()
@@ -346,8 +352,8 @@ fn describe_irrelevance(threshold: &Threshold) -> Option<String> {
     ))
 }
 
-/// Returns the consequence of a search in which no setting fell short. `is_flawless` means that
-/// no setting lost a value.
+/// Returns the sentence that says that `parameter` did not matter, for a search in which every
+/// setting met the target. `is_flawless` means that no setting lost a value.
 pub(crate) fn irrelevance(parameter: &str, is_flawless: bool) -> String {
     let question = if is_flawless {
         "whether values arrive"
@@ -370,8 +376,8 @@ fn requirement(search: &Search, value: &str) -> String {
     let cell = search.candidate_cell(0);
     let parsed = cell.parsed_strategy();
     let name = parsed.entry.name;
-    // The same parameter means something else to other strategies: the `probability` of `gossip` is
-    // that of forwarding at all.
+    // Only `sample` gets a description in words. Other strategies give the same parameter names
+    // other meanings: for example, the `probability` of `gossip` is that of forwarding at all.
     if name != "sample" {
         return format!("`{name}` needs {amount}");
     }

@@ -72,7 +72,8 @@ pub(super) fn cells(loader: &Loader, blocks: &[Spanned<Block>]) -> Result<Vec<Ce
         }
     }
 
-    // A label names the values that differ between cells, so it needs all of them.
+    // Assign labels last. They name the values that differ between cells, so all cells must be
+    // known.
     for (cell, labels) in cells.iter_mut().zip(labels(&descriptions)) {
         cell.labels = labels;
     }
@@ -130,7 +131,8 @@ pub(super) fn threshold_searches(
         }
     }
 
-    // A label names the values that differ between searches, so it needs all of them.
+    // Assign labels last. They name the values that differ between searches, so all searches must
+    // be known.
     for (search, labels) in searches.iter_mut().zip(labels(&descriptions)) {
         search.cell.labels = labels;
     }
@@ -149,7 +151,7 @@ fn search_combinations(block: &SearchBlock, defaults: &Block) -> Vec<Combination
     combinations(&axes)
 }
 
-/// Returns the expectations for combination `index` of the `count` that `block` has.
+/// Returns the expected metrics of one cell of `block`: number `index` of its `count` combinations.
 fn expectations(
     loader: &Loader,
     block: &Block,
@@ -262,7 +264,8 @@ fn candidates(
     }
 }
 
-/// Lowers the largest count of `search` to one that its strategy accepts. The first must be valid.
+/// Lowers the largest integer candidate of `search` until the strategy accepts it. The strategy
+/// must accept the smallest candidate.
 fn drop_rejected_counts(search: &mut Search) {
     while let Candidates::Counts { min, max } = search.candidates
         && search.candidate_cell((max - min) as usize).check().is_err()

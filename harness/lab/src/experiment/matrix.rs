@@ -1,4 +1,5 @@
-//! Expansion of a block into every combination of its values, and the labels of the results.
+//! Expands a block of an experiment file into every combination of its values, and labels each
+//! combination with the values that distinguish it.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +33,7 @@ pub(crate) fn combinations(axes: &[(&str, &Values)]) -> Vec<Combination> {
 /// `(name, value)` pairs, with the values as written in the experiment.
 type Pairs = Vec<(String, String)>;
 
-/// The values that may tell a cell from the others.
+/// The values of a cell from which its labels are chosen.
 pub(super) struct Description {
     /// The strategy with its parameters.
     pub spec: String,

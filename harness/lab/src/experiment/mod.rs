@@ -49,10 +49,11 @@ pub struct Experiment {
     pub name: String,
     /// The title of the report.
     pub title: String,
-    /// The answer of a shipped experiment, which holds if the expected values do.
+    /// The file's `conclusion`, if the experiment ships with Swelkie. It holds if the measurements
+    /// agree with the expected values.
     pub conclusion: Option<String>,
-    /// The `conclusion` of any other file. It is not a finding, because the conditions may have
-    /// been edited since it was written.
+    /// The file's `conclusion`, if the file is the user's. It is shown as the author's note and not
+    /// as a result, because the conditions may have been edited since it was written.
     pub note: Option<String>,
     /// An introduction, with paragraphs separated by blank lines.
     pub description: String,

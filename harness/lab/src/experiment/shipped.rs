@@ -56,7 +56,8 @@ pub fn find(name: &str) -> Result<Experiment, UnknownExperiment> {
 fn parse((name, text): &(&str, &str)) -> Experiment {
     let mut experiment =
         Experiment::parse(name, text, &Registry::new()).unwrap_or_else(|error| panic!("{error}"));
-    // Nobody can have edited these conditions.
+    // The conclusion of a shipped experiment can be trusted, because users cannot edit its
+    // conditions.
     experiment.conclusion = experiment.note.take();
     experiment
 }

@@ -28,7 +28,8 @@ pub fn shown_metrics(chosen: &[Metric], results: &[CellResult]) -> Vec<Metric> {
             Metric::Time(Milestone::P100),
             Metric::MessagesPerNode,
         ]);
-        // A rejected broadcast counts against the reliability, but is not the strategy's fault.
+        // Show rejected broadcasts if there were any. They lower the reliability, but are not the
+        // strategy's fault.
         if measured_values(results, Metric::Rejected).any(|fraction| fraction > 0.0) {
             metrics.push(Metric::Rejected);
         }
@@ -193,7 +194,7 @@ fn metric_columns(
     table
 }
 
-/// Returns the sign that precedes a count which is not a total, or else nothing.
+/// Returns the sign that marks `metric` as a lower bound, or an empty string if it is a total.
 pub(super) fn bound_mark(result: &CellResult, metric: Metric) -> &'static str {
     if result.is_lower_bound(metric) {
         "≥"

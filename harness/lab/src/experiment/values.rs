@@ -63,7 +63,8 @@ impl<'a> CellParser<'a> {
 
         let mut strategy = self.strategy()?;
         let topology = self.topology(nodes)?;
-        // The complete graph is the default, so naming it must not change the strategy.
+        // Adapt the strategy to any topology but the complete graph. That graph is the default, so
+        // naming it must have the same effect as naming no topology.
         if !matches!(topology, CellTopology::Shape(Shape::Total)) {
             strategy = self.loader.registry().for_named_topology(&strategy);
         }
@@ -110,7 +111,8 @@ impl<'a> CellParser<'a> {
 
     /// Returns the values from which the labels of `cell`, which is valid, are chosen.
     pub(super) fn description(cell: &Cell) -> Description {
-        // A blank in the column of most conditions means "none", but these three always have a value.
+        // Include these three conditions even if the experiment does not set them. They always have
+        // a value, and a blank in a table would mean "none".
         let mut conditions = vec![
             ("nodes".to_owned(), cell.nodes.to_string()),
             ("topology".to_owned(), cell.topology.to_string()),
@@ -122,7 +124,8 @@ impl<'a> CellParser<'a> {
             }
         }
 
-        // Unlike the text in the file, this has the `among` that a topology adds.
+        // Use the cell's strategy, and not the text in the file, which lacks the `among` parameter
+        // that a topology adds.
         let spec = cell.strategy.clone();
         let entry = cell
             .registry
@@ -306,7 +309,7 @@ impl<'a> CellParser<'a> {
         })?;
         Ok(CellTopology::File {
             name: name.to_owned(),
-            // Deriving a seed is a stable hash of the text.
+            // `Seed::child` serves as a stable hash of the text.
             digest: Seed(0).child(&text).0,
             neighbors: Arc::new(adjacency(&graph)),
         })

@@ -17,8 +17,8 @@ mod tests;
 /// The relative precision of the bounds of a proportion's interval.
 const BISECTION_PRECISION: f64 = 1e-12;
 
-/// The degrees of freedom from which the normal quantile replaces Student's t. The two are then
-/// practically equal, and the t quantile is slow to compute.
+/// With at least this many degrees of freedom, the normal quantile is used instead of Student's t.
+/// The two are then practically equal, and the t quantile is slow to compute.
 const NORMAL_DEGREES_OF_FREEDOM: f64 = 1000.0;
 
 /// A confidence level, stored as α: the probability that an interval misses the true value.
@@ -54,7 +54,7 @@ impl Interval {
         self.low <= value && value <= self.high
     }
 
-    /// Returns the part of the interval that a fraction can be in.
+    /// Returns the interval with both bounds clamped to the range from 0 to 1.
     #[must_use]
     pub fn of_fraction(self) -> Interval {
         Interval {

@@ -265,8 +265,9 @@ impl Measurements {
         Some(estimate)
     }
 
-    /// Estimates a metric on the assumption that the trials had every kind of outcome. Returns
-    /// `None` if no trial measured it.
+    /// Estimates a metric from the observed outcomes alone. Unlike [`Self::estimate`], this does
+    /// not widen the interval for rare outcomes that no trial had. Returns `None` if no trial
+    /// measured it.
     pub(crate) fn observed(
         &self,
         metric: Metric,

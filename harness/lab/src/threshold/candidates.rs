@@ -63,7 +63,7 @@ pub enum CandidatesError {
     /// The bounds are not a range of real numbers or of integers.
     #[error("expected ascending bounds such as 0..1 or 0.0..4.0, or whole numbers such as 1..24")]
     Bounds,
-    /// The bounds leave none of the values that a strategy's parameter can have.
+    /// The bounds exclude every value that the strategy's parameter can have.
     #[error("`{parameter}` needs bounds within {limits}")]
     OutOfLimits {
         /// The name of the parameter.
@@ -79,13 +79,15 @@ const MIN_STEP: f64 = 1e-6;
 /// The largest allowed step between fractions, which leaves two candidates.
 const MAX_STEP: f64 = 0.5;
 
-/// The largest count that is tried if it does not count peers, unless the cluster is larger.
+/// The largest default candidate for an integer parameter that is not a number of peers. If a node
+/// has more peers than this, their number is the limit instead.
 const MAX_COUNT: u32 = 100;
 
-/// The least number of steps between explicit bounds, by default.
+/// By default, the range between explicit bounds is divided into at least this many steps.
 const MIN_STEPS: f64 = 50.0;
 
-/// The largest bound of real numbers, which keeps the number of candidates within an index.
+/// The largest allowed bound of a range of real numbers. It ensures that the number of candidates
+/// fits in an index.
 const MAX_BOUND: f64 = 1e6;
 
 /// Parses bounds, such as `0..1`, `50%..100%` or `0.0..4.0` for real numbers and `1..24` for integers.
@@ -220,7 +222,7 @@ impl Candidates {
     /// Returns the value of the candidate with the given index.
     #[must_use]
     pub fn value(&self, candidate: usize) -> f64 {
-        // The text is free of the rounding error that multiplying the step leaves.
+        // Go through the formatted text to remove the rounding error of multiplying by the step.
         self.format(candidate).parse().expect("it is a number")
     }
 

@@ -10,12 +10,13 @@
 //!       0 ┤ ·  ·  ·
 //! ```
 //!
-//! If the first candidate is already sufficient, more may be worse. The search then continues toward
-//! the other end, for the first candidate that falls short. It never starts at that end, where a
-//! single trial of a large cluster can cost the whole budget.
+//! If the smallest candidate is already sufficient, a larger value may be less reliable. The search
+//! then continues upward, and looks for the first candidate that falls short. It never starts with
+//! the largest candidates, where a single trial of a large cluster can cost the whole budget.
 //!
-//! A search tests a candidate after each step, and almost never takes more than 400 steps. With a
-//! Bonferroni correction for 400 tests, they hold simultaneously with 99.9% confidence.
+//! A search makes a significance test after each step, and almost never takes more than 400 steps.
+//! With a Bonferroni correction for 400 tests, all its tests hold simultaneously with 99.9%
+//! confidence.
 
 mod candidates;
 mod observations;
@@ -53,8 +54,8 @@ pub struct Search {
     pub target: f64,
     /// The maximum number of trials per candidate.
     pub trials: u64,
-    /// The work after which the search settles for the range so far, in simulated events. Unlike a
-    /// time limit, it keeps the result reproducible.
+    /// The number of simulated events after which the search stops, and returns the range that it
+    /// has found so far. Unlike a time limit, this keeps the result reproducible.
     pub budget: Option<u64>,
     /// The expected threshold.
     pub expect: Option<ExpectedValue>,
@@ -95,7 +96,7 @@ const INITIAL_TRIALS: u64 = 256;
 /// The default budget for a strategy: a few CPU seconds.
 pub(crate) const STRATEGY_BUDGET: u64 = 100_000_000;
 
-/// The number of events that a node of a trial costs, apart from its messages and timers.
+/// The work that a trial is charged for each node, in events, in addition to messages and timers.
 const EVENTS_PER_NODE: u64 = 5;
 
 /// The most messages to simulate, and the most trials to run, to measure the cost of flooding.
@@ -195,8 +196,9 @@ impl Search {
 
         let mut cell = self.candidate_cell(step.candidate);
 
-        // A strategy that gossips forever has no total cost, so its trials need not run to the
-        // horizon. With faults they do, because a node can lose a value again.
+        // If the strategy gossips forever, end its trials once all nodes are reached, because it
+        // has no total cost to measure. With faults, trials must still run to the horizon, because
+        // a node can lose a value again.
         let mut is_endless = false;
         if cell.until == Until::Quiescent && cell.faults.is_none() {
             is_endless = match so_far {
@@ -260,8 +262,9 @@ impl Search {
         Ok(totals.map(|batch| batch.messages() as f64 / (trials * broadcasts) as f64))
     }
 
-    /// Returns the theoretical threshold, if there is one. Theory covers a single broadcast with
-    /// the `sample` strategy among all nodes, which nothing but message loss hinders or cuts short.
+    /// Returns the theoretical threshold, if there is one. The theory covers only a single
+    /// broadcast with the `sample` strategy choosing among all nodes. It allows for message loss,
+    /// but not for other faults or for limits that end a trial early.
     #[must_use]
     pub fn theory(&self) -> Option<f64> {
         let cell = self.candidate_cell(0);

@@ -1,4 +1,5 @@
-//! The trials of a search, and what they establish about each candidate.
+//! The trials that a threshold search has run, and what they establish about each candidate value
+//! of the parameter.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -93,7 +94,8 @@ impl Observations {
     }
 }
 
-/// The trials of a search, seen as a curve that rises through a target.
+/// The trials of a search, arranged so that the curve always rises through the target. A curve that
+/// falls is inverted, so that the same search handles both cases.
 pub(super) struct Crossing {
     /// `true` if the first candidate is sufficient, so that reliability can only fall through the
     /// target. The other fields then count a failed trial as a success.
@@ -144,8 +146,9 @@ fn bounds(search: &Search, target: f64, evidence: &BTreeMap<usize, Evidence>) ->
                 break;
             }
             Some(Ordering::Less) if bounds.fall.is_none() => {
-                // An insufficient candidate rules out the smaller ones, unless one did better. While
-                // the first looks sufficient, the curve may be falling, however slightly.
+                // An insufficient candidate rules out all smaller ones, unless the curve is
+                // falling. It may be falling if a smaller candidate did significantly better, or if
+                // the very first candidate still looks sufficient.
                 let mut smaller = evidence.range(bounds.low..candidate);
                 if smaller.any(|(&index, other)| {
                     other.is_better_than(own) || (index == 0 && other.estimate > target)

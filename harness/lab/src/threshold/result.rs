@@ -164,15 +164,16 @@ impl Threshold {
         if self.is_falling { low } else { high }
     }
 
-    /// Returns the trials of the candidate with that value.
+    /// Returns the trials of the candidate at [`Self::sufficient_value`].
     pub(crate) fn sufficient(&self) -> Option<&Tally> {
         let [low, high] = self.range;
         let candidate = if self.is_falling { low } else { high };
         self.observed.candidates.get(&candidate)
     }
 
-    /// Returns the messages per value of that candidate, unless its trials ended before the nodes
-    /// had finished. The count would then mostly measure the length of a trial.
+    /// Returns the messages per value at [`Self::sufficient_value`]. Returns `None` if trials ended
+    /// before the nodes had finished, because the count would then mostly measure the length of a
+    /// trial.
     pub(crate) fn messages_per_value(&self) -> Option<f64> {
         let tally = self.sufficient().filter(|tally| !tally.is_cut_off)?;
         let values = tally.reached_all.trials * u64::from(self.broadcasts);

@@ -1,4 +1,4 @@
-//! Chooses the trials that a search runs next.
+//! Chooses which candidate value of a parameter gets the next trials in a threshold search.
 //!
 //! The search first doubles the parameter until a candidate looks sufficient, because small
 //! candidates are the cheapest to run. It then narrows the range by successive elimination: of a few
@@ -15,18 +15,21 @@ use crate::interval::divergence;
 /// The range is divided into this many parts, or up to twice as many.
 const RANGE_PARTS: usize = 3;
 
-/// The same for the candidates below the range, which are measured for the chart.
+/// Like `RANGE_PARTS`, but for the candidates below the range, which are measured only for the
+/// chart.
 const CURVE_PARTS: usize = 4;
 
-/// The factor by which a search may exceed its budget to find any sufficient candidate at all.
+/// The factor by which a search may exceed its budget while it has found no sufficient candidate.
 const BUDGET_WITHOUT_ANSWER: f64 = 8.0;
 
-/// A candidate is assumed to need at most this many times the trials that it has. A few trials that
-/// happen to be close to the target would otherwise postpone it forever.
+/// Caps the estimate of the trials that a candidate needs, as a multiple of the trials that it has.
+/// Without the cap, a candidate whose first trials happen to be close to the target would look too
+/// expensive ever to get more.
 const MAX_FORESEEN_GROWTH: f64 = 16.0;
 
-/// The trials of a larger candidate, if the first is sufficient and no trial has failed. A fall is then
-/// unlikely, and large candidates are expensive.
+/// The number of trials that each larger candidate gets if the first candidate is sufficient and no
+/// trial has failed. It is small, because reliability is then unlikely to fall, and large
+/// candidates are expensive.
 const SPOT_CHECK_TRIALS: u64 = 32;
 
 /// A request for more trials of one candidate.
@@ -56,7 +59,8 @@ struct Planner<'a> {
 impl Planner<'_> {
     fn next(&self) -> Option<Step> {
         let is_promising = self.crossing.is_in_sight();
-        // If all candidates look as good as a sufficient first one, there is no range to narrow.
+        // If the first candidate is sufficient and no other looks insufficient, there is no range
+        // to narrow.
         let probes = if self.crossing.is_inverted && !is_promising {
             Vec::new()
         } else {
@@ -65,7 +69,8 @@ impl Planner<'_> {
 
         let mut untried = Vec::new();
         if is_promising {
-            // Trying the coarsest grid first amounts to bisection.
+            // Try the indices that are multiples of the highest powers of two first, which amounts
+            // to bisection.
             untried.extend(&probes);
             untried.sort_by_key(|candidate: &usize| Reverse(candidate.trailing_zeros()));
             untried.extend(grid(0, self.crossing.bounds.low, CURVE_PARTS));
@@ -76,7 +81,8 @@ impl Planner<'_> {
 
         let steps = probes.iter().filter_map(|&probe| self.extension(probe));
         let extension = steps.min_by(|(_, left), (_, right)| left.total_cmp(right));
-        // A fall that is too slight to confirm may be deeper toward the other end.
+        // If reliability seems to fall but too slightly to confirm, try larger candidates, where it
+        // may fall further.
         let seeks_fall =
             self.crossing.is_inverted && self.crossing.bounds.high == self.search.candidates.len();
         if seeks_fall && extension.is_none() {
@@ -130,7 +136,8 @@ impl Planner<'_> {
         let explored = largest.map_or(0, |&largest| doubled(largest));
         let mut end = high.min(fall.unwrap_or(high)).min(explored).max(low);
 
-        // No candidate can be confirmed sooner than a smaller one that has never failed.
+        // Probe nothing above the first candidate that has never failed, because no larger
+        // candidate can be confirmed sooner.
         let mut probes = Vec::new();
         let flawless = self
             .crossing
@@ -170,16 +177,19 @@ impl Planner<'_> {
         let tally = &self.observed.candidates[&candidate];
         let so_far = tally.reached_all.trials as f64;
 
-        // By the Chernoff bound, which is exact for a candidate that has never failed.
+        // Estimate the trials needed for a decision with the Chernoff bound, which is exact for a
+        // candidate that has never failed.
         let divergence = divergence(evidence.estimate, self.crossing.target);
         let tail = TEST_CONFIDENCE.0 / 2.0;
         let needed = -libm::log(tail) / divergence;
 
-        // Growing by at least a quarter limits the number of tests, and by at most double the waste.
+        // Grow the number of trials by 25% to 100%. Smaller steps would mean too many significance
+        // tests, and larger steps could waste trials.
         let total = needed.clamp(1.25 * so_far, 2.0 * so_far).ceil() as u64;
         let trials = total.min(self.search.trials) - tally.reached_all.trials;
 
-        // Nothing can decide a flawless candidate sooner, so a part of its trials would be useless.
+        // For a candidate that has never failed, require a budget for all the trials that it needs.
+        // Fewer trials cannot confirm it, and would be wasted.
         let least = match evidence.estimate {
             1.0 => (needed - so_far).max(trials as f64),
             _ => trials as f64,
@@ -206,14 +216,16 @@ impl Planner<'_> {
             1.0
         };
 
-        // Confirming the first candidate must not use up the budget for finding a fall.
+        // If the first candidate is sufficient, do not charge its trials to the budget. Confirming
+        // it could otherwise leave nothing for finding where reliability falls.
         let charged = self.observed.candidates.range(usize::from(is_inverted)..);
         let work: u64 = charged.map(|(_, tally)| tally.work).sum();
         factor * budget as f64 - work as f64
     }
 }
 
-/// Returns the index to explore after `largest`. Powers of two are on the grids that follow.
+/// Returns the index to explore after `largest`. Doubling gives powers of two, whose trials
+/// [`grid`] can reuse later.
 fn doubled(largest: usize) -> usize {
     (2 * largest).max(2)
 }

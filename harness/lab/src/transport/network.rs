@@ -23,7 +23,8 @@ use crate::members::{MemberTimer, Members};
 /// A transport over the simulated network, with uplink limits and process faults.
 #[derive(Debug)]
 pub(crate) struct NetworkTransport {
-    /// Messages queued on an uplink are sent even if the node is killed, as with a real socket.
+    /// The limit on outgoing bandwidth, if there is one. Messages that are queued on an uplink are
+    /// sent even if the node is killed, as with a real socket.
     uplink: Option<Uplink>,
     plan: Plan,
     /// The starts and ends of all faults, in order.
@@ -228,7 +229,8 @@ impl Transport for NetworkTransport {
         match self.network.poll(members.shared.now) {
             None => {}
             Some(Arrival::Dropped { packet, .. }) => drop_copy(members, packet.payload),
-            // Before the first fault every node is up. Not reading its state avoids a cache miss.
+            // Before the first fault every node is up, so skip the check of the recipient's state,
+            // which would cost a cache miss.
             Some(Arrival::Delivered { packet, .. }) if self.next_step == 0 => {
                 self.deliver_to(members, Peer(packet.dest.0), packet.payload);
             }

@@ -121,7 +121,8 @@ impl Transport for Rounds {
     }
 
     fn deliver(&mut self, members: &mut Members) {
-        // Handlers send while the batch is delivered, so its destinations move out of `self`.
+        // Take the buffer out of `self`, because handlers borrow `self` to send messages while the
+        // batch is being delivered.
         let mut arriving = std::mem::take(&mut self.arriving);
         while !members.counters.finished
             && let Some((_, batch)) = self.queue.pop(members.shared.now)

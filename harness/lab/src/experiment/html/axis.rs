@@ -8,10 +8,10 @@ use plotters::coord::types::RangedCoordf64;
 /// Magnitudes outside this range are ignored, because computing ticks for them would overflow.
 const PLOTTABLE: Range<f64> = 1e-100..1e100;
 
-/// The ratio of the largest to the smallest value from which an axis is logarithmic.
+/// An axis is logarithmic if its largest value is at least this many times its smallest.
 const LOGARITHMIC_RATIO: f64 = 50.0;
 
-/// The same for a [compact](Axis::compact) axis.
+/// Replaces `LOGARITHMIC_RATIO` for a [compact](Axis::compact) axis.
 const COMPACT_RATIO: f64 = 6.0;
 
 /// A linear axis starts at zero if the smallest value is below this fraction of the largest.

@@ -34,7 +34,7 @@ pub(super) const GRAY: usize = PALETTE.len() - 1;
 /// The font of all labels. The browser renders it.
 pub(crate) const FONT: (&str, u32) = ("sans-serif", 15);
 
-/// With more ticks, the labels of an axis would overlap.
+/// The maximum number of ticks on an axis. With more, their labels would overlap.
 const MAX_TICKS: usize = 9;
 
 /// The width and height of a chart in pixels.
@@ -170,7 +170,7 @@ impl Series {
     }
 
     pub(super) fn baseline(name: &str, y: f64) -> Series {
-        // The x axis ignores NaN when it is fitted.
+        // The point's x is NaN, so that it does not affect the range of the x axis.
         Series {
             kind: Kind::Baseline,
             ..Series::measured(name, vec![Point::new(f64::NAN, y)])

@@ -42,7 +42,7 @@ pub(super) fn group_cells(cells: &[CellResult]) -> Option<Grouping<'_>> {
             .collect::<Vec<_>>()
             .join(", ");
 
-        // A parameter of one strategy is not a condition of the others.
+        // A cell whose strategy lacks this parameter has no x value, and becomes a baseline.
         let Some(x) = cell.condition(x_name).and_then(parse_number) else {
             baselines.push((label, cell));
             continue;

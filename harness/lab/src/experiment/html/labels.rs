@@ -1,4 +1,4 @@
-//! Places the labels of a chart's points so that each can belong to only one point.
+//! Places the labels in a chart so that it is clear which point each label belongs to.
 
 use std::ops::Range;
 

@@ -227,7 +227,7 @@ fn metric_chart(metric: Metric, grouping: &Grouping) -> Chart {
     }
     for (label, cell) in &grouping.baselines {
         if let Some(estimate) = cell.estimate(metric, Confidence::P95) {
-            // Baselines often coincide, so the legend has their values.
+            // Put the value in the legend, because the lines of baselines often overlap.
             let value = table::format_brief(metric, &estimate);
             let name = format!("{label}: {}{value}", table::bound_mark(cell, metric));
             series.push(Series::baseline(&name, estimate.value * scale));

@@ -1,4 +1,5 @@
-//! The chart that sets a program beside sampling: reliability against messages per value.
+//! The chart that compares a user's program with the built-in sampling strategy. It plots
+//! reliability against messages per value.
 
 use itertools::Itertools as _;
 use swelkie_protocol::units::exact_fraction;
@@ -14,10 +15,12 @@ const PROGRAM_COLOR: usize = 0;
 const SAMPLING_COLOR: usize = 1;
 const FLOODING_COLOR: usize = 2;
 
-/// The number of straight pieces in the part of a line in which the loss changes by a factor of e.
+/// The number of straight segments with which a curved line is drawn, for each factor of e by which
+/// the loss changes.
 const PIECES: f64 = 3.0;
 
-/// The loss, in percent, that is added before a logarithm is taken, so that 100% has one.
+/// An offset, in percent, that is added to a loss before its logarithm is taken. It keeps the
+/// logarithm finite at a reliability of 100%.
 const LOSS_OFFSET: f64 = 0.05;
 
 /// Returns the chart, or `None` if the program has no baselines or no known cost.
@@ -43,7 +46,8 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
     let other: Vec<Point> = sampling.iter().filter_map(point).collect();
     let flooding = flooding.map(|(cost, share)| Point::new(cost, share * 100.0));
 
-    // The first labels get a place even if there is no room for all.
+    // Move the label of the compared setting to the front, so that it is kept if not all labels
+    // fit.
     labels.swap(0, compared);
     if let Some(point) = flooding {
         let label = Label {
@@ -101,9 +105,10 @@ fn point(performance: &Performance) -> Option<Point> {
 
 /// Returns the corners of a line through `points`, as far as it is above `bottom`.
 ///
-/// Each further message removes about the same share of the remaining losses, so the line is
-/// straight in the logarithm of the loss. A plain chord would sag, and would make a program with
-/// few settings look worse than sampling even if it were the same rule.
+/// The line is interpolated in the logarithm of the loss, because each further message removes
+/// about the same share of the remaining losses. Straight segments would lie below the true curve.
+/// A program with few measured settings would then look worse than sampling, even if it behaved
+/// identically.
 fn line(points: &[Point], bottom: f64) -> Vec<Point> {
     let log_loss = |y: f64| libm::log(100.0 - y + LOSS_OFFSET);
 

@@ -14,7 +14,8 @@ use crate::experiment::conclusion::describe_setting;
 use crate::interval::{Confidence, Proportion};
 use crate::threshold::{Candidates, Search, Threshold, adjective};
 
-/// A close-up shows the settings that lose up to this many times the values that the target allows.
+/// The chart "Near the target" shows the settings whose loss is at most this many times the loss
+/// that the target allows.
 const CLOSE_UP_FACTOR: f64 = 3.0;
 
 /// Returns a chart by cluster size for each parameter that was searched at several sizes, and then
@@ -135,9 +136,11 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
         .with_bands(bands)
 }
 
-/// Charts the whole curve of a program, and then the part near the target, which that scale flattens.
+/// Charts the whole curve of a program. Adds a close-up of the settings near the target, whose
+/// differences are too small to see in the first chart.
 ///
-/// The points have no error bars, which would assume that no rare failure loses a whole run.
+/// The points have no error bars. An interval would have to assume that no rare failure loses all
+/// the values of a run.
 pub(super) fn program_charts(curve: &Curve) -> Vec<Chart> {
     let target = curve.target();
     let all: Vec<Point> = curve
@@ -151,7 +154,7 @@ pub(super) fn program_charts(curve: &Curve) -> Vec<Chart> {
     let has_close_up = (2..all.len()).contains(&near.len());
     let mut views = vec![(curve.setting(), Series::measured("", all))];
     if has_close_up {
-        // A line would bridge the settings that are left out.
+        // Draw the points without a line, which would pass over the settings that are left out.
         views.push(("Near the target".to_owned(), Series::scattered("", near)));
     }
 

@@ -16,7 +16,8 @@ use crate::result::CellResult;
 const COST: Metric = Metric::MessagesPerNode;
 const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
 
-/// The conditions that a strategy has to cope with. Cells compete only if they share all of them.
+/// The conditions that make up the *environment* of a strategy. Cells are compared in one chart
+/// only if they agree in all of these conditions.
 pub(crate) const ENVIRONMENT: [&str; 12] = [
     "nodes",
     "latency-ms",
@@ -34,8 +35,9 @@ pub(crate) const ENVIRONMENT: [&str; 12] = [
 
 /// Returns one chart for each environment in which several strategies or parameters were measured.
 pub(super) fn charts(cells: &[CellResult]) -> Vec<Chart> {
-    // Any other condition, such as a topology, may be part of an approach. It is part of the
-    // environment if the same strategy, with the same parameters, was measured under several.
+    // Any other condition, such as the topology, may have been chosen to suit a strategy. Count it
+    // as part of the environment only if one strategy, with the same parameters, was measured with
+    // several values of the condition.
     let mut names = ENVIRONMENT.to_vec();
     for name in differing_conditions(cells).into_keys() {
         let mut first_values = BTreeMap::new();
@@ -73,7 +75,8 @@ pub(super) fn charts(cells: &[CellResult]) -> Vec<Chart> {
         .collect()
 }
 
-/// Charts the cells of one environment, which the conditions called `names` tell from the others.
+/// Charts the cells of one environment. `names` are the conditions that distinguish this
+/// environment from the others.
 fn chart(cells: &[&CellResult], names: &[&str]) -> Chart {
     let mut measured: Vec<(&CellResult, Point)> = cells
         .iter()
@@ -151,7 +154,8 @@ pub struct Contender {
     pub name: String,
     /// What follows the name beside the point, such as ` (90%)`. It may be empty.
     pub suffix: String,
-    /// `true` if another contender is better. The others get a ring.
+    /// `true` if another contender is better. Contenders that are not beaten are marked with a
+    /// ring.
     pub is_beaten: bool,
     /// The position on the x axis. Lower is better.
     pub cost: f64,
@@ -235,7 +239,7 @@ impl Tradeoff {
             front,
         ));
 
-        // The labels of the front are placed first, in case there is no room for all.
+        // Place the labels of unbeaten contenders first, in case there is no room for all.
         let by_merit = self.contenders.iter().sorted_by_key(|each| each.is_beaten);
         let labels = by_merit.map(|contender| Label {
             text: format!("{}{}", contender.name, contender.suffix),
