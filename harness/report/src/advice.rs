@@ -4,8 +4,9 @@ use swelkie_store::report::{Cause, Reason};
 
 /// Returns the likely bug behind `cause` and its usual fix.
 ///
-/// Unlike [`Cause::text`], advice is not proved by the run's records, and wrong advice is worse than
-/// none. A reason therefore has advice only if its evidence has one common cause.
+/// Unlike [`Cause::text`], advice is not proved by the run's records, and wrong advice is worse
+/// than none. Advice is therefore given only for evidence that usually points to one particular
+/// bug.
 #[must_use]
 pub fn for_cause(cause: &Cause) -> Option<&'static str> {
     Some(match cause.reason? {

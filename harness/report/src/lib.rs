@@ -7,8 +7,10 @@
 //! - [`export`] produces Maelstrom's EDN files.
 //! - [`advice`] suggests the likely bug behind a cause.
 //!
-//! All output is derived from the report and files of a stored run. This crate does not execute
-//! runs and never changes a verdict. Text that a node controls is always escaped.
+//! All output is derived from the report and files of a stored run. The report groups the anomalies
+//! that a checker found into *causes*, by their explanation. The *journal* is the run's record of
+//! all messages. This crate does not execute runs and never changes a verdict. Text that a node
+//! controls is always escaped.
 //!
 //! # Examples
 //!

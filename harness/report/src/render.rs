@@ -30,7 +30,7 @@ pub fn after_run(archive: &Archive, with_report: bool) -> Vec<String> {
     if with_report {
         renderers.push((REPORT, write_report));
     }
-    // This must be last, because it links to the report only if that exists.
+    // Write `junit.xml` last, because it links to the HTML report only if the report exists.
     renderers.push(("junit.xml", ci::write_junit));
     render(&renderers, archive)
 }

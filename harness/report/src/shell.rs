@@ -28,7 +28,8 @@ fn is_plain(byte: &u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-_./:=,@%+".contains(byte)
 }
 
-/// Returns `swelkie <subcommand> <directory>`, with the user's own program if that executed `run`.
+/// Returns the command `swelkie <subcommand> <directory>`. If the user's own executable performed
+/// `run`, its name replaces `swelkie`.
 ///
 /// The directory identifies both the run and its store; without it the command would open the
 /// latest run of the default store.

@@ -34,8 +34,8 @@ pub struct SuiteSummary<'a> {
     pub specs: Vec<&'a RunSpec>,
     /// The reasons why results that were merged from shards are incomplete.
     pub shard_problems: Vec<String>,
-    /// The results table: a row of titles, followed by the rows of the tests. A second line in a cell
-    /// is the range of the figure in its first line.
+    /// The results table: a row of titles, followed by the rows of the tests. If a cell has two
+    /// lines, the first is a figure and the second is that figure's range.
     pub rows: Vec<Vec<String>>,
     /// The indices in `rows` of those that belong to a failed test.
     pub failed_rows: Vec<usize>,

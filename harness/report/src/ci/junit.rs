@@ -110,7 +110,8 @@ fn test_suite(
 
     let mut suite = TestSuite::new(attribute_text(name));
     suite.set_time(total_time(cases.iter().copied()));
-    // The start time of a report is already formatted, so it bypasses `set_timestamp`.
+    // The report's start time is already a string, so set the attribute directly instead of calling
+    // `set_timestamp`.
     if let Some(first) = reports.first() {
         let started = attribute_text(&first.run.started);
         suite.extra.insert("timestamp".into(), started.into());
@@ -268,7 +269,7 @@ fn failure_text(report: &Report) -> String {
             let _ = writeln!(text, "likely cause: {advice}");
         }
     }
-    // Leave room for the rest, which is needed to reproduce the run.
+    // Truncate the causes to leave room for the text below, which tells how to reproduce the run.
     text.truncate(truncate_bytes(&text, MAX_TEXT_BYTES / 2).len());
 
     write_faults(&mut text, &report.faults);

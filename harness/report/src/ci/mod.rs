@@ -366,7 +366,7 @@ pub fn class_name(workload: &str, target: &str) -> String {
 /// Returns the sorted, distinct labels of the faults of a run, such as `kill, partition`.
 #[must_use]
 pub(crate) fn fault_summary(report: &Report) -> String {
-    /// Further names are only counted.
+    /// The maximum number of labels that are listed. Further labels are only counted.
     const MAX_NAMES: usize = 6;
 
     let mut labels: Vec<&str> = report.faults.iter().map(fault_label).collect();
@@ -459,7 +459,7 @@ fn truncate_bytes(text: &str, max_bytes: usize) -> &str {
     &text[..end]
 }
 
-/// Returns the newline that the last line of `text` lacks, if any.
+/// Returns a newline if the last line of `text` is unterminated, and otherwise an empty string.
 fn missing_newline(text: &str) -> &'static str {
     if text.is_empty() || text.ends_with('\n') {
         ""

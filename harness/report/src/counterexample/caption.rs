@@ -1,4 +1,5 @@
-//! The heading and the explanation of a timeline.
+//! Writes the heading and the explanation for the drawing of a history that is not linearizable.
+//! The *offender* is the operation that cannot be linearized.
 
 use std::cmp::Ordering;
 use std::time::Duration;
@@ -130,7 +131,8 @@ fn circumstance(
         return Some(recovery);
     }
 
-    // Any other partition during the operation may have cut the node off from its majority.
+    // Name the majority side only if there was no other partition during the operation. Another
+    // partition may have cut the node off from that majority.
     if sides == [Some(Side::Majority)] && count_partitions(faults, invoked, completed) == 1 {
         return Some("while it was in the majority partition");
     }
@@ -253,7 +255,7 @@ pub(super) fn explanation(register: &Register, offender: &RegisterOperation) -> 
     }
 }
 
-/// Explains that no order that a model allows includes `offender` and its predecessors.
+/// Explains that the user's model allows no order of `offender` and the operations before it.
 fn explain_refusal(register: &Register, offender: &RegisterOperation) -> Markup {
     let last = register.order.last();
     let state = match last.and_then(|&index| find(register, index)) {

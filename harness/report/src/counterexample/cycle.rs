@@ -29,15 +29,15 @@ const PADDING: usize = 9;
 const ARROW_LENGTH: usize = 9;
 /// The radius of the corners of the edge that closes the cycle.
 const CORNER_RADIUS: usize = 8;
-/// The distances from that edge's corners to the rows: below the last, and above the first.
+/// The distances from the corners of the closing edge to the last row and to the first row.
 const LOOP_DESCENT: usize = 10;
 const LOOP_ASCENT: usize = 26;
-/// The horizontal position at which that edge's left corners begin.
+/// The horizontal position at which the left corners of the closing edge begin.
 const LOOP_LEFT: usize = 12;
 /// The width of an edge's line.
 const STROKE_WIDTH: usize = 2;
 
-/// A longer transaction is reduced to the steps that the cycle involves.
+/// A transaction with more steps than this shows only the steps that the cycle involves.
 const MAX_STEPS: usize = 4;
 /// The maximum length of a value in a step that the cycle involves, and in any other step.
 const MAX_INVOLVED_CHARS: usize = 24;

@@ -8,6 +8,9 @@
 //!   value            | 4                | 1
 //! ```
 //!
+//! The *offender*, marked with ✗, is the operation that cannot be linearized. The numbers in
+//! parentheses give the *valid order* that the checker found for other operations.
+//!
 //! The horizontal axis shows the order of events and is not to scale, because an operation of a
 //! millisecond must stay readable next to a timeout of seconds. Each event gets a column, which is
 //! as far from the previous one as the labels require.
@@ -123,7 +126,8 @@ fn distance(fault: &FaultRecord, time: u64) -> u64 {
     since_end.max(until_start)
 }
 
-/// Something that has a column. The number is an index into the operations or the faults.
+/// An event that has its own column in the drawing. The number is an index into the operations or
+/// the faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Event {
     Invocation(usize),
@@ -161,7 +165,8 @@ fn insert_faults(events: &mut Events, faults: &[&FaultRecord]) {
     let (_, first) = events[0];
     let (_, last) = events[events.len() - 1];
     for (index, fault) in faults.iter().enumerate() {
-        // Where timestamps are equal, the fault includes the other event.
+        // If another event has the same timestamp as the fault's start or end, draw that event
+        // inside the fault.
         let start = fault.start.map(|start| start.nanos());
         if start > first {
             let at = events.partition_point(|&(_, time)| time < start);
@@ -176,7 +181,8 @@ fn insert_faults(events: &mut Events, faults: &[&FaultRecord]) {
     }
 }
 
-/// Adds the points of `order`, each as late as its own and all later completions allow.
+/// Adds the point at which each operation of `order` takes effect. Each point is placed as late as
+/// possible: before its operation completes, and before the next operation's point.
 fn insert_points(events: &mut Events, order: &[usize]) {
     let mut at = events.len();
     for &index in order.iter().rev() {
@@ -214,7 +220,7 @@ impl AxisLabel {
     }
 }
 
-/// The claim of an event to a timestamp on the axis, from strongest to weakest.
+/// The priority with which an event gets a timestamp on the axis, from highest to lowest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Importance {
     Offender,
@@ -623,7 +629,7 @@ impl<'a> Timeline<'a> {
                     rect.target x=(left) y=(self.top(lane)) width=(width) height=(LANE_HEIGHT) {}
                 }
                 rect.head x=(left) y=(top) width=(width) height=(FAULT_LABEL_HEIGHT) {}
-                // The view starts at the right end, so the label is there too.
+                // Put the label at the right end, because the drawing starts scrolled to the right.
                 text x=(right.saturating_sub(PADDING)) y=(top + FAULT_LABEL_HEIGHT / 2) {
                     (self.fault_label(index))
                 }

@@ -28,7 +28,8 @@ const LEVEL: i32 = 3;
 /// The base-2 logarithm of the window size. This is the maximum of DEFLATE.
 const WINDOW_BITS: u8 = 15;
 
-/// Smaller inputs are compressed on the calling thread, because a thread would cost more.
+/// Inputs smaller than this are compressed on the calling thread, because starting a thread would
+/// take longer than it saves.
 const MIN_PARALLEL_BYTES: usize = 256 << 10;
 
 /// A set of named columns.

@@ -27,7 +27,8 @@ use crate::shell;
 /// The version of the data format, which `assets/model.js` reads.
 const FORMAT_VERSION: u32 = 3;
 
-/// Reading a smaller journal twice is faster than starting a thread.
+/// The size from which the two passes over the journal run in parallel. For a smaller journal,
+/// starting a thread would take longer than it saves.
 const MIN_PARALLEL_JOURNAL_BYTES: u64 = 1 << 20;
 
 /// The encoded data of an HTML report.
@@ -49,7 +50,7 @@ pub(super) struct ReportData {
 #[derive(Serialize)]
 struct Header<'a> {
     version: u32,
-    /// A string, because a JavaScript number cannot represent every seed.
+    /// The seed, as a string because a JavaScript number cannot represent every seed.
     seed: String,
     report: &'a Report,
     #[serde(flatten)]
@@ -71,7 +72,8 @@ struct Header<'a> {
     columns: BTreeMap<String, ColumnRange>,
 }
 
-/// The part of the header that is built along with the columns, and that they refer to.
+/// The tables of names and other metadata that the columns refer to. This part of the header is
+/// built along with the columns.
 #[derive(Serialize)]
 struct Legend {
     endpoints: Vec<Endpoint>,
@@ -106,7 +108,8 @@ fn missed_latency_limit(assertion: &Assertion, report: &Report) -> Option<Latenc
         return None;
     }
 
-    // The limit of one priority is no key metric, and does not apply to every value.
+    // `KeyMetric::find` rejects the metrics of a single priority. That is intended, because a limit
+    // on such a metric does not apply to every value.
     let from_acknowledgment = match KeyMetric::find(assertion.name(), report.spec.workload())? {
         KeyMetric::StableLatency(_) => true,
         KeyMetric::TimeToAll(_) => false,
@@ -145,7 +148,7 @@ impl ReportData {
 fn read_flame_graph(archive: &Archive, omissions: &mut Vec<String>) -> Option<Vec<u8>> {
     archive.report.run.trace.as_ref()?;
 
-    // The recorded path is wrong if the run has been moved.
+    // Look in the run's directory, because the recorded path is wrong if the run has been moved.
     match regular_file::read(&archive.directory.join(MergedTrace::FILE_NAME)) {
         Ok(svg) => Some(svg),
         Err(error) => {

@@ -1,7 +1,8 @@
 //! Encodes the timeline of a run as columns, which `assets/events.js` reads.
 //!
-//! Messages and operations already have their own columns, so their events are only references.
-//! All other events are notes, which carry text.
+//! There are two sorts of event. A *step* is an event of a message or an operation. These already
+//! have their own columns, so a step only refers to a row there. Every other event is a *note*,
+//! which carries its own text.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -25,7 +26,8 @@ use crate::show::timeline;
 
 /// The maximum length of a log line, in bytes. Longer lines are truncated.
 const MAX_LINE_BYTES: usize = 4 << 10;
-/// What a log line costs besides its text, in bytes. This bounds the number of short lines.
+/// The bytes that each log line is charged in addition to its text. This bounds the number of short
+/// lines.
 const LINE_OVERHEAD_BYTES: usize = 32;
 
 /// The kind of a [`Step`]. The codes are those of `EVENT` in `assets/events.js`.
@@ -235,7 +237,8 @@ impl LogBuffer {
         }
 
         self.omit(&line);
-        // A later, shorter line would otherwise follow an invisible gap.
+        // Accept no more lines. A later, shorter line might still fit, but the reader could not
+        // tell that a line before it is missing.
         self.remaining = 0;
     }
 
@@ -248,7 +251,7 @@ impl LogBuffer {
     }
 }
 
-/// Where a message is in the part of the timeline that has been read.
+/// The state of a message, according to the events that have been read so far.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Progress {
     Unsent,
@@ -336,7 +339,8 @@ impl<'a> EventReader<'a> {
     }
 
     fn on_arrival(&mut self, message: &Message) {
-        // A run that is in progress may have recorded the arrival after its rows were read.
+        // Skip the arrival if the message's row does not have it. A run that is in progress may
+        // have recorded the arrival after the rows were read.
         if let Some(row) = self.find_row(message, Progress::InFlight)
             && self.messages.rows[row].completed.is_some()
         {

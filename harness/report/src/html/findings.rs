@@ -1,4 +1,5 @@
-//! What went wrong in a run or a history: its causes in brief, and each anomaly with its evidence.
+//! Renders what went wrong in a run or a history as HTML: the causes in brief, and each anomaly
+//! with its evidence.
 
 use maud::{Markup, html};
 use swelkie_checkers::{Anomaly, AnomalyKind};
@@ -38,7 +39,8 @@ impl<'a> Findings<'a> {
         html! {
             section #causes aria-label="Causes" {
                 @for cause in self.causes {
-                    // Each limit is a requirement of its own, for which another one cannot stand.
+                    // List each failed `--assert` separately. They are different requirements, so
+                    // one cannot serve as an example of the others.
                     @if cause.kind == Some(AnomalyKind::Assertion) && cause.text.is_none() {
                         @for &index in &cause.anomalies {
                             (self.cause(&Cause::unexplained(AnomalyKind::Assertion, 1, vec![index])))
@@ -60,7 +62,7 @@ impl<'a> Findings<'a> {
         let (sentence, explanation) = match (&heading, &cause.text) {
             (None, _) => split_first_sentence(description),
             (Some(_), Some(diagnosis)) => ("", diagnosis.as_str()),
-            // A figure explains its anomaly better than the checker's text does.
+            // Omit the checker's text, because the figure explains the anomaly better.
             (Some(_), None) => ("", ""),
         };
 
@@ -147,7 +149,7 @@ impl<'a> Findings<'a> {
     }
 }
 
-/// Returns the link to an anomaly. `assets/findings.js` finds the links of an anomaly by it.
+/// Returns the URL of an anomaly within the page. `assets/findings.js` depends on this format.
 fn url(index: usize) -> String {
     format!("#anomaly-{index}")
 }

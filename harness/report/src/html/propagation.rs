@@ -24,7 +24,7 @@ const MAX_CELLS: usize = 1 << 21;
 const MAX_FINAL_READ_VALUES: usize = 8_000_000;
 /// Size budget for the JSON text of all values.
 const TEXT_BUDGET_BYTES: usize = 8 << 20;
-/// The range of each value's share of that budget.
+/// The minimum and maximum share of `TEXT_BUDGET_BYTES` that one value gets.
 const MIN_TEXT_BYTES: usize = 64;
 const MAX_TEXT_BYTES: usize = 4096;
 
@@ -52,8 +52,8 @@ pub(crate) struct PropagationHeader {
     has_final_reads: bool,
 }
 
-/// Returns the JSON text of the first `count` values. If those are not all values, the values in
-/// anomalies precede them.
+/// Returns the JSON text of the first `count` values. If that leaves some values out, the values
+/// that anomalies mention are put in front, so that they are always included.
 fn select_values<'a>(archive: &'a Archive, history: &'a History, count: usize) -> Vec<&'a str> {
     let mut selected: Vec<&str> = Vec::new();
     if count < history.values.len() {

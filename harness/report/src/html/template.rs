@@ -94,7 +94,8 @@ pub(super) fn render(report: &Report, data: &ReportData) -> String {
     })
 }
 
-/// Renders what stays in view beside every tab: the causes or else the main numbers, and any notes.
+/// Renders the panel that stays visible beside every tab: the causes of the failure, or the main
+/// numbers if there are none, and any notes.
 fn summary(report: &Report, data: &ReportData) -> Markup {
     let mut warnings: Vec<String> = report.warnings.iter().map(ToString::to_string).collect();
     warnings.extend_from_slice(&report.run.render_errors);
@@ -203,8 +204,8 @@ fn metrics_section(all: &Metrics) -> Markup {
 
 /// Renders the profile of a run with `--trace flame`.
 ///
-/// The graph is embedded as an image, which runs no scripts, because the link works only next to
-/// the run's files.
+/// The graph is embedded, because a link to `flame.svg` works only while the report is next to the
+/// run's files. It is embedded as an image, so its scripts do not run.
 fn flame_graph(report: &Report, data: &ReportData) -> Option<Markup> {
     let trace = report.run.trace.as_ref()?;
     let svg = data.flame_graph.as_ref()?;

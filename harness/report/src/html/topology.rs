@@ -37,7 +37,8 @@ pub(super) fn add(
     columns.add_deltas("edge.from", edges.iter().map(|&(from, _)| from as u64));
     columns.add_plain("edge.to", edges.iter().map(|&(_, to)| to as u64));
 
-    // Observed edges need not have the shape of the topology.
+    // Use the layout of the named shape only for assigned edges. Edges that were inferred from
+    // messages need not have that shape.
     let shape = match archive.report.spec.topology() {
         Some(TopologyChoice::Shape(shape)) if is_assigned => Some(shape),
         _ => None,

@@ -1,5 +1,6 @@
-//! The results of a hunt, for the terminal and as HTML: a table of causes, then each cause with its
-//! minimized run.
+//! Renders the results of `swelkie hunt`, which searches many runs for failures. The terminal
+//! output and the HTML page both have a table of causes, and then each cause with its minimized
+//! run.
 
 mod page;
 

@@ -179,7 +179,8 @@ async fn serve(listener: TcpListener, site: Arc<Site>, header_timeout: Duration)
         match listener.accept().await {
             // An error on a connection concerns only that client, so the result is ignored.
             Ok((stream, _)) => {
-                // A file follows its headers in a second write, which must not wait for an ACK.
+                // Disable Nagle's algorithm. A file is sent in a second write after its headers,
+                // and that write would otherwise wait for an ACK.
                 let _ = stream.set_nodelay(true);
                 let site = Arc::clone(&site);
                 let service = service_fn(move |request| handle(Arc::clone(&site), request));

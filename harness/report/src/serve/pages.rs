@@ -161,7 +161,7 @@ fn verdict_filters(selected: Option<&str>) -> Markup {
 }
 
 fn run_table(runs: &[RunRow]) -> Markup {
-    // The start time and the run's name already contain these two.
+    // Omit the age and the workload, which the start time and the run's name already show.
     let columns: Vec<Column> = Column::ALL
         .into_iter()
         .filter(|column| !matches!(column, Column::Age | Column::Workload))

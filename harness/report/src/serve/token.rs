@@ -24,7 +24,8 @@ const TOKEN_BYTES: usize = 24;
 
 /// The secret token of one server.
 pub(crate) struct Authenticator {
-    /// Includes the port, because browsers send a cookie to every port of a host.
+    /// The name of the cookie. It includes the port, because browsers send a cookie to every port
+    /// of a host.
     cookie_name: String,
     token: String,
     /// A file that contains the token, until the first login.
@@ -93,8 +94,9 @@ impl Authenticator {
         let mut response = response::text(HTML, "");
         response.headers_mut().insert(header::SET_COOKIE, cookie);
 
-        // After a link from another site, a browser withholds a strict cookie even across a
-        // redirect. A refresh counts as a new navigation from this origin.
+        // If the user followed a link from another site, use a page refresh instead of a redirect.
+        // A browser would withhold the strict cookie across a redirect, but a refresh counts as a
+        // new navigation from this origin.
         if headers
             .get("sec-fetch-site")
             .is_some_and(|site| site == "cross-site")

@@ -59,7 +59,8 @@ fn value_texts(history: &History) -> impl Iterator<Item = &str> {
 
 /// Finds the value that equals `json`, however its whitespace and keys are arranged.
 fn find_exact(json: &str, history: &History) -> Option<ValueId> {
-    // Interning canonicalizes the text. It gives an unknown value a new id, hence the copy.
+    // Interning canonicalizes the text. Use a copy of the table, because interning adds an unknown
+    // value to it.
     let id = history.values.clone().intern(json).ok()?;
     ((id as usize) < history.values.len()).then_some(id)
 }

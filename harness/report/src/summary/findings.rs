@@ -154,7 +154,8 @@ fn follow_command(report: &Report, value: Option<&str>) -> Option<String> {
 
 /// Writes the first anomalies of a cause, and the number of remaining ones.
 fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: Detail) {
-    // Each `never-succeeded` is about another kind of operation, so none stands for the others.
+    // Even a brief summary shows several `never-succeeded` anomalies, because each is about a
+    // different kind of operation.
     let is_uniform = cause.kind != Some(AnomalyKind::NeverSucceeded);
     let max_examples = if detail == Detail::Brief && is_uniform {
         1
@@ -397,8 +398,9 @@ pub(super) fn write_faults(out: &mut SummaryWriter, report: &Report, detail: Det
     }
 }
 
-/// Returns the `count` faults that are closest to the first anomaly, and the others, in their order.
-/// Those that its cause names come first.
+/// Splits the faults into the `count` that are most relevant to the first anomaly, and the others.
+/// The most relevant are those that the first cause names, and then those closest in time. Both
+/// lists keep the original order.
 fn split_faults(report: &Report, count: usize) -> (Vec<&FaultRecord>, Vec<&FaultRecord>) {
     let blamed = report.causes.first().map_or(&[][..], |cause| &cause.faults);
     let time = report

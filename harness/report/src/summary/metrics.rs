@@ -1,4 +1,4 @@
-//! The key metrics of the summary. `results.json` has all metrics.
+//! Selects and formats the metrics that the summary of a run shows. `results.json` has all metrics.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -90,7 +90,8 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
 
         let mut convergence = Vec::new();
         add_spreading(&mut convergence, report, " to reach all nodes");
-        // A fixed recovery period measures nothing.
+        // Omit the recovery time if the recovery period is fixed, because it is then not a
+        // measurement.
         if convergence.is_empty() && report.spec.recovery_fixed != Some(true) {
             add_recovery(&mut convergence, report);
         }
@@ -106,7 +107,8 @@ fn early_stop(report: &Report) -> Option<Fact> {
     if !report.run.ended_at_violation {
         return None;
     }
-    // A search stops waiting for the nodes even with the option.
+    // Do not suggest `--run-to-end` if it is already set. The runs of a search can stop early
+    // despite that option.
     let text = if report.spec.run_to_end() {
         "early, because the run had failed"
     } else {
@@ -138,7 +140,7 @@ fn add_outcomes(facts: &mut Vec<Fact>, report: &Report) {
         return;
     }
 
-    // Without a fixed rate, the throughput is the result that the user asked for.
+    // With no limit on the rate, add the throughput, which is then what the user wants to know.
     let period = match (report.milestones.zero, report.milestones.operations_until) {
         (Some(zero), Some(until)) => until - zero,
         _ => report.spec.time_limit(),
@@ -316,8 +318,9 @@ fn messages_per_operation(report: &Report) -> Option<String> {
 
 /// Adds the time that values took to spread, overall and by priority.
 ///
-/// Reads miss part of that time, so they are the source only if the values could not be followed
-/// through the messages. Otherwise the overall line ends with `suffix`.
+/// If the values could be followed through the messages, the time comes from their paths, and the
+/// overall line ends with `suffix`. Otherwise this falls back to the stable latency, which is
+/// measured by reads and misses part of the time.
 fn add_spreading(facts: &mut Vec<Fact>, report: &Report, suffix: &str) {
     let metrics = &report.metrics;
     let workload = report.spec.workload();
@@ -339,7 +342,8 @@ fn add_spreading(facts: &mut Vec<Fact>, report: &Report, suffix: &str) {
 
 /// Adds the time until values became stable, overall and by priority.
 fn add_stable_latency(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
-    // Maelstrom's definition of stable latency pools all nodes, so it misleads if a value was lost.
+    // Omit the stable latency if a value was lost. Maelstrom's definition pools the reads of all
+    // nodes, and is then misleading.
     if metrics.count_of(&format!("{workload}.anomalies.lost")) > 0 {
         return;
     }
@@ -416,7 +420,8 @@ fn add_recovery(facts: &mut Vec<Fact>, report: &Report) {
     let text = match report.metrics.get("time.recovery") {
         Some(Metric::Duration(0)) => format!("as soon as {start}"),
         Some(duration) => format!("{} after {start}", format_metric(duration)),
-        // In a valid run, a replica was only behind or is excused, which a warning says.
+        // Say nothing if the run is valid although its reads never converged. A replica was then
+        // only behind, or was not required to catch up, and a warning says so.
         None if report.validity == Validity::Valid => return,
         None => format!(
             "not within {} of reads",

@@ -343,7 +343,7 @@ fn nemesis_function(kind: Option<FaultKind>, edge: FaultEdge) -> String {
     }
 }
 
-/// Adds the fields of a client's event. Those after `:final?` are for `swelkie check`.
+/// Adds the fields of a client's event. The fields after `:final?` are only for `swelkie check`.
 fn with_operation(event: Map, line: &OperationEvent, is_final: bool) -> Map {
     let value = match &*line.f {
         "txn" | "send" | "poll" => edn::from_steps(line.value),

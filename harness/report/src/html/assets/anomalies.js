@@ -24,8 +24,9 @@ export function anomalyEvent(run, anomaly) {
 }
 
 /**
- * Returns the event of a report in the evidence of an assertion, or -1. Of two reports that
- * disagree, the first one did not fail, so it is the node's last report at that time.
+ * Returns the event at which a node reported the assertion in `evidence`, or -1. If two reports
+ * disagree, only the second is marked as failed. The first is found by taking the node's last
+ * report at its time.
  */
 export function assertionEvent(run, evidence) {
   const { kind, subject, time, notes } = run.events;

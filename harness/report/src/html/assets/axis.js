@@ -28,7 +28,10 @@ export class TimeAxis {
     return time;
   }
 
-  /** A node can still log while it shuts down, after the end of the run. */
+  /**
+   * Returns an event's position, capped at the end of the run. A node can still log while it shuts
+   * down.
+   */
   positionOfEvent(event) {
     return Math.min(this.run.events.time[event], this.end);
   }
@@ -86,7 +89,10 @@ export class OrderAxis {
     return this.run.events.columnTimes[column];
   }
 
-  /** Many events can share a time, so the events of the interval's edges are used if known. */
+  /**
+   * Returns the positions of an interval. Prefers the events at its edges to its times, because
+   * many events can share a time.
+   */
   positionsOf({ from, to, fromEvent, toEvent }) {
     const { column } = this.run.events;
     const fallbackEnd = to >= this.run.end ? this.end : this.positionOfTime(to);
@@ -114,7 +120,8 @@ export class OrderAxis {
     const ticks = [];
     let column = Math.ceil(window.from);
     while (column < end) {
-      // The next label would cover these columns. If a long instant starts among them, label that.
+      // A label here would cover the next `minDistance` columns. If a long run of simultaneous
+      // events starts within them, label that run instead.
       const instant = time[Math.min(column + minDistance, end) - 1];
       const instantStart = Math.max(column, lowerBound(time, instant));
       const instantEnd = upperBound(time, instant);

@@ -161,7 +161,8 @@ class Diagram {
     this.axis = diagramAxis(run);
     this.mask = filterMask(run, filter);
     this.eventMask = filterEvents(run, filter, this.mask);
-    // The list leaves out what does not concern a followed value, while the diagram only fades it.
+    // Filter the list down to the events of a followed value. The diagram only fades the other
+    // events.
     if (path) this.eventMask = pathMask(run, path).map((isOnPath, event) => isOnPath && (this.eventMask?.[event] ?? !isDrop(run, event)));
 
     this.list.setEvents(listedEvents(run, this.eventMask), this.axis.eventsIn(this.axis.viewport.window));
@@ -173,7 +174,8 @@ class Diagram {
     const { row, value, event, excerpt, anomaly } = view.selection;
     if (excerpt !== shown.excerpt || value !== shown.value || anomaly !== shown.anomaly) {
       const isFocused = excerpt >= 0 || value >= 0;
-      // An earlier search or filter could hide what the user has asked to see.
+      // Reset the search and the filter, which could hide the excerpt or value that the user
+      // selected.
       if (isFocused) this.bar.reset();
       showExcerpt(run, excerpt);
       this.shown = { excerpt, value, anomaly };
@@ -197,7 +199,7 @@ class Diagram {
   /** Finds what is in the window, and its coordinates. */
   readScene(frame) {
     const { axis, layout, mask } = this;
-    // An excerpt is short, and its point is the individual messages.
+    // Always draw an excerpt as arrows. It is short, and exists to show the individual messages.
     const isExcerpt = this.shown.excerpt >= 0;
     const maxArrows = isExcerpt ? Infinity : (frame.right - frame.left) / MIN_ARROW_PIXELS;
     const { rows, count } = rowsInWindow(axis.messages, frame, mask, maxArrows);
@@ -315,7 +317,7 @@ class Diagram {
 
     if (!this.bar.filter.rows) this.announce("");
     this.plot.redraw();
-    // The element that has the focus is about to disappear.
+    // Move the focus to the plot, because the panel that has it is about to disappear.
     if (source === this.panel) this.plot.stage.focus({ preventScroll: true });
   }
 }

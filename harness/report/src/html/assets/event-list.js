@@ -18,7 +18,10 @@ import { view } from "./view.js";
 
 /** The height of an entry in pixels. See `style.css`. */
 const ENTRY_HEIGHT = 20;
-/** Browsers limit the height of an element. A longer list scrolls by more than a pixel per pixel. */
+/**
+ * The maximum height of `.extent` in pixels, because browsers limit the height of an element. In a
+ * longer list, each pixel of scrolling moves the entries by more than a pixel.
+ */
 const MAX_EXTENT = 8_000_000;
 /** Longer text is truncated. The details panel has all of it. */
 const MAX_ENTRY_CHARS = 300;
@@ -42,7 +45,10 @@ export class EventList {
   #inDiagram = null;
   /** The event to scroll to when the list is next drawn, and whether it must be the top entry. */
   #scrollTarget = null;
-  /** The entry that the user picked last, which tells the two entries of a message apart. */
+  /**
+   * The entry that the user picked last. It tells whether a selected message was picked at its send
+   * or at its delivery.
+   */
   #picked = -1;
 
   constructor(run) {
@@ -56,7 +62,8 @@ export class EventList {
     new ResizeObserver(this.redraw).observe(this.element);
     this.element.addEventListener("scroll", this.redraw, { passive: true });
     this.element.addEventListener("keydown", (event) => this.#onKey(event));
-    // Entries are replaced whenever the list is drawn, so they can be gone by the time of a click.
+    // Listen for `pointerup`, and not for `click`. Each draw replaces the entries, so the pressed
+    // entry may be gone before a click fires.
     this.element.addEventListener("pointerup", (event) => this.#onPointerUp(event));
   }
 
@@ -130,7 +137,7 @@ export class EventList {
     const isVisible = index >= this.#topIndex && index < this.#topIndex + this.#pageSize;
     if (!atTop && isVisible) return;
 
-    // What led up to an event matters more than what followed it.
+    // Show the event near the bottom, because what led up to it matters more than what followed.
     const entriesAbove = atTop ? 0 : Math.floor(this.#pageSize * 0.75);
     this.element.scrollTop = (index - entriesAbove) * this.#scrollStep;
   }
@@ -196,6 +203,6 @@ async function appendBody(run, row, content) {
     const body = await run.body(row, 2 * MAX_ENTRY_CHARS);
     if (body !== null) content.append("  ", build("span", { class: "body" }, escapeText(payloadText(body).slice(0, MAX_ENTRY_CHARS), MAX_ENTRY_CHARS)));
   } catch {
-    // The details panel explains why a body cannot be read.
+    // Ignore the error. The details panel explains why a body cannot be read.
   }
 }

@@ -56,7 +56,8 @@ export function readEvents(file, messages, operations) {
     excerpt: { anomaly: -1, mask: null },
   };
 
-  // For each kind, the column with the times of its subjects, and the one for their events.
+  // For each kind of event: the array with the times of its subjects, and the array that maps each
+  // subject back to its event.
   const noteColumns = { times: notes.time, indices: notes.event };
   const columnsByKind = {
     [EVENT.send]: { times: messages.sent, indices: events.messages.sent },
@@ -65,7 +66,8 @@ export function readEvents(file, messages, operations) {
     [EVENT.completion]: { times: operations.completed, indices: events.operations.completed },
   };
 
-  // Binary searches need ascending times, which the log lines of a shutdown do not have.
+  // Force the times to ascend, as binary searches require. The log lines of a shutdown can be out
+  // of order.
   let latest = 0;
   for (let event = 0; event < events.count; event += 1) {
     const { times, indices } = columnsByKind[kinds[event]] ?? noteColumns;

@@ -5,10 +5,13 @@ import { pluralize, formatTime, escapeText } from "./text.js";
 
 /** Overlapping faults are drawn in separate lanes. The rest share the last lane as `overflow`. */
 const MAX_LANES = 5;
-/** The fraction of the run that the label of a brief fault needs, and the lanes that labels may add. */
+/**
+ * A fault's label is assumed to be as wide as `LABEL_FRACTION` of the run. To keep labels apart,
+ * faults are spread over up to `MAX_LABEL_LANES` lanes even if they do not overlap.
+ */
 const LABEL_FRACTION = 0.17;
 const MAX_LABEL_LANES = 3;
-/** The label of a state counts more nodes than this, instead of naming them. */
+/** If a state's label would name more nodes than this, it gives their number instead. */
 const MAX_NAMED_NODES = 5;
 
 const faultsByRun = new WeakMap();
@@ -85,7 +88,8 @@ function downtimes(run, endpoint, faults) {
 
   const intervals = [];
   uptimes.forEach((uptime, i) => {
-    // Every node exits at the end of the run.
+    // An exit at the end of the run is not downtime unless it was a crash, because every node exits
+    // then.
     const crash = crashes.find(({ time_ns: time }) => time >= uptime.from && time <= uptime.to);
     if (uptime.toEvent === undefined || (uptime.to >= run.end && !crash)) return;
 

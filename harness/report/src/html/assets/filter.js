@@ -56,7 +56,7 @@ function isListedEnd(run, { endpoint }, event) {
 
 /** Applies the filter by node to an event that is not a message. */
 function passesFilter(run, { endpoint }, eventKind, subject) {
-  // Faults explain the other events, whichever node they belong to.
+  // Always keep faults, whichever node they affect, because they explain the other events.
   if (endpoint < 0 || isFaultEvent(eventKind)) return true;
 
   if (isOperationEvent(eventKind)) {

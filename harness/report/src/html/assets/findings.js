@@ -38,7 +38,7 @@ export function mountFindings(run) {
 
   for (const cause of document.querySelectorAll(".cause")) {
     cause.addEventListener("click", (event) => {
-      // All of a cause that is not selected acts as its link.
+      // A click anywhere in a cause that is not selected follows the cause's link.
       const link = event.target.closest("a[href]") ?? cause.querySelector(".cause:not(.current) > a[href]");
       if (!link) return;
       event.preventDefault();

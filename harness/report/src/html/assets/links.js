@@ -67,7 +67,8 @@ export function mountLinks(run, container) {
     const max = Math.max(...endpoints.flatMap((_sender, row) => endpoints.map((_, column) => metricValue(linkAt(row, column)) || 0)));
     const names = endpoints.map((endpoint) => endpointName(run, endpoint));
     note.textContent = `${formatTime(view.charts.window.from)} to ${formatTime(view.charts.window.to)}`;
-    // The cells of a large cluster have no room for their numbers.
+    // State the highest value in the caption, because the cells of a large cluster have no room for
+    // numbers.
     if (max > 0) note.textContent += `, highest: ${format(max)}`;
     return {
       rows: names,

@@ -1,4 +1,5 @@
-// The entry point: loads the run, mounts each plot, and opens the report on its answer.
+// The entry point: loads the run, mounts each plot, and opens the tab that best explains the
+// result.
 
 import { firstAnomaly } from "./anomalies.js";
 import { defaultAxisName, hasEventOrder } from "./axis.js";
@@ -67,7 +68,10 @@ async function start() {
   requestAnimationFrame(() => (document.body.dataset.ready = "true"));
 }
 
-/** Shows the proof of the first cause, or else the chart of the main numbers. */
+/**
+ * Opens the evidence for the first cause. If there is none, opens the tab of values or of
+ * operations.
+ */
 function showAnswer(run) {
   view.setEnd(run.end);
   view.charts.setEnd(run.end);

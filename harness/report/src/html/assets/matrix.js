@@ -39,7 +39,7 @@ export function mountMatrix(run, container) {
   const bounds = [0.2, 0.4, 0.6, 0.8].map((q) => quantile(times, q));
   const cells = Array.from({ length: nodes }, (_, node) => Array.from({ length: values.count }, (_unused, value) => cellState(run, node, value)));
   const missing = Array.from(values.acked, (_, value) => value).filter((value) => cells.some((row) => row[value] === CELLS.missing));
-  // Dark shades would distract from missing values.
+  // Shade only if no value is missing, because dark shades would distract from the missing values.
   const isShaded = times.length > 0 && missing.length === 0;
   const shaded = (cell, delay) => (cell === CELLS.present ? { rank: 0, shade: isShaded && delay > 0 ? upperBound(bounds, delay - 1) : 0 } : { ...cell, text: "" });
   const sample = (cell, delay) => (context) => drawCell(context, shaded(cell, delay), { x: 8, y: 0, width: 14, height: 14 });

@@ -59,7 +59,8 @@ function readMessages(file, header) {
   const KindArray = header.kinds.length > 65535 ? Uint32Array : Uint16Array;
   const sent = file.numbers("message.sent", Float64Array);
   const bodySize = file.numbers("message.size", Uint32Array);
-  // The body of a segment only describes its data. Runs without sockets lack this column.
+  // The size of a socket's segment on the wire. Its body only describes the data, so the body's
+  // size would be wrong. Runs without sockets lack this column.
   const wireSize = file.numbers("message.wireSize", Uint32Array);
   return {
     count: header.messages,

@@ -29,7 +29,8 @@ export function followValue(run, value, node = -1) {
 }
 
 function showPath(run, value, node) {
-  // An excerpt leaves the axis in event order, and a limit can only be drawn in time.
+  // Switch to the time axis if there are latency limits, which can only be drawn in time.
+  // Otherwise, when leaving an excerpt, which uses event order, return to the default axis.
   const hasLimits = run.latencyLimits.length > 0;
   if (hasLimits || run.events.excerpt.mask) view.setAxis(hasLimits ? "time" : defaultAxisName(run));
   showExcerpt(run, -1);
@@ -133,8 +134,8 @@ export function showIncident(run, incident, index) {
 }
 
 /**
- * Shows the whole run in time. In event order, it shows the first operations, because the arrows of
- * a whole run would be as steep as they are in time.
+ * Resets the time axis to the whole run, and the axis in event order to the first operations. If
+ * the whole run were shown in event order, its arrows would be too steep to read.
  */
 export function showFirstOperations(run) {
   view.clear();
@@ -155,7 +156,8 @@ export function selectMessage(run, row) {
 
 /** Selects an operation, and moves or widens the diagram's window if needed to show it. */
 export function selectOperation(run, operation) {
-  // A chart has all operations, including those that an excerpt or a path would hide.
+  // The operation was picked in a chart, so leave any excerpt or path, which might hide it in the
+  // diagram.
   if (view.tab !== "timeline") showAllEvents(run);
 
   const { invoked, completed } = run.events.operations;

@@ -58,7 +58,8 @@ function shownPeriod(run) {
   const axis = diagramAxis(run);
   const { from, to } = axis.viewport.window;
   const { mask } = run.events.excerpt;
-  // The padding before an excerpt is one column, which stands for all earlier events.
+  // Start at the excerpt's first event. The column of padding before it stands for all earlier
+  // events, and would stretch the period back to them.
   const start = mask ? run.events.time[mask.indexOf(1)] : 0;
   const end = axis.timeAt(to);
   return { from: Math.min(end, Math.max(start, axis.timeAt(from))), to: end };
@@ -68,7 +69,8 @@ function shownPeriod(run) {
 function dragTo(frame, { start, offset, span, isMove }, time) {
   if (!isMove && Math.abs(frame.x(time) - frame.x(start)) <= 4) return;
 
-  // An excerpt lacks the events that the user is looking for elsewhere.
+  // Leave the excerpt, because it omits the events in the part of the run that the user is moving
+  // to.
   showExcerpt(frame.run, -1);
   if (!isMove) {
     view.setWindow(start, time);

@@ -92,7 +92,8 @@ export function pathPanel(run, path) {
   const text = valueText(run, value);
   const nodes = run.endpoints.filter((endpoint) => endpoint.role === "node").length;
   const names = (endpoints) => endpoints.map((endpoint) => endpointName(run, endpoint)).join(", ");
-  // A missed limit on stable latency has a figure already, which reads have measured.
+  // Omit the duration if the run missed a limit on stable latency. The report then already shows a
+  // duration, which was measured differently, by reads.
   const hasFigure = run.latencyLimits.some((limit) => limit.from_acknowledgment);
   const duration = hasFigure ? "" : ` after ${formatDuration(computeReach(run).timeToAll[value])}`;
   return build(

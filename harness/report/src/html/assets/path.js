@@ -6,7 +6,9 @@
 import { EVENT, isFaultEvent, isLogEvent } from "./events.js";
 import { faultModel } from "./faults.js";
 
-/** A line that a node logs later than this after a delivery is not taken as a response to it. */
+/**
+ * A log line counts as a response to a delivery only if it follows within this many nanoseconds.
+ */
 const MAX_RESPONSE_NS = 50e6;
 
 /** Returns false if the messages were not analyzed, which would make every value look undelivered. */
@@ -94,7 +96,7 @@ export function pathMask(run, { value, steps, drops }) {
         mask[event] = notes.incarnation[index] > 0;
         break;
       case EVENT.exit:
-        // Every node exits at the end of the run.
+        // Leave out the exits at the end of the run, when every node exits.
         mask[event] = time[event] < run.end;
         break;
       default:

@@ -8,7 +8,10 @@ import { endpointName } from "./labels.js";
 
 /** Up to this many clients get separate tracks. */
 const MAX_SEPARATE_CLIENTS = 6;
-/** The range of the height of a node's track in pixels. Below it, the diagram scrolls. */
+/**
+ * The minimum and maximum height of a node's track in pixels. If the minimum does not fit, the
+ * diagram scrolls.
+ */
 const [MIN_TRACK_HEIGHT, MAX_TRACK_HEIGHT] = [6, 120];
 /** The room above the first track and below the last one, in pixels. */
 const TRACK_PADDING = 4;
@@ -43,7 +46,7 @@ export function layOutTracks(run, available) {
   return { tracks, trackIndex, height: Math.floor(height + TRACK_PADDING) };
 }
 
-/** A lower track has no room for labels. */
+/** The minimum height, in pixels, of a track whose states are labeled. */
 const MIN_STATE_LABEL_HEIGHT = 20;
 
 const STATE_STYLES = { down: ["rising", "--bad"], paused: ["dots", "--warn"], blocked: ["horizontal", "--bad"] };

@@ -133,7 +133,7 @@ class View extends Viewport {
     this.#notify("select");
   }
 
-  /** Clears the selection, but for the anomaly, which the tabs continue to explain. */
+  /** Clears the selection except for the anomaly, which the tabs continue to explain. */
   clear() {
     this.select({ ...EMPTY_SELECTION, anomaly: this.selection.anomaly });
   }

@@ -1,4 +1,4 @@
-//! Phrases that several parts of a value's trace use.
+//! Formats times and dropped messages for the output of `swelkie show --follow-value`.
 
 use swelkie_analysis::propagation::DropGroup;
 use swelkie_checkers::Nanos;
@@ -22,7 +22,7 @@ pub(super) fn describe_drops(dropped: &DropGroup) -> String {
     let which = if dropped.count > 1 { "the first " } else { "" };
     let sender = safe(dropped.from.as_str());
 
-    // Times that are a few hops apart may look the same.
+    // Compare the times after formatting, because different times may round to the same text.
     let first = format_time(dropped.times_ns[0]);
     let last = format_time(dropped.last_ns);
     let when = if first == last {

@@ -142,7 +142,8 @@ impl ValueTrace {
         let operations = archive.operations()?;
         let mut history = added_history(archive, &operations);
         let traced_values = history.values.len();
-        // The reads of other workloads may return lists too, but not of values.
+        // Search the results of reads only if the workload reads sets of values. The reads of other
+        // workloads may return lists too, but their elements are not values that can be followed.
         let reads_sets = traced_values > 0 || archive.report.propagation.is_some();
         let value_id = match value::find(text, &history) {
             Err(error) if reads_sets => {
@@ -263,8 +264,9 @@ fn is_successful_read(operation: &StoredOperation) -> bool {
     operation.f == "read" && operation.completion == Completion::Ok
 }
 
-/// Interns every value that a verdict can name. Beyond those whose paths are traced, these are the
-/// values of the progress phase, and those that a read returned although no client added them.
+/// Adds to `values` every value that a verdict can name. Besides the values whose paths are traced,
+/// these are the values that were added after the final reads (in the progress phase), and the
+/// values that a read returned although no client added them.
 fn intern_all_values(operations: &Operations, values: &mut ValueTable) {
     // A text that is not a valid value cannot be followed.
     for operation in &operations.all {

@@ -160,7 +160,8 @@ fn write_redundant(out: &mut SummaryWriter, trace: &ValueTrace, path: &Path) {
     );
 }
 
-/// Writes the messages with the value that did not arrive after the last delivery to each endpoint.
+/// Writes, for each endpoint that may lack the value, the messages that carried the value but did
+/// not arrive there. Only messages after the last successful delivery are included.
 fn write_undelivered(out: &mut SummaryWriter, trace: &ValueTrace, path: &Path) {
     for endpoint in &path.endpoints {
         let has_value = endpoint.latest.is_some() && endpoint.restarts_ns.is_empty();

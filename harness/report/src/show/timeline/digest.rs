@@ -1,6 +1,8 @@
-//! Reduces the entries of a run to the few facts from which excerpts are chosen.
+//! Reduces each entry of a run's timeline to a small [`Digest`]. The digests hold the facts that
+//! are needed to choose the entries that lead up to an anomaly.
 //!
-//! One pass serves several anomalies, because a run can have millions of events.
+//! The digests are computed for several anomalies in one pass, because a run can have millions of
+//! events.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, Hash};
@@ -34,7 +36,7 @@ pub(super) enum Class {
     Outage,
     Invocation,
     Completion,
-    /// A request or a reply that its operation also shows.
+    /// A client's request or the reply to it, which the entries of the operation already show.
     ClientMessage,
     Message,
     Segment,
@@ -44,24 +46,27 @@ pub(super) enum Class {
     Noise,
 }
 
-/// What an entry is about.
+/// The keys and values that an entry is about.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Topic {
-    /// The anomalies whose subject the entry mentions or reacts to.
+    /// The anomalies whose key or value the entry mentions. An entry can also inherit these from
+    /// the message that it reacts to.
     pub subjects: FocusSet,
     /// `true` if the entry is about any key.
     pub has_key: bool,
 }
 
-/// The facts about one line.
+/// The facts about one entry of the timeline.
 pub(super) struct Digest {
     /// The index of the event in the run's timeline.
     pub sequence: usize,
     pub time: Time,
     pub class: Class,
-    /// The [hashes](hash) of the sender and the recipient, or twice that of the only node.
+    /// The [hashes](hash) of the sender and the recipient. For an entry that is not a message, both
+    /// are the hash of its node.
     pub places: [u64; 2],
-    /// A hash that the entries of one node share if they differ only in numbers and recipients.
+    /// A hash that identifies similar entries: those of one node that differ only in their numbers
+    /// and recipients.
     pub shape: u64,
     /// The fields that differ from the previous entry with these places and this shape.
     pub changes: Changes,
@@ -119,11 +124,11 @@ struct Reader<'a> {
     archive: &'a Archive,
     foci: &'a [Focus<'a>],
     digests: Vec<Digest>,
-    /// The messages in flight, by the sequence number of its delivery.
+    /// The messages in flight, by the sequence number of their delivery.
     in_flight: BTreeMap<usize, Delivery>,
     /// The topics of requests, by link and `msg_id`.
     requests: FxHashMap<([u64; 2], u64), Topic>,
-    /// The last delivery on each link, until something is sent back.
+    /// The last message that was delivered on each link, until its recipient sends something back.
     unanswered: FxHashMap<[u64; 2], Delivery>,
     /// The topic of the last delivery to each node.
     last_received: FxHashMap<u64, Topic>,
@@ -140,7 +145,8 @@ impl Reader<'_> {
             let delivery = delivery.remove();
             let [_, dest] = delivery.link;
             self.last_received.insert(dest, delivery.topic);
-            // Later calls may be a reaction to this message.
+            // End the recipient's group of disk calls, because later calls may be a reaction to
+            // this message.
             self.open_calls.remove(&dest);
             self.unanswered.insert(delivery.link, delivery);
         }
@@ -197,7 +203,8 @@ impl Reader<'_> {
         } else if digest.class != Class::Invocation
             && let Some(index) = self.open_calls.remove(&node)
         {
-            // A node stores what it is about to send.
+            // Give the preceding disk calls the subjects of this entry, because a node usually
+            // stores the data that it is about to send.
             self.digests[index].topic.subjects |= digest.topic.subjects;
         }
         self.digests.push(digest);
@@ -229,7 +236,8 @@ impl Reader<'_> {
         if class == Class::Disk {
             digest.topic = received;
         } else if class == Class::Log {
-            // A rare line is worth showing whichever key it is about, so `has_key` stays unset.
+            // Leave `has_key` unset for a log line. It would exclude a line about another key from
+            // the excerpt, but a rare line is worth showing whichever key it is about.
             let own = self.topic(text);
             digest.topic.subjects = own.subjects;
             if !own.has_key {
@@ -290,7 +298,8 @@ impl Reader<'_> {
             _ => own,
         };
 
-        // Only what a message itself mentions is passed on, or a topic would bounce back and forth.
+        // Remember only the topic that the message itself mentions, and not one that it inherited.
+        // Otherwise a topic would pass back and forth between two nodes forever.
         if let Some(msg_id) = header.and_then(|header| header.msg_id?.get().parse().ok()) {
             self.requests.insert((link, msg_id), own);
         }

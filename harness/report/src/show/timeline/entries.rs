@@ -1,4 +1,5 @@
-//! Selects events, and joins each sent message with its deliveries and drops.
+//! Turns the events of a run into the entries of `swelkie show --timeline`: filters the events, and
+//! joins each sent message with its deliveries and drops.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -57,7 +58,8 @@ impl Filter {
                 self.nodes.contains(&message.src)
             }
             EventKind::Deliver(message) | EventKind::Drop { message, .. } => {
-                // Without a record of the send, this is all that its sender can show.
+                // If the send was not recorded, show the delivery or drop among the sender's events
+                // instead.
                 let stands_for_send = message.sent.is_none() && self.nodes.contains(&message.src);
                 stands_for_send || self.nodes.contains(&message.dest)
             }
@@ -72,7 +74,8 @@ impl Filter {
             return false;
         }
 
-        // An omission explains why messages are missing.
+        // Keep notes about omitted records whatever the type, because they explain why messages are
+        // missing.
         if self.message_types.is_empty() || matches!(kind, EventKind::Omit(_)) {
             return true;
         }
@@ -97,13 +100,14 @@ pub(super) struct Entry {
     pub sequence: usize,
     /// For a send, the duplications, deliveries and drops of the message, in order.
     pub outcomes: Vec<Entry>,
-    /// For a send in an excerpt, the number of similar ones that it stands for.
+    /// For a send in an excerpt, the number of similar sends that are hidden behind this one.
     pub folded: usize,
 }
 
 impl Entry {
-    /// Returns the body of the entry's message. Past the journal's size limit, a first delivery has
-    /// the body that its send lacks.
+    /// Returns the body of the entry's message. Once the journal exceeds its size limit, sends have
+    /// no body. The first delivery of a value to a node still has one, so the outcomes are searched
+    /// too.
     pub(super) fn body(&self) -> Option<&str> {
         let mut entries = std::iter::once(self).chain(&self.outcomes);
         entries.find_map(|entry| entry.event.kind.message()?.body.as_deref())
@@ -173,7 +177,8 @@ impl<'a> Entries<'a> {
 
     /// Returns `true` if no event from `time` on can add to the entries.
     fn is_done_at(&self, time: Time) -> bool {
-        // After the end of the run, a later event may have an earlier time.
+        // Cap `time` at the end of the run. Events that were recorded after the end need not be in
+        // order of time.
         self.filter.ends_before(time.min(self.end)) && self.in_flight.is_empty()
     }
 

@@ -1,9 +1,13 @@
 //! Chooses the entries that lead up to an anomaly, on all nodes.
 //!
-//! The node that has the bug is often not the one at which a client notices it. An excerpt therefore
-//! follows the key or value of the anomaly, and adds whatever is rare, such as an election, and
-//! the messages that faults have delayed or duplicated. If that is too much, it keeps what is nearest
-//! to the evidence.
+//! The node that has the bug is often not the one at which a client notices it. An excerpt
+//! therefore follows the anomaly's *subject*, which is its key or value, across all nodes. It adds
+//! rare entries, such as those of an election, and the messages that faults have delayed or
+//! duplicated. If there are too many entries, it keeps those nearest to the evidence.
+//!
+//! An entry is *related* if it is rare or about the subject. A *landmark* is the start or end of a
+//! fault, an exit or a restart. An *anchor* is an entry around which related entries are kept, such
+//! as a piece of evidence.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,30 +20,38 @@ use super::focus::Focus;
 use super::routine::Statistics;
 use super::subject::Subject;
 
-/// The number of entries that are shown for being about the subject or rare.
+/// The maximum number of related entries that are shown.
 const MAX_RELATED: usize = 120;
-/// The number of those that may precede the first evidence, if there are too many.
+/// If there are too many related entries, at most this many are taken from before the first anchor,
+/// in addition to the rare entries that have reserved room.
 const MAX_EARLIER: usize = 40;
-/// The number of those that is reserved for rare entries.
+/// The part of `MAX_RELATED` that is reserved for rare entries.
 const RESERVED_FOR_RARE: usize = 40;
-/// The number of pieces of evidence that those entries surround. More would leave only fragments.
+/// The maximum number of pieces of evidence that serve as anchors. With more, too few entries would
+/// be left around each anchor.
 const MAX_ANCHORS: usize = 8;
-/// The number of starts of faults that are shown. A minimized run needs all of its faults.
+/// The maximum number of fault starts that are shown. It is high, because every fault of a
+/// minimized run is needed for the failure.
 const MAX_FAULTS: usize = 40;
-/// The number of ends of faults, exits and restarts that are shown, and of late deliveries.
+/// The maximum number of fault ends, exits and restarts that are shown. Late deliveries have a
+/// separate limit of the same size.
 const MAX_LANDMARKS: usize = 24;
-/// The number of runs of similar messages that are shown for being delayed or duplicated.
+/// The maximum number of groups of similar messages that are shown because they were delayed or
+/// duplicated.
 const MAX_DISTURBED: usize = 24;
-/// The number of entries of one shape on one link, between two landmarks, that makes them routine.
+/// Entries count as routine, and not as rare, if one link has at least this many similar entries
+/// between two landmarks.
 const MIN_ROUTINE: u32 = 4;
 
-/// The number of entries of the involved nodes that are shown before an anomaly without a subject.
+/// The number of entries of the involved nodes that are shown before the anomaly, if no message
+/// mentions its subject.
 const LEAD_UP: usize = 30;
-/// The number of entries of a node that are shown before other evidence, or before an exit.
+/// The number of a node's entries that are shown as context before a piece of evidence, an exit or
+/// a restart.
 const CONTEXT: usize = 6;
 /// The number of pieces of evidence, and of exits and restarts, that get context.
 const MAX_WITH_CONTEXT: usize = 4;
-/// The number of entries of one shape in a context.
+/// The maximum number of similar entries within one stretch of context.
 const MAX_REPETITIONS: usize = 2;
 /// The number of a node's entries that are searched for context.
 const MAX_LOOKBACK: usize = 200;
@@ -62,9 +74,11 @@ pub(super) struct Excerpt {
     pub shown: BTreeMap<usize, Relevance>,
     /// The related entries from `start` on that did not fit.
     pub cut: BTreeSet<usize>,
-    /// For the first of a run of delayed or duplicated messages, the number that are not shown.
+    /// For the first message of each group of delayed or duplicated messages, the number of
+    /// messages in the group that are not shown.
     pub folded: BTreeMap<usize, usize>,
-    /// The time of the first entry other than a landmark or remote evidence.
+    /// The start of the period that the excerpt covers. Only landmarks, and evidence that is not an
+    /// anchor, can be shown from before this time.
     pub start: Time,
 }
 
@@ -109,7 +123,8 @@ impl Selector<'_> {
     fn excerpt(&self) -> Excerpt {
         let digests = self.digests;
         let evidence = self.positions(|digest| digest.evidence & self.bit != 0);
-        // Many entries can have the time of the anomaly, so its evidence is a better anchor.
+        // Locate the anomaly at its evidence if possible, because many other entries can have the
+        // same time.
         let anomaly = evidence
             .iter()
             .copied()
@@ -128,12 +143,13 @@ impl Selector<'_> {
         let (related, other_keys) = self.related();
         let mut chosen = BTreeSet::new();
         if related.len() + other_keys.len() <= MAX_RELATED {
-            // A bug can mix up keys, and there is room for all of them.
+            // There is room, so show the entries about other keys too. A bug can mix up keys.
             chosen.extend(related.iter().chain(&other_keys));
         } else if related.len() <= MAX_RELATED {
             chosen.extend(&related);
         } else {
-            // A busy key must not displace the election that preceded its anomaly.
+            // Choose the rare entries first, so that the traffic of a busy key does not displace an
+            // event such as the election before the anomaly.
             let mut rare = related.clone();
             rare.retain(|&position| !self.has_subject(&digests[position]));
             chosen.extend(nearest(&rare, &anchors, RESERVED_FOR_RARE));
@@ -152,7 +168,8 @@ impl Selector<'_> {
         let representatives: Vec<usize> = disturbed.iter().map(|run| run[0]).collect();
         chosen.extend(&representatives);
 
-        // A message without the sync before it would look like a bug.
+        // Show the disk calls before each chosen message. Without them, a node would seem to have
+        // sent the message before syncing its data.
         let disk_calls: Vec<usize> = chosen
             .iter()
             .flat_map(|&position| self.disk_calls_before(position))
@@ -163,7 +180,8 @@ impl Selector<'_> {
         let first = *chosen.first().expect("there is an anchor");
         excerpt.start = digests[first].time;
 
-        // A message that was held up matters where it arrives, however long ago it was sent.
+        // Show the delivery of a delayed or duplicated message on its own line, because the message
+        // takes effect when it arrives, however long ago it was sent.
         let period = digests[first].sequence..digests[digests.len() - 1].sequence;
         let late_delivery = |&position: &usize| {
             let (delivery, time) = digests[position].delivery?;
@@ -244,7 +262,8 @@ impl Selector<'_> {
                 _ if digest.places[0] != sent.places[0] => {}
                 Class::Disk => calls.push(earlier),
                 Class::Log | Class::Noise | Class::Invocation => {}
-                // The messages of one step follow the same calls.
+                // Look past the node's other entries at the same time. Messages that are sent
+                // together all follow the same disk calls.
                 _ if digest.time == sent.time => {}
                 _ => break,
             }
@@ -257,13 +276,14 @@ impl Selector<'_> {
         digest.topic.subjects & self.bit != 0
     }
 
-    /// Returns `true` if only the traffic of one value matters. Values mostly spread independently,
-    /// but there is room to show how a few of them interfere.
+    /// Returns `true` if the excerpt shows only the traffic of the anomaly's value. Values mostly
+    /// spread independently, so other values are included only if the run has so few operations
+    /// that all of them are shown.
     fn ignores_other_values(&self) -> bool {
         matches!(self.focus.subject, Subject::Value(_)) && self.focus.featured.is_empty()
     }
 
-    /// Returns `true` if other entries tell the same story better.
+    /// Returns `true` if the entry adds nothing to what other entries show.
     fn is_redundant(&self, digest: &Digest) -> bool {
         match digest.class {
             Class::Noise => true,
@@ -273,7 +293,8 @@ impl Selector<'_> {
         }
     }
 
-    /// Returns the entries that are about the subject or rare, and those about other keys.
+    /// Returns the positions of two sets of entries: the related entries, and those about other
+    /// keys.
     fn related(&self) -> (Vec<usize>, Vec<usize>) {
         let follows_value = matches!(self.focus.subject, Subject::Value(_));
         let mut related = Vec::new();
@@ -286,7 +307,8 @@ impl Selector<'_> {
                 *counts.entry((digest.places, digest.shape)).or_default() += 1;
             }
 
-            // Each routine, such as a heartbeat or a retry, is shown where it starts.
+            // The shapes of routine entries, such as heartbeats or retries, that have been shown.
+            // Only the first entry of each shape is shown.
             let mut routines = FxHashSet::default();
             // The shapes that have been shown since the last operation on the subject.
             let mut shown = FxHashSet::default();
@@ -304,13 +326,14 @@ impl Selector<'_> {
                     if digest.class == Class::Invocation {
                         shown.clear();
                     }
-                    // Gossip repeats a value, and senders repeat what was dropped.
+                    // Show repeated entries only once: gossip sends a value many times, and senders
+                    // retry dropped messages.
                     let may_repeat = follows_value || (is_message && digest.delivery.is_none());
                     if !may_repeat || shown.insert((digest.places, digest.shape)) {
                         related.push(position);
                     }
                 } else if self.ignores_other_values() && digest.class != Class::Log {
-                    // The rest of the traffic explains nothing.
+                    // Skip the traffic of other values, which does not explain the anomaly.
                 } else if digest.topic.has_key || is_operation {
                     other_keys.push(position);
                 } else if counts[&(digest.places, digest.shape)] < MIN_ROUTINE
@@ -325,8 +348,8 @@ impl Selector<'_> {
         (related, other_keys)
     }
 
-    /// Returns what nodes did just before the anomaly, its evidence and the last outages, unless
-    /// the messages about the subject show that.
+    /// Returns the entries just before the anomaly, its evidence, and the last exits and restarts.
+    /// Returns none if some message mentions the subject, because such messages are better context.
     fn contexts(&self, anomaly: usize, evidence: &[usize]) -> Vec<usize> {
         let can_follow = self.digests.iter().any(|digest| {
             matches!(digest.class, Class::Message | Class::Segment) && self.has_subject(digest)
@@ -381,7 +404,8 @@ impl Selector<'_> {
     /// nearest to one of `anchors`.
     fn disturbed(&self, late: Duration, anchors: &[usize]) -> Vec<Vec<usize>> {
         let mut runs: Vec<Vec<usize>> = Vec::new();
-        // The run of each series whose latest message was disturbed.
+        // For each series whose latest message was delayed or duplicated, the index of its group in
+        // `runs`.
         let mut open: FxHashMap<_, usize> = FxHashMap::default();
 
         for (position, digest) in self.digests.iter().enumerate() {
@@ -479,8 +503,8 @@ fn is_landmark(digest: &Digest) -> bool {
     )
 }
 
-/// Returns the `count` of the sorted `positions` that have the fewest others between them and one
-/// of `anchors`.
+/// Returns the `count` elements of the sorted `positions` that are nearest to any of `anchors`.
+/// Distance is measured by the number of elements of `positions` in between.
 fn nearest(positions: &[usize], anchors: &[usize], count: usize) -> Vec<usize> {
     let anchor_ranks: Vec<usize> = anchors
         .iter()

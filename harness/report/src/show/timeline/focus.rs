@@ -13,7 +13,7 @@ use swelkie_store::timeline::{Activity, EventKind, ProcessEvent};
 use super::entries::Entry;
 use super::subject::Subject;
 
-/// The number of operations before the recovery up to which a timeline shows all of them.
+/// If a run has at most this many operations before its recovery phase, an excerpt shows them all.
 const MAX_FEATURED: usize = 20;
 
 /// An anomaly, with the part of the run that it concerns.
@@ -26,7 +26,7 @@ pub(super) struct Focus<'a> {
     pub time: Time,
     /// The time of the last piece of evidence, or of the last featured operation.
     pub end: Time,
-    /// The operations that are shown whatever they are about.
+    /// The operations that are always shown, even if they concern other keys or values.
     pub featured: BTreeSet<usize>,
     /// The faults of the run.
     pub faults: &'a [FaultRecord],
@@ -67,8 +67,8 @@ impl<'a> Focus<'a> {
         }
     }
 
-    /// Features the operations before the recovery, if there are few. A minimized run needs each of
-    /// them to fail, even those on other keys or values.
+    /// Marks all operations before the recovery phase as featured, if there are few. In a minimized
+    /// run, every operation is needed for the failure, even those on other keys or values.
     pub(super) fn feature_few_operations(&mut self, history: &Operations) {
         let mut operations: Vec<&StoredOperation> = history.all.iter().collect();
         operations.retain(|operation| !operation.recovery && !operation.progress);
@@ -96,7 +96,8 @@ impl<'a> Focus<'a> {
             }
             Activity::Assertion { text, failed } => self.reports.iter().any(|report| {
                 let is_same_step = report.node == process.node && report.time_ns == time.nanos();
-                // Of two reports that disagree, only the second is known to have failed.
+                // If two reports of an assertion disagree, only the second is marked as failed.
+                // Recognize the first by its key.
                 is_same_step && (*failed || self.is_conflicting_report(text, report))
             }),
             Activity::Start

@@ -1,4 +1,5 @@
-//! The JSON object for an entry. The guide's `files.md` describes the fields.
+//! Formats an entry of `swelkie show --timeline` as JSON. The guide's `files.md` describes the
+//! fields.
 
 use serde::Serialize;
 use serde_json::value::RawValue;

@@ -27,7 +27,8 @@ const MAX_SEARCHED: u64 = 32 << 20;
 /// # Errors
 /// Returns an error if the run's files cannot be read.
 pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
-    // The history cannot show why a node has fallen silent, so its log is needed most.
+    // Prefer an anomaly about a node that stopped answering. The history cannot show why it
+    // stopped, so its log is the most useful.
     let mut anomalies = archive.report.anomalies.iter();
     let silence = anomalies.find(|each| {
         matches!(
@@ -38,7 +39,8 @@ pub fn last_logs(archive: &Archive) -> io::Result<Vec<LogLine>> {
     let Some(anomaly) = silence.or_else(|| first_anomaly(&archive.report)) else {
         return Ok(Vec::new());
     };
-    // The other anomalies concern no node, or quote its stderr themselves.
+    // Quote nothing if the anomaly has no evidence that points to a node, or if it is a crash,
+    // whose text already quotes stderr.
     let has_evidence = !anomaly.operations.is_empty() || anomaly.assertion.is_some();
     if !has_evidence || anomaly.crash.is_some() {
         return Ok(Vec::new());

@@ -5,7 +5,9 @@
 //!                                                                   └─► excerpt around an anomaly
 //! ```
 //!
-//! The output is streamed, because a run can have millions of events.
+//! An *entry* is one line of the timeline: an event, or a sent message together with its deliveries
+//! and drops. An *excerpt* is the selection of entries that lead up to an anomaly. The output is
+//! streamed, because a run can have millions of events.
 
 mod digest;
 mod entries;
@@ -41,7 +43,7 @@ use focus::{Focus, first_anomaly};
 pub use entries::Filter;
 pub use logs::last_logs;
 
-/// The number of entries up to which a failed run is shown whole.
+/// A failed run with at most this many entries is shown in full, and not as an excerpt.
 const MAX_WHOLE: usize = 200;
 
 /// The form in which a timeline is written.
@@ -130,14 +132,15 @@ pub fn write_default(out: &mut dyn Write, archive: &Archive, format: Format) -> 
     printer.finish()
 }
 
-/// Returns the events that lead up to the first few anomalies, as indices into the run's timeline,
-/// by the index of the anomaly. Skips the anomalies whose value has a path of its own.
+/// Returns a map from the index of each of the first few anomalies to the events that lead up to
+/// it. Events are indices into the run's timeline. Skips an anomaly if the propagation path of its
+/// value can be shown instead.
 pub(crate) fn excerpts(
     archive: &Archive,
     operations: &Operations,
 ) -> io::Result<BTreeMap<usize, BTreeSet<usize>>> {
     let report = &archive.report;
-    // Every cause gets its turn before any gets a second one.
+    // Take the first anomaly of every cause before the second anomaly of any cause.
     let mut ranked: Vec<(usize, &usize)> = report
         .causes
         .iter()
@@ -165,7 +168,8 @@ pub(crate) fn excerpts(
 }
 
 fn write_excerpt(printer: &mut Printer, archive: &Archive, excerpt: &Excerpt) -> io::Result<()> {
-    // A late delivery is read with its send, so the entries have to be sorted.
+    // Collect the entries in a map to sort them. A late delivery is read together with its send,
+    // but is printed at its own position.
     let mut shown = BTreeMap::new();
     for entry in Entries::read(archive, &Filter::default())? {
         let entry = entry?;
@@ -227,7 +231,8 @@ struct Printer<'a> {
     name_width: usize,
     /// The number of entries so far.
     count: usize,
-    /// The entries that await the end of their line, by node.
+    /// For each node, the disk calls that are held back to be printed on one line with its next
+    /// call.
     continued: BTreeMap<String, Vec<Entry>>,
 }
 

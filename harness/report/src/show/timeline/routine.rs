@@ -1,4 +1,5 @@
-//! Tells routine messages and log lines from those that say something new.
+//! Distinguishes routine messages and log lines, such as heartbeats, from those that say something
+//! new.
 //!
 //! The entries of one link that have the same words form a *series*. A field of a series is a
 //! *counter* if it changes all the time, or often grows and never shrinks. Any other change is news:
@@ -17,10 +18,10 @@ use super::digest::{Digest, hash};
 type FieldSet = u32;
 const MAX_FIELDS: usize = FieldSet::BITS as usize;
 
-/// The number of changes from which a field can be a counter.
+/// A field must change at least this many times to be a counter.
 const MIN_COUNTER_CHANGES: u32 = 4;
-/// A field that also shrinks is a counter, such as a random id, if it changes in one of this many
-/// entries.
+/// A field that sometimes decreases, such as a random id, is still treated as a counter if it
+/// changes at least once per this many entries.
 const ENTRIES_PER_CHANGE: u32 = 4;
 
 /// The words and the values of a message or a log line.

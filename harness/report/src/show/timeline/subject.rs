@@ -1,8 +1,9 @@
 //! Recognizes the keys and values of an anomaly in messages and log lines.
 //!
-//! Nodes choose their own formats, and the workloads' keys and values are small integers, like terms
-//! and indices. A number therefore counts only if the text around it says what it is. That works
-//! alike for JSON, for JSON inside a string, and for prose.
+//! Nodes choose their own formats. The workloads' keys and values are small integers, which are
+//! easily confused with other numbers, such as Raft terms and log indices. A number is therefore
+//! recognized only if the text around it says what it is. This works for JSON, for JSON inside a
+//! string, and for prose.
 
 use std::collections::BTreeSet;
 
@@ -11,9 +12,9 @@ use swelkie_checkers::counterexample::Counterexample;
 use swelkie_protocol::text::list;
 use swelkie_workloads::{Keys, registry};
 
-/// The words that a key follows, as in `["append",5,1]`, other than those that contain `key`.
+/// The words that introduce a key, as in `["append",5,1]`. Any word that contains `key` does too.
 const KEY_LABELS: [&str; 8] = ["k", "r", "w", "read", "write", "cas", "append", "send"];
-/// The words that a value follows.
+/// The words that introduce a value.
 const VALUE_LABELS: [&str; 6] = ["v", "val", "value", "msg", "message", "element"];
 const MAX_NAMED_KEYS: usize = 4;
 
@@ -132,7 +133,8 @@ impl Subject {
                 .iter()
                 .any(|(slot, number)| number == value && *slot != Slot::Unknown),
             Subject::Keys { keys, values } => {
-                // Other keys have the same values.
+                // Match on a value only if the text names no key, because other keys can have the
+                // same values.
                 let is_keyless = !numbers
                     .iter()
                     .any(|(slot, _)| matches!(slot, Slot::Key | Slot::Member));

@@ -1,4 +1,4 @@
-//! The line of text for an entry.
+//! Formats an entry of `swelkie show --timeline` as a line of text.
 
 use std::fmt::{self, Write as _};
 
