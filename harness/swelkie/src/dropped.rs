@@ -1,8 +1,9 @@
 //! Finds the environment variables that a simulated program would read, but does not inherit.
 //!
 //! A program reads its environment without a system call, so a simulation cannot observe which
-//! variables it asks for. The evidence is that a variable is set, and that its name occurs in the
-//! program. That depends on the shell, so it is never a part of the results.
+//! variables it asks for. This module looks instead for variables that are set, and whose names
+//! occur in the program's files. The answer depends on the user's shell, so it is never stored with
+//! the results of a run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -22,15 +23,16 @@ use crate::harness::Harness;
 use crate::host::named_files;
 use crate::plan::user_commands;
 
-/// Shorter names occur in programs by chance.
+/// The length of the shortest name that is searched for. Shorter names occur in programs by chance.
 const MIN_NAME_LENGTH: usize = 4;
 
-/// The maximum number of bytes that are searched of a file, or of a section of an executable. An
-/// argument may name a large data file.
+/// The maximum number of bytes to search in a file, or in a section of an executable. The limit is
+/// needed because an argument may name a large data file.
 const MAX_SEARCHED_BYTES: u64 = 16 << 20;
 
-/// The variables that say nothing about a node, because shells, desktops, CI systems and toolchains
-/// set them, or every runtime mentions them. A `*` stands for any text.
+/// The variables that are never reported. Shells, desktops, CI systems and toolchains set them, or
+/// every runtime mentions them, so the user is unlikely to have set them for a node. A `*` stands
+/// for any text.
 const AMBIENT: [&str; 6] = [
     "SHELL SHELLOPTS SHLVL OLDPWD BASH* ZSH_* PROMPT* HISTFILE HISTSIZE HOST HOSTNAME HOSTTYPE \
      MACHTYPE OSTYPE NAME USERNAME MAIL EDITOR VISUAL PAGER LESS MANPATH INFOPATH TMPDIR TEMP",
@@ -42,11 +44,12 @@ const AMBIENT: [&str; 6] = [
     "PYTHON* PYENV_* PIP_* UV_* CONDA_* VIRTUAL_ENV_* NODE_VERSION NVM_* npm_* DOTNET_*",
 ];
 
-/// Texts that occur in every program in Rust and in Go, respectively. These languages store their
-/// strings end to end, with no separator.
+/// Texts that occur in every Rust program and in every Go program, respectively. These languages
+/// pack their strings: they store them end to end, with no separator.
 const PACKED_STRING_MARKERS: [&str; 2] = ["RUST_BACKTRACE", "Go buildinf:"];
 
-/// The variables that Rust and Go read, whose names end in or contain other common names.
+/// The variables that the runtimes of Rust and Go read. These names are erased from packed strings
+/// before the search, so that `GODEBUG` does not count as a mention of `DEBUG`.
 const RUNTIME_NAMES: [&str; 4] = [
     "RUST_BACKTRACE",
     "RUST_LIB_BACKTRACE",
@@ -54,7 +57,8 @@ const RUNTIME_NAMES: [&str; 4] = [
     "GOTRACEBACK",
 ];
 
-/// Among packed strings, a shorter name counts only at the start or end of a run of capitals.
+/// The length from which a name may match anywhere in a sequence of capitals among packed strings.
+/// A shorter name must be at the start or the end of the sequence.
 const MIN_INNER_NAME_LENGTH: usize = 6;
 
 /// Returns the names of the variables of this process that the programs of `specs` mention, but
@@ -105,13 +109,15 @@ fn mentioned<'a>(text: &[u8], names: &'a [String]) -> BTreeSet<&'a str> {
     let is_packed =
         text.contains(&0) && markers.any(|marker| memmem::find(text, marker.as_bytes()).is_some());
 
-    // Among packed strings, only a name in capitals stands out.
+    // Packed strings have no separators, so treat lowercase letters as separators there. Only names
+    // in capitals can then be found.
     let is_separator = |byte: &u8| match byte {
         b'A'..=b'Z' | b'0'..=b'9' | b'_' => false,
         b'a'..=b'z' => is_packed,
         _ => true,
     };
-    // Most of an executable is not text, so one pass makes the search for each name much shorter.
+    // Extract the words first. Most of an executable is not text, so this leaves much less to
+    // search for each name.
     let mut words = vec![b' '];
     for word in text.split(is_separator) {
         if word.len() >= MIN_NAME_LENGTH {
@@ -148,7 +154,8 @@ fn mentioned<'a>(text: &[u8], names: &'a [String]) -> BTreeSet<&'a str> {
         .collect()
 }
 
-/// Returns the part of a file that can have the name of a variable, or nothing if it is unreadable.
+/// Returns the parts of a file that may contain the name of a variable. The result is empty if the
+/// file is unreadable.
 fn read_text(path: &Path) -> Vec<u8> {
     let Ok(mut file) = File::open(path) else {
         return Vec::new();
@@ -178,7 +185,7 @@ fn data_sections(file: &File) -> Option<Vec<u8>> {
             let mut bytes = vec![0; section.sh_size.min(MAX_SEARCHED_BYTES) as usize];
             file.read_exact_at(&mut bytes, section.sh_offset).ok()?;
             data.extend(bytes);
-            // No word continues in the next section.
+            // Separate the sections, so that no word spans two of them.
             data.push(0);
         }
     }

@@ -45,13 +45,13 @@ impl Environment {
 
     /// Returns the environment that a run has `recorded`.
     ///
-    /// A variable keeps its value in `self` if a path in the recorded value no longer exists. The names
-    /// of those variables are returned too.
+    /// If a path in the recorded value of a variable no longer exists, the variable keeps its value
+    /// from `self`. The names of such variables are returned too.
     pub(crate) fn restore(&self, recorded: &HostInputs) -> (Environment, Vec<String>) {
         let mut restored = BTreeMap::new();
         let mut replaced = Vec::new();
         for (name, value) in &recorded.variables {
-            // `--env` passes on the variables without a recorded value.
+            // Skip the variables without a recorded value, because `--env` passes those on.
             let Some(value) = value.as_ref().filter(|_| is_inherited(name)) else {
                 continue;
             };

@@ -1,4 +1,4 @@
-//! The settings of the harness itself, and the reproduce command of a run.
+//! The settings that all runs share, and the formatting of the command that reproduces a run.
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -39,7 +39,8 @@ pub struct Harness {
     pub log_syscalls: bool,
     /// The maximum number of operations in a run, all of which are kept in memory.
     pub max_operations: usize,
-    /// The signals of this process, if it handles them and exits after one.
+    /// The signal state of this process. Set it only if the process handles signals, and exits
+    /// after receiving one.
     #[doc(hidden)]
     pub interrupt: Option<&'static Interrupt>,
 }
@@ -69,8 +70,8 @@ impl Harness {
         }
     }
 
-    /// Returns the program for other commands to suggest: the user's own if it registers nodes,
-    /// and otherwise `swelkie`. The result is quoted for a shell.
+    /// Returns the name of the program to use in suggested commands: the user's own program if it
+    /// registers nodes, and otherwise `swelkie`. The result is quoted for a shell.
     #[must_use]
     #[doc(hidden)]
     pub fn program_name(&self) -> String {
@@ -117,7 +118,8 @@ impl Harness {
     }
 
     /// Returns the variables that the simulated programs of `spec` inherit from this harness, but
-    /// would not inherit from this process. The environment of a stored run has such variables.
+    /// would not inherit from this process. The two can differ if the harness has the environment
+    /// of a stored run.
     pub(crate) fn added_variables(&self, spec: &RunSpec) -> Vec<Variable> {
         if !spec.has_programs() && spec.client.is_none() {
             return Vec::new();
@@ -163,7 +165,8 @@ fn test_command(swelkie: &str, spec: &RunSpec) -> String {
     let command = format!("{swelkie} test {arguments}");
 
     match &spec.faults {
-        // Without a store, there is no file that the command could name.
+        // Pipe the schedule into the command. A run without a store has no file that the command
+        // could name.
         Some(Faults::Schedule(schedule)) => {
             format!("printf %s {} | {command}", quote(&*schedule.text()))
         }

@@ -1,4 +1,5 @@
-//! The inputs that a run gets from its host. They are recorded to explain why a replay differs.
+//! Records the inputs that a run gets from its host, such as program files, environment variables
+//! and the kernel's version. If a replay differs from the run, this record helps to explain why.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env::consts::{ARCH, OS};
@@ -34,7 +35,8 @@ pub(crate) fn inputs(resolved: &Resolved) -> Option<HostInputs> {
         .map(|name| name.to_string_lossy().into_owned())
         .collect();
 
-    // No replay is compared with the trials of a search, so they need not read their programs.
+    // Hash the input files only if the run may keep its records. Other runs, such as the trials of
+    // a search, are never compared with a replay.
     let mut files = BTreeMap::new();
     if !spec.no_store() && spec.keep() != Keep::None {
         for path in input_paths(resolved, nodes) {
@@ -68,7 +70,8 @@ fn input_paths(resolved: &Resolved, nodes: &[NodeSettings]) -> BTreeSet<PathBuf>
 
         for file in named_files(command) {
             paths.insert(file.to_owned());
-            // A simulation writes no bytecode, but reads that of live runs, which CI does not have.
+            // Python's cached bytecode is an input too. A simulation writes none, but it reads what
+            // live runs have cached, and a checkout in CI lacks that cache.
             if file.extension().is_some_and(|extension| extension == "py") {
                 paths.insert(file.with_file_name("__pycache__"));
             }
@@ -79,7 +82,7 @@ fn input_paths(resolved: &Resolved, nodes: &[NodeSettings]) -> BTreeSet<PathBuf>
 
 /// Iterates over the program of `command`, and the files that its wrapper and arguments name.
 pub(crate) fn named_files(command: &NodeCommand) -> impl Iterator<Item = &Path> {
-    // Planning has made the words absolute that name a file.
+    // Planning has made every word that names a file absolute, so relative words can be ignored.
     let words = command.wrap.iter().chain(&command.args).map(Path::new);
     words
         .chain([command.program.as_path()])

@@ -1,8 +1,9 @@
 //! Abandons or postpones slow work once a signal has asked the process to end.
 //!
-//! Checkers and renderers are pure functions that poll for nothing, and the engine calls checkers in
-//! the middle of a run. They therefore run on a thread of their own, which the caller can leave
-//! behind. The exit of the process ends that thread, and the supervisor then stops its nodes.
+//! Checkers and renderers are pure functions that never check for a signal, and the engine calls
+//! checkers in the middle of a run. Runs and renderers therefore get a thread of their own, for
+//! which the caller can stop waiting. That thread ends when the process exits, and the supervisor
+//! process then stops the run's nodes.
 
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicI32, Ordering};
@@ -31,7 +32,8 @@ const STACK_SIZE: usize = 8 << 20;
 /// A function that renders reports, and returns a warning for each that has failed.
 type Rendering = Box<dyn FnOnce() -> Vec<String> + Send>;
 
-/// The signal that asks this process to end, and the reports that wait until it has shown its results.
+/// Records whether a signal has asked this process to end. After a signal, it also holds the
+/// rendering of reports, which is postponed until the process has printed its results.
 #[derive(Default)]
 pub struct Interrupt {
     /// The number of the first signal, or 0.
@@ -39,7 +41,7 @@ pub struct Interrupt {
     postponed: Mutex<Vec<Rendering>>,
 }
 
-/// The end of [`Interrupt::run`].
+/// The result of [`Interrupt::run`].
 pub(crate) enum Completion<T> {
     Finished(T),
     Abandoned { signal: i32 },
@@ -77,8 +79,9 @@ impl Interrupt {
         postponed.drain(..).flat_map(|render| render()).collect()
     }
 
-    /// Returns the warnings of `render`. After a signal, returns none at once, and leaves the rest of
-    /// the work to [`Interrupt::render_postponed`].
+    /// Calls `render`, and returns its warnings. If a signal has arrived or arrives meanwhile,
+    /// returns at once without warnings, and leaves the rest of the work to
+    /// [`Interrupt::render_postponed`].
     pub(crate) fn render(&self, mut render: Rendering) -> io::Result<Vec<String>> {
         if self.signal().is_none() {
             let task = Task::spawn(|_| render())?;
@@ -96,8 +99,8 @@ impl Interrupt {
         Ok(Vec::new())
     }
 
-    /// Calls `work` with a stand-in for `watcher`, and abandons it if it outlasts a signal by the
-    /// [`GRACE`].
+    /// Calls `work` on another thread, and forwards its updates to `watcher`. Abandons the work if
+    /// it is still running [`GRACE`] after a signal.
     pub(crate) fn run<T: Send + 'static>(
         &self,
         watcher: &mut dyn Watcher,
@@ -110,8 +113,8 @@ impl Interrupt {
         })
     }
 
-    /// Connects `task` to `watcher` until it ends. Returns the signal if the task has outlasted one by
-    /// the `grace`.
+    /// Forwards the updates of `task` to `watcher` until the task ends, and then returns `None`. If
+    /// the task is still running `grace` after a signal, stops waiting and returns that signal.
     #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
     fn wait<T>(&self, task: &Task<T>, watcher: &mut dyn Watcher, grace: Duration) -> Option<i32> {
         let mut noticed = None;
@@ -142,7 +145,7 @@ impl fmt::Debug for Interrupt {
     }
 }
 
-/// A thread, and the other ends of its [`RemoteWatcher`].
+/// A thread that does slow work, and the means to communicate with its [`RemoteWatcher`].
 struct Task<T> {
     thread: JoinHandle<T>,
     /// Disconnects when the thread ends.
@@ -182,7 +185,8 @@ enum Update {
     Line(Time, String),
 }
 
-/// The stand-in for a watcher on another thread. It awaits no answers, which would delay a live run.
+/// A watcher that forwards its calls to the real watcher on another thread. It does not wait for
+/// answers, because waiting would delay a live run.
 struct RemoteWatcher {
     /// Sending fails only once the run has been abandoned.
     updates: SyncSender<Update>,

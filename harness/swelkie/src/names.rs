@@ -1,7 +1,8 @@
 //! The names that options accept: workloads, built-in nodes and kinds of fault.
 //!
 //! A [`RunSpec`](crate::RunSpec) accepts any name, so that a stored run is readable even if its
-//! node is unknown. Flags and suite files are checked here, where an error has a location.
+//! node is unknown. Names are therefore checked while flags and suite files are parsed, when an
+//! error can still point to the place where the name was written.
 
 use itertools::Itertools as _;
 use swelkie_faults::FaultKind;

@@ -1,4 +1,5 @@
-//! Specifications that keep their meaning in another checkout of the user's project.
+//! Rewrites the specification of a run so that it keeps its meaning in another checkout of the
+//! user's project.
 
 use std::path::{Path, PathBuf};
 
@@ -50,7 +51,8 @@ pub(crate) fn make_relative(spec: &mut RunSpec, project: &Path, checkout: &Path)
         }
     }
 
-    // Planning makes only these words absolute again, and only if they name a file.
+    // Rewrite the wrapper's program and the nodes' arguments only if they name a file, because
+    // planning makes only such words absolute again.
     let wrapper_program = spec.wrap.iter_mut().flatten().take(1);
     let node_arguments = spec.args.iter_mut().flatten();
     for word in wrapper_program.chain(node_arguments) {
@@ -64,7 +66,8 @@ pub(crate) fn make_relative(spec: &mut RunSpec, project: &Path, checkout: &Path)
 
 /// Returns `path` as `./…` if it is an absolute path inside `project`.
 fn relative_path(path: &Path, project: &Path) -> Option<PathBuf> {
-    // The root directory contains the system's programs, which are not part of any project.
+    // If the project is the root directory, leave the path alone. The root also contains the
+    // system's programs, which are not part of any project.
     project.parent()?;
     let inside = path.strip_prefix(project).ok()?;
     Some(Path::new(".").join(inside))

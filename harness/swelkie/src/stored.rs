@@ -125,8 +125,9 @@ pub fn stored_spec(run: &Archive) -> RunSpec {
     spec
 }
 
-/// Rewrites the paths and commands that a run has recorded for its reader, if the run has been moved
-/// or had other variables than this process.
+/// Updates the paths and commands in the report of a stored run, so that they work from this shell.
+/// Does nothing unless the run has been moved, or had other environment variables than this
+/// process.
 pub fn update_moved_run(run: &mut Archive) {
     let spec = stored_spec(run);
     let (mut harness, _) = stored_harness(&run.report, &Harness::default());
@@ -171,8 +172,9 @@ fn has_moved(run: &Archive) -> bool {
 
 /// Returns the directory that the relative paths of a stored run refer to.
 ///
-/// That is the directory in which the run was started, unless the run has been moved. It may then
-/// belong to another machine, and its path may exist here by chance, as `/work` does.
+/// That is normally the directory in which the run was started. A run that has been moved may come
+/// from another machine, however, and a path such as `/work` may exist here by chance. For such a
+/// run, the current directory is used if it has at least as many of the run's programs and scripts.
 pub(crate) fn project_directory(run: &Archive) -> PathBuf {
     let current = std::env::current_dir().unwrap_or_default();
     let Some(recorded) = &run.report.run.working_directory else {
@@ -196,8 +198,8 @@ pub(crate) fn project_directory(run: &Archive) -> PathBuf {
 
 /// Returns `harness` with the environment that the programs of a stored simulation inherited.
 ///
-/// A variable keeps its current value if the recorded one has a path that no longer exists. The names
-/// of those variables are returned too.
+/// If the recorded value of a variable has a path that no longer exists, the variable keeps its
+/// current value. The names of such variables are returned too.
 #[must_use]
 pub fn stored_harness(report: &Report, harness: &Harness) -> (Harness, Vec<String>) {
     let Some(inputs) = &report.run.inputs else {
@@ -213,10 +215,11 @@ pub fn stored_harness(report: &Report, harness: &Harness) -> (Harness, Vec<Strin
     )
 }
 
-/// Moves the paths in the nodes' arguments and variables from the project at `recorded` to its
-/// `checkout`. Planning resolves only files, so directories such as a class path are absolute.
+/// Rewrites the paths in the nodes' arguments, wrapper and variables that lie inside the project at
+/// `recorded`, so that they point into `checkout`. The paths stay absolute, because planning
+/// resolves relative paths only for files, and not for directories such as a class path.
 fn move_words(spec: &mut RunSpec, recorded: &Path, checkout: &Path) {
-    // The root directory contains every path, and not only those of the project.
+    // Rewrite nothing if the project was the root directory, because every path is inside the root.
     if recorded.parent().is_none() {
         return;
     }
@@ -264,7 +267,8 @@ fn move_input(file: &mut InputFile, original_store: &Path, store: &Path) {
     }
 }
 
-/// Resolves the paths in `spec` against the absolute `directory`, as planning would in there.
+/// Resolves the paths in `spec` against the absolute `directory`, as planning would if that were
+/// the current directory.
 fn make_absolute(spec: &mut RunSpec, directory: &Path) {
     // The default store is a relative path too.
     spec.store = Some(spec.store().to_owned());

@@ -1,4 +1,4 @@
-//! The assertions on metrics.
+//! Parses the conditions that `--assert` places on the metrics of a run.
 
 use swelkie_checkers::assertion::Assertion;
 use swelkie_spec::{Key, RunSpec, UsageError};

@@ -1,4 +1,5 @@
-//! The options that describe a built-in node's surroundings, and that the node may ignore.
+//! Works out how a built-in node responds to options such as `--topology` and `--priorities`, and
+//! warns about the options that the node ignores.
 
 use swelkie_nodes::registry::{ParsedSpec, Registry, TopologyUse};
 use swelkie_protocol::NodeId;
@@ -9,8 +10,9 @@ use swelkie_workloads::topology::Shape;
 
 use super::{build_topology, unused_option};
 
-/// Returns the built-in node to run. It follows the topology if the user has named a sparse one and
-/// the node leaves that choice open.
+/// Returns the built-in node to run, with its parameters. If the user has named a topology other
+/// than the complete graph, and the node's parameters do not say whether to follow it, the node is
+/// told to follow it.
 pub(super) fn resolve_node(spec: &RunSpec, registry: &Registry) -> Option<String> {
     let node = spec.builtin.as_ref()?;
     if spec.is_set(Key::Topology) && has_sparse_topology(spec) {
@@ -24,16 +26,17 @@ fn parse_node(spec: &RunSpec, registry: &Registry) -> Option<ParsedSpec> {
     registry.parse(&resolve_node(spec, registry)?).ok()
 }
 
-/// Returns `true` if the run has a topology, named or not, that leaves out some links.
+/// Returns `true` if the run has a topology other than the complete graph, whether by default or by
+/// the user's choice.
 fn has_sparse_topology(spec: &RunSpec) -> bool {
-    // A node that sends to whomever it likes does follow the complete graph.
+    // The complete graph does not count, because no node can stray from it.
     !matches!(
         spec.topology(),
         None | Some(TopologyChoice::Shape(Shape::Total))
     )
 }
 
-/// Returns `true` if the run has a topology, named or not, that its built-in node ignores.
+/// Returns `true` if the run's built-in node ignores the topology, which may be the default one.
 pub(crate) fn ignores_topology(spec: &RunSpec, registry: &Registry) -> bool {
     has_sparse_topology(spec)
         && parse_node(spec, registry).is_some_and(|node| node.follows_topology() == Some(false))
@@ -54,7 +57,8 @@ pub(crate) fn ignored_options(spec: &RunSpec, registry: &Registry) -> Vec<Key> {
     keys
 }
 
-/// Explains that the built-in node's sample of peers is always all of them, if that is so.
+/// Returns a warning if the built-in node is set to sample at least as many peers as any node has,
+/// so that it always picks all of them.
 pub(crate) fn describe_saturated_sample(spec: &RunSpec, registry: &Registry) -> Option<String> {
     let node = parse_node(spec, registry)?;
     let names: Vec<NodeId> = spec

@@ -37,7 +37,8 @@ pub(super) fn resolve(spec: &RunSpec, cluster: Participants) -> Result<ResolvedF
         ));
     }
 
-    // A schedule that only removes the latency still has an effect.
+    // Warn about an empty schedule, unless it changes the latency. A schedule that only removes the
+    // latency looks empty, but has an effect.
     let latency = plan.network.latency.unwrap_or(spec.latency());
     if let Some(faults) = &spec.faults
         && schedule.is_empty()
@@ -74,7 +75,8 @@ fn scheduled_loss(schedule: &ScheduleSpec) -> Option<f64> {
     Some(schedule.document().network.as_ref()?.loss?.0)
 }
 
-/// Warns about each option to which the schedule's `[network]` gives another value.
+/// Returns a warning for each option that the schedule's `[network]` table overrides with another
+/// value.
 pub(super) fn overridden_options(
     faults: &ResolvedFaults,
     spec: &RunSpec,

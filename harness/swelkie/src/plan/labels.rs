@@ -1,7 +1,9 @@
-//! Resolves the label options into the labels that a workload assigns to values.
+//! Resolves `--priorities` and `--sensitivities` into the labels that a workload assigns to the
+//! values that it broadcasts.
 //!
-//! The hierarchy has a single source. A built-in node may define its own, in which case conflicting
-//! flags are rejected. For other nodes, the flags define it.
+//! A sensitivity refers to a hierarchy of teams, on which the workload and the nodes must agree. If
+//! a built-in node defines its own hierarchy, conflicting flags are rejected. For other nodes, the
+//! flags define the hierarchy.
 
 use std::fmt;
 
@@ -57,7 +59,8 @@ fn shape(spec: &RunSpec) -> Result<HierarchyShape, UsageError> {
     }
 }
 
-/// The labels that a workload draws for its values. Runs with equal labels are comparable.
+/// The labels from which a workload chooses at random for each value. Two runs can be compared only
+/// if they have equal labels.
 ///
 /// They are displayed as in
 /// `priority bulk, urgent; sensitivity team, everyone (3 nodes per team, 3 teams per department)`.

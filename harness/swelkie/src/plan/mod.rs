@@ -67,7 +67,7 @@ pub(crate) struct Resolved {
     /// The only node whose messages and stderr are logged, if the log is restricted.
     pub logged_node: Option<String>,
     pub debugged: Option<DebuggedNode>,
-    /// The path at which the nodes saw the directory of the run that this one repeats.
+    /// For a replay, the path at which the nodes of the original run saw that run's directory.
     pub earlier_run_dir: Option<PathBuf>,
     /// `true` to leave the records of an invalid run in its directory even with `--keep none`, so
     /// that another run can [adopt](Plan::adopt) them.
@@ -260,14 +260,16 @@ impl Resolved {
     }
 }
 
-/// Returns `spec` with the options that others imply, so that the stored one states what ran.
+/// Returns `spec` with the options that other options imply, so that the stored specification
+/// states what really ran.
 fn make_explicit(spec: &RunSpec, harness: &Harness) -> RunSpec {
     let mut explicit = spec.clone();
     explicit.builtin = builtin::resolve_node(spec, &harness.registry);
 
-    // Maelstrom counts messages for the entire recovery phase, so a node that gossips on a timer
-    // must not meet a limit because the run ended sooner. Nor must a node miss one because repeated
-    // final reads cost messages, without counting as operations.
+    // If the run has a limit on messages, use a recovery phase of fixed length, as Maelstrom does.
+    // A shorter phase could let a node that gossips on a timer meet the limit unfairly. Repeated
+    // final reads could make a node miss the limit unfairly, because they cost messages but do not
+    // count as operations.
     if spec.has_final_reads() && assertions::limits_traffic(spec) {
         explicit.recovery_fixed = Some(true);
     }

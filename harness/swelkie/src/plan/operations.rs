@@ -1,4 +1,5 @@
-//! Checks the operations that a schedule lists against the workload and the clients.
+//! Checks that the client operations which a fault schedule lists can be invoked with the run's
+//! workload and clients.
 
 use itertools::Itertools as _;
 use swelkie_checkers::{ValueTable, canonical};
@@ -9,8 +10,8 @@ use swelkie_protocol::units::exact_duration;
 use swelkie_spec::{RunSpec, UsageError};
 use swelkie_workloads::{GeneratorContext, Workload};
 
-/// Returns an error for the first of `operations` that could not be invoked. `workload` must be
-/// unused, and is not fit for a run afterwards.
+/// Returns an error for the first of `operations` that could not be invoked. Pass a fresh
+/// `workload`, and not the one for the run, because the check changes its state.
 pub(super) fn validate(
     operations: &[ScheduledOperation],
     spec: &RunSpec,

@@ -78,7 +78,7 @@ fn registered_command(
     let Some(program) = &harness.node_program else {
         return Err(UsageError::NoNodeProgram(entry.name));
     };
-    // Nodes run in their own directories.
+    // Make the path absolute, because nodes run in their own directories.
     let program = std::path::absolute(program).map_err(UsageError::CurrentDir)?;
     Ok(builtin::custom_command(&program, node))
 }
@@ -204,7 +204,8 @@ fn initial_data(spec: &RunSpec, node: &str) -> Result<Option<PathBuf>, UsageErro
         .and_then(|_| path.canonicalize())
         .map_err(|error| UsageError::invalid_value(Key::InitialData, path.display(), error))?;
 
-    // A copy that is part of its own source would never end.
+    // Reject a directory that contains the store or the temporary directory. The data is copied
+    // into one of those, so the copying would never end.
     let store = std::path::absolute(spec.store()).map_err(UsageError::CurrentDir)?;
     for runs in [store, std::env::temp_dir()] {
         let existing = runs.ancestors().find_map(|path| path.canonicalize().ok());
@@ -236,7 +237,8 @@ fn initial_data(spec: &RunSpec, node: &str) -> Result<Option<PathBuf>, UsageErro
     Ok(Some(directory))
 }
 
-/// Returns a symbolic link below `directory` whose copy would not point into the copy of `root`.
+/// Returns a symbolic link below `directory` that is absolute or leads out of `root`. In a copy of
+/// `root`, such a link would point outside the copy.
 fn find_outside_link(root: &Path, directory: &Path) -> Option<PathBuf> {
     directory.read_dir().ok()?.flatten().find_map(|entry| {
         let kind = entry.file_type().ok()?;
@@ -284,7 +286,7 @@ fn program_command(
     };
     let given_path = match lookup {
         Ok(program) => program,
-        // Shells and Maelstrom run such a file in this way, and some build tools rely on that.
+        // Run the file with `/bin/sh`, as shells and Maelstrom do. Some build tools rely on that.
         Err(ProgramError::NeedsShell(script)) => {
             wrap.push("/bin/sh".into());
             script
@@ -292,10 +294,12 @@ fn program_command(
         Err(error) => return Err(UsageError::invalid(key, error)),
     };
 
-    // Maelstrom follows a `--bin` that is a symbolic link, so that a script can find its files through
-    // `dirname "$0"`. A compiled program, such as the Python of a virtual environment, may need the
-    // name of the link, and gets it as `argv[0]`. A wrapper could not pass that name on, and the
-    // script of a server often decides by its own name what to start, so those links are kept.
+    // If `--bin` is a symbolic link, follow it as Maelstrom does, so that a script can find its
+    // files through `dirname "$0"`. The path of the link is passed as `argv[0]`, because a compiled
+    // program may need it, such as the Python of a virtual environment.
+    //
+    // Do not follow the link if there is a wrapper, which could not pass that `argv[0]` on. Do not
+    // follow it for `--server` either, whose script often decides by its own name what to start.
     let program = if key == Key::Bin && spec.wrap.is_none() {
         given_path
             .canonicalize()
@@ -321,7 +325,8 @@ fn program_command(
     })
 }
 
-/// Returns the variables of `--env`. One that is passed on by name is omitted if it is not set.
+/// Returns the variables of `--env`. A variable that is given without a value takes its value from
+/// this process, and is omitted if it is not set here.
 fn variables(spec: &RunSpec) -> Vec<(OsString, OsString)> {
     spec.env
         .iter()

@@ -1,4 +1,5 @@
-//! The rules for the options that differ from node to node.
+//! Validates the options that can differ from node to node, such as `--role`, `--frontends`,
+//! `--bin` and `--server`.
 
 use swelkie_engine::Interface;
 use swelkie_faults::is_reserved;
@@ -116,7 +117,7 @@ fn check_paths(
     Ok(())
 }
 
-/// Checks that `node` has a program, and an adapter exactly if it needs one.
+/// Checks that `node` has a program, and that it has an adapter if and only if it needs one.
 fn check_programs(spec: &RunSpec, node: &str) -> Result<(), UsageError> {
     match spec.interface(node) {
         Interface::Stdio if spec.path_for(spec.bin(), node).is_none() => {

@@ -1,4 +1,5 @@
-//! The rules that a specification must satisfy, as far as they need no files.
+//! Checks that the options of a run are complete, in range and consistent. Checks that need to read
+//! files happen later in planning.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -168,7 +169,8 @@ pub fn check_models(models: &[ModelName], workload: &str) -> Result<(), UsageErr
     Ok(())
 }
 
-/// Checks that a simulation ends. It invokes every operation, however long that takes in wall time.
+/// Rejects a simulation with an unlimited rate or too many operations. A simulation invokes every
+/// operation, however long that takes in wall time, so it might otherwise never end.
 fn check_operations(spec: &RunSpec, max: usize) -> Result<(), UsageError> {
     if !spec.sim() {
         return Ok(());

@@ -130,7 +130,8 @@ fn changed_files(
             continue;
         }
 
-        // In another checkout, a file keeps its contents or at least its name.
+        // The file may have moved to another checkout, so look for a stored file with the same
+        // contents, or else with the same name.
         let name = Path::new(path).file_name();
         let same_contents = unmatched.iter().position(|old| stored[*old] == *digest);
         let same_name = unmatched
@@ -197,7 +198,8 @@ fn changed_host(stored: &HostInputs, replayed: &HostInputs) -> Vec<ChangedInput>
 fn changed_surroundings(stored: &VirtualTime, replayed: &VirtualTime) -> Vec<ChangedInput> {
     let mut changes = Vec::new();
 
-    // A file that the replay had to create, or that is not on this host, cannot have affected it.
+    // A file that the stored run left behind may have affected the replay. Skip a file that the
+    // replay had to create again, or that does not exist on this host.
     for path in stored.left_behind.keys() {
         let was_created_again = replayed.left_behind.get(path) == Some(&FileChange::Created);
         if !was_created_again && Path::new(path).symlink_metadata().is_ok() {

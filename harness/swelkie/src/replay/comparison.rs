@@ -152,7 +152,8 @@ fn message_mut(kind: &mut EventKind) -> Option<&mut Arc<Message>> {
     }
 }
 
-/// The events that both runs have recorded, and that must be the same.
+/// A filter that selects the events to compare: those that both runs have recorded, and that a
+/// faithful replay must repeat.
 #[derive(Clone, Copy)]
 struct Scope {
     cutoff: Option<Time>,

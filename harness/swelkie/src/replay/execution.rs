@@ -1,4 +1,5 @@
-//! Lists what a stored run makes Swelkie execute. The run may be someone else's.
+//! Lists the programs that a stored run would make Swelkie execute, so that the user can review a
+//! run that came from someone else.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -22,7 +23,8 @@ pub struct Execution {
 }
 
 impl Execution {
-    /// Returns what a run of `spec` executes, and any smaller run that is derived from it.
+    /// Returns what a run of `spec` executes. The result also covers any smaller run that is
+    /// derived from `spec`.
     #[must_use]
     pub fn new(spec: &RunSpec, harness: &Harness) -> Execution {
         let mut variables = harness.added_variables(spec);

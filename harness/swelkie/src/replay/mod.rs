@@ -56,7 +56,8 @@ impl Replay {
         spec.store = Some(store.path().to_owned());
         spec.keep = Some(Keep::All);
         spec.no_report = Some(true);
-        // The messages of a node can be shown even if the stored run has not recorded them.
+        // Always record messages, so that a node's messages can be shown even if the stored run did
+        // not record them.
         spec.no_messages = None;
 
         let (harness, _) = stored_harness(&stored.report, harness);

@@ -1,4 +1,5 @@
-//! Compares the output of a node that is fed its recorded input with its recorded output.
+//! Checks whether a node that is fed its recorded input writes the same messages as it did in the
+//! stored run.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -83,7 +84,8 @@ fn is_same(recorded: &SentOutput, written: &Message) -> bool {
     }
     match &recorded.body {
         Some(body) => serde_json::from_str::<Value>(body).is_ok_and(|body| body == written.body),
-        // The journal has reached its size limit.
+        // The body was not recorded, because the journal had reached its size limit. Accept any
+        // body.
         None => true,
     }
 }

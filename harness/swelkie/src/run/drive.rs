@@ -115,8 +115,8 @@ fn simulate(
     node: &ParsedSpec,
     recorder: &mut Recorder,
 ) -> io::Result<DriverReport> {
-    /// The signal of an interrupt for a write error. The error replaces the outcome, so this value
-    /// never appears in a report.
+    /// The signal number with which a write error interrupts the engine. The error is returned
+    /// instead of the outcome, so this number never appears in a report.
     const NO_SIGNAL: i32 = 0;
 
     let spec = &resolved.spec;
@@ -215,8 +215,8 @@ fn drive_processes(
     let spec = &resolved.spec;
     let hooks = Hooks {
         tick: &mut |engine: &mut Engine, now| {
-            // A simulation ticks far more often than the wall clock requires. Under gdb, any tick
-            // may be the last one for a long time.
+            // A simulation calls this hook very often, so record only when it is due. Under gdb,
+            // record every time, because the next call may not come for a long time.
             if spec.sim() && resolved.debugged.is_none() {
                 recorder.tick_if_due(engine, now);
             } else {

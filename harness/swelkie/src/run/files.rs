@@ -86,7 +86,8 @@ impl<'a> RunFiles<'a> {
         let spec = &self.resolved.spec;
         let is_kept = keeps(spec.keep(), report.exit_status);
 
-        // The disks of servers are large, and explain nothing about a valid run.
+        // Discard the data directories of servers after a valid run, unless the user has passed
+        // `--keep all`. They are large, and there is no failure for them to explain.
         if report.exit_status == ExitStatus::Success && spec.keep != Some(Keep::All) {
             for node in &self.resolved.faults.cluster.nodes {
                 if spec.interface(node.as_str()) != Interface::Stdio
@@ -119,8 +120,9 @@ impl<'a> RunFiles<'a> {
         Ok(())
     }
 
-    /// Copies the files of the run with the report `trial`. Returns that report with the
-    /// specification and the paths of this run, which `placeholder` has.
+    /// Copies the files of an earlier run, whose report is `trial`, into this run's directory.
+    /// Returns a copy of `trial` that has this run's paths, and the specification from
+    /// `placeholder`.
     pub(super) fn adopt(&mut self, placeholder: Report, trial: &Report) -> io::Result<Report> {
         let source = trial.run.directory.as_ref();
         self.store
@@ -164,7 +166,7 @@ impl<'a> RunFiles<'a> {
 
         let mut archive = Archive::new(directory.to_owned(), report.clone());
         if has_records && !matches!(self.resolved.nodes, Nodes::InProcess(_)) {
-            // The lines only add to an explanation, so a read error is not reported.
+            // Ignore a read error, because the last log lines only add detail to an explanation.
             report.run.last_logs = timeline::last_logs(&archive).unwrap_or_default();
             archive
                 .report
@@ -196,8 +198,9 @@ impl<'a> RunFiles<'a> {
     }
 }
 
-/// Renders `junit.xml` of a stored run, and the HTML report if `report` names one. A signal
-/// [postpones](crate::interrupt::Interrupt::render) the latter.
+/// Renders `junit.xml` for a stored run, and the HTML report if `report` has a path for it. If
+/// there is an HTML report, a signal [postpones](crate::interrupt::Interrupt::render) the
+/// rendering.
 pub(crate) fn render_report(report: &mut Report, harness: &Harness) {
     let Some(directory) = report.run.directory.clone() else {
         return;
@@ -275,7 +278,8 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
     report
 }
 
-/// Sets the options that readers of `results.json` can rely on, so that they need no defaults.
+/// Returns `spec` with its main options set explicitly, so that readers of `results.json` need not
+/// know the defaults.
 fn explicit_spec(resolved: &Resolved, spec: &RunSpec) -> RunSpec {
     let mut explicit = RunSpec {
         workload: Some(spec.workload().to_owned()),

@@ -37,8 +37,8 @@ use crate::plan::{Plan, Resolved};
 
 pub(crate) use self::files::render_report;
 
-/// The size of the largest interrupted run whose HTML report is worth the wait. `swelkie report` can
-/// still render a larger one.
+/// The maximum number of events for which an interrupted run still renders its HTML report. A
+/// larger report would keep the user waiting, and `swelkie report` can render it later.
 const MAX_HURRIED_EVENTS: u64 = 50_000;
 
 /// Plans and executes a run. Blocks the calling thread, which may belong to a tokio runtime.
@@ -80,14 +80,16 @@ impl Plan {
         info!(workload = spec.workload(), sim = spec.sim(), "run started");
 
         let (mut files, mut report) = RunFiles::create(&resolved, SystemTime::now())?;
-        // An abandoned run never returns its store, so another one stays here for the results.
+        // The store moves to the thread that executes the run, and never comes back if a signal
+        // makes us abandon that thread. Keep a second handle here, to write the results in that
+        // case.
         let results_only = Store::reopen(report.run.directory.clone());
         let store = std::mem::replace(&mut files.store, results_only);
         let shared = Arc::clone(&resolved);
         let work =
             move |watcher: &mut dyn Watcher| execute_and_check(config, &shared, store, watcher);
         let completion = match resolved.harness.interrupt {
-            // The watcher of a debugged run must keep in step with gdb.
+            // A debugged run stays on this thread, because its watcher must keep in step with gdb.
             Some(interrupt) if resolved.debugged.is_none() => interrupt.run(watcher, work)?,
             _ => Completion::Finished(work(watcher)),
         };
@@ -127,8 +129,9 @@ impl Plan {
         Ok(report)
     }
 
-    /// Stores the run without executing it, and without an HTML report. `trial` is the report of the same
-    /// run in another store, which has [left its records](Resolved::leaves_evidence) there.
+    /// Stores the results of an earlier, identical run instead of executing this one. Renders no
+    /// HTML report. `trial` is the report of the earlier run, which has [left its
+    /// records](Resolved::leaves_evidence) in another store.
     #[expect(clippy::disallowed_methods, reason = "records the wall time")]
     pub(crate) fn adopt(self, trial: &Report) -> Result<Report, RunError> {
         let now = Instant::now();
@@ -168,7 +171,8 @@ fn execute_and_check(
     })
 }
 
-/// Turns the placeholder of a run into the report that `signal` has left it without a verdict.
+/// Updates the placeholder `report` to say that `signal` interrupted the run before it had a
+/// verdict.
 fn record_abandonment(report: &mut Report, signal: i32, stopwatch: Instant) {
     let text = "the run was interrupted before its check had finished";
     report.in_progress = false;
@@ -211,7 +215,8 @@ fn record_execution(report: &mut Report, resolved: &Resolved, execution: Executi
     report.warnings.extend(execution.store_warnings);
     report.warnings.extend(execution.driver_warnings);
 
-    // Nodes reach each other's sockets only in a simulation.
+    // If the run hit a limit of the simulator, suggest a live run. Do not suggest one if the nodes
+    // need hosts of their own, because they reach each other's sockets only in a simulation.
     let mut anomalies = report.anomalies.iter();
     let is_limited = anomalies.any(|anomaly| {
         anomaly.kind == AnomalyKind::SimulatorLimit

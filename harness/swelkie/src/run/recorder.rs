@@ -44,8 +44,8 @@ impl<'a> Recorder<'a> {
 
     /// Calls `tick` if the journal is full or the interval has elapsed. Returns `true` if it did.
     ///
-    /// Simulations call this per event, and an event takes between 1 µs and, with thousands of
-    /// nodes, 10 ms.
+    /// A simulation calls this after every event. Counting events could not replace the clock,
+    /// because an event takes anywhere from 1 µs to, with thousands of nodes, 10 ms.
     pub(super) fn tick_if_due(&mut self, engine: &mut Engine, now: Time) -> bool {
         let is_due = engine.journal().should_flush() || self.last_update.elapsed() >= INTERVAL;
         if is_due {

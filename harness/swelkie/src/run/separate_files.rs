@@ -1,7 +1,8 @@
 //! A warning for nodes that seem to expect one working directory for the whole cluster.
 //!
 //! Maelstrom starts all nodes in the same directory, so they can share a file by a relative path.
-//! Here, each node then gets its own copy, and nothing in the history says why the nodes disagree.
+//! In Swelkie, each such node writes its own copy of the file, and nothing in the history says why
+//! the nodes disagree.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -31,8 +32,8 @@ pub(super) fn warning(
     let Nodes::Processes(nodes) = &resolved.nodes else {
         return None;
     };
-    // Built-in nodes keep separate files on purpose. So does a node that writes to its data directory
-    // although it runs in another one.
+    // Do not warn about built-in nodes, which keep separate files on purpose. The same holds for a
+    // node that runs in the directory of `--cwd`, but still writes to its own data directory.
     if resolved.spec.builtin.is_some() || resolved.spec.cwd.is_some() {
         return None;
     }
@@ -71,7 +72,8 @@ pub(super) fn warning(
     Some(Warning::new(WarningKind::Option, text).about(Key::Cwd.name()))
 }
 
-/// Returns `true` if correct nodes that lack each other's state produce anomalies of this `kind`.
+/// Returns `true` if an anomaly of this `kind` could arise just because the nodes do not share
+/// their state.
 fn shows_separate_state(kind: &AnomalyKind, outcome: &FinishedRun) -> bool {
     match kind {
         AnomalyKind::Lost
@@ -79,7 +81,8 @@ fn shows_separate_state(kind: &AnomalyKind, outcome: &FinishedRun) -> bool {
         | AnomalyKind::InconsistentOffsets
         | AnomalyKind::NotLinearizable
         | AnomalyKind::IncompatibleOrder => true,
-        // Separate counters are a sound way to generate IDs, until a fault sets one back.
+        // Count duplicate IDs only in a run without faults. A node may keep its own counter on
+        // purpose, and repeat an ID only because a fault has set that counter back.
         AnomalyKind::DuplicateId => outcome.faults.is_empty(),
         _ => false,
     }

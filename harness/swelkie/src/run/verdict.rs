@@ -43,7 +43,8 @@ pub(super) fn check(
     let outcome = &execution.outcome;
 
     let mut own_checks = OwnChecks::default();
-    // A model judges any prefix of a history correctly, and may explain why a run ended early.
+    // Run the model even if the run ended early, unless it was interrupted. A model judges any
+    // prefix of a history correctly, and may explain the early end.
     if let Some(model) = &resolved.model
         && outcome.milestones.zero.is_some()
         && !matches!(outcome.end_reason, EndReason::Interrupted { .. })
@@ -53,7 +54,8 @@ pub(super) fn check(
         });
         own_checks.model = Some(output);
     }
-    // A checker cannot tell that a run ended early. Such a run is not valid in any case.
+    // Run the checker only on a complete run, because a checker cannot tell that a run ended early.
+    // Skipping it is safe, since an incomplete run is never valid.
     if let Some(checker) = &resolved.checker
         && outcome.end_reason == EndReason::Complete
         && own_checks.interruption().is_none()
@@ -97,8 +99,8 @@ fn run_checker(
     checker.run(directory, &mut || watcher.stop())
 }
 
-/// Checks the stored history with the user's model. The history in memory lacks the requests and
-/// replies of client programs.
+/// Checks the history with the user's model. Reads the history from the store, because the copy in
+/// memory lacks the requests and replies of client programs.
 fn run_model(
     model: &Checker,
     outcome: &FinishedRun,
@@ -193,8 +195,8 @@ fn read_propagation(
     Propagation::read(&query, &|| messages_before_probes(outcome, store))
 }
 
-/// Opens the message journal without its progress phase, whose messages may have delivered a value
-/// after the final reads.
+/// Opens the part of the message journal that precedes the progress phase. Later messages are left
+/// out, because they may have delivered a value after the final reads.
 fn messages_before_probes<'a>(
     outcome: &FinishedRun,
     store: &'a Store,

@@ -30,10 +30,11 @@ pub(super) fn operation_limit(outcome: &FinishedRun, resolved: &Resolved) -> Opt
 /// Returns a warning if operations that the schedule lists were still waiting for a client at the
 /// time limit.
 pub(super) fn uninvoked_operations(outcome: &FinishedRun, resolved: &Resolved) -> Option<Warning> {
-    // A run that ended early has a more important reason for its missing operations.
+    // Do not warn if the run ended early, because the early end explains the missing operations.
     outcome.milestones.healed?;
 
-    // Planning has already warned about the operations from the time limit on.
+    // Count only the operations that were due before the time limit. Planning has already warned
+    // about the later ones.
     let time_limit = resolved.spec.time_limit();
     let listed = &resolved.faults.plan.schedule.operations;
     let due = listed.partition_point(|operation| operation.at < time_limit);
@@ -75,7 +76,8 @@ pub(super) fn relative_path(outcome: &FinishedRun, spec: &RunSpec) -> Option<War
     Some(Warning::new(WarningKind::Option, text).about(Key::Args.name()))
 }
 
-/// Returns a reminder of the nodes' environment if a simulated program exited before `init_ok`.
+/// Returns a warning that simulated programs inherit few environment variables, if one of them
+/// failed before it sent `init_ok`.
 pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warning> {
     let has_failed = matches!(outcome.end_reason, EndReason::StartFailed { .. });
     // A program that lacks a variable does not exit with status 0.

@@ -1,4 +1,9 @@
-//! Presents a hunt as a suite with one test per stage, which supplies its seeds and shards.
+//! Runs a hunt, which searches for failures under many random configurations, and reports its
+//! results.
+//!
+//! The search itself is in the crate `swelkie_search`, and proceeds in stages. This module presents
+//! each stage as one test of a suite, so that a hunt can reuse the suite's code for seeds and
+//! shards.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,15 +24,17 @@ use crate::suite::{
     self, MAX_KEPT_REPORTS, RunOutcome, RunResult, RunSummary, Seeds, Stress, TestCase,
 };
 
-/// The extent of a hunt.
+/// The limits and settings of a hunt.
 #[derive(Clone, Debug, Default)]
 pub struct HuntOptions {
-    /// The resources for the whole hunt. For live runs, profiling and the
-    /// repetitions of findings add to the budget.
+    /// The resources for the whole hunt. A live hunt can exceed the time budget, because the budget
+    /// does not cover profiling the node or repeating the findings.
     pub search: SearchOptions,
-    /// A limit on the number of drawn runs, or on their time. With a count that fits the budget,
-    /// the result does not depend on the speed of the machine or on the number of jobs. For a node
-    /// that stores nothing, the runs without crashes must fit the first third of the search.
+    /// A limit on the number of randomly configured runs, or on their time.
+    ///
+    /// If you set a count, and that many runs fit the budget, the result does not depend on the
+    /// speed of the machine or on the number of jobs. For a node that stores nothing on disk, the
+    /// runs without crashes must also fit into the first third of the search.
     pub stress: Stress,
     /// `true` to end the search with the first run that fails.
     pub fail_fast: bool,
@@ -36,16 +43,18 @@ pub struct HuntOptions {
     pub shard: Option<Shard>,
     /// The settings for all runs, including the registry of nodes.
     pub harness: Harness,
-    /// The names of the generator's rows to leave out, with which the benchmark measures their value.
+    /// The names of the fault patterns that the search must not generate. The benchmark leaves
+    /// patterns out to measure how much each contributes.
     #[doc(hidden)]
     pub disabled_patterns: Vec<String>,
 }
 
 /// Searches for failures of the node in `spec`, and minimizes one run for each cause.
 ///
-/// The options that `spec` sets apply to every run, and the load and the faults are otherwise drawn.
-/// Its seed is the first seed, and `nemesis` limits the kinds of fault. Runs are simulated unless
-/// `sim` is `Some(false)`. A hunt stores its findings, so `spec` must not set `no_store` or `keep`.
+/// The options that `spec` sets apply to every run. Whatever it leaves open about the load and the
+/// faults is chosen at random. The seed of `spec` is the first seed, and its `nemesis` limits the
+/// kinds of fault. Runs are simulated unless `sim` is `Some(false)`. A hunt stores its findings, so
+/// `spec` must not set `no_store` or `keep`.
 ///
 /// # Errors
 /// Returns an error if the specification is invalid or the harness fails. Failures of the node are
@@ -163,11 +172,12 @@ impl swelkie_search::Seeds for StageSeeds<'_> {
 /// The results of a hunt.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct HuntReport {
-    /// The causes of failure: violations of safety, wrong final states, crashes, and then other
-    /// failures of liveness. Those that only show that a node stores nothing come last.
+    /// One finding for each cause of failure, in this order: violations of safety, wrong final
+    /// states, crashes, and other failures of liveness. Findings that only show that a node stores
+    /// nothing on disk come last.
     pub findings: Vec<Finding>,
-    /// The keys of the other causes that a run showed, but that the hunt had no time to confirm, each
-    /// with the command that repeats that run.
+    /// The causes that some run showed, but that the hunt had no time to confirm. Maps the key of
+    /// each cause to the command that repeats that run.
     pub unconfirmed: BTreeMap<String, String>,
     /// The statistics of the search.
     #[doc(hidden)]

@@ -1,8 +1,8 @@
 //! Searches for failures, and minimizes them.
 //!
-//! [`hunt()`] profiles a node, runs it under many configurations that are drawn from seeds, groups
-//! the failures by cause, and shrinks one run for each, as `swelkie hunt` does. Each [`Finding`] has
-//! a command that reproduces it, and a regression test.
+//! [`hunt()`] does what `swelkie hunt` does. It first measures how a node behaves, and then runs it
+//! under many random configurations. It groups the failures by cause, and shrinks one run for each
+//! cause. Each [`Finding`] has a command that reproduces it, and a regression test.
 //!
 //! ```
 //! use swelkie::RunSpec;
@@ -31,7 +31,8 @@ pub use crate::suite::Stress;
 pub use hunt::{HuntOptions, HuntReport, hunt};
 pub use swelkie_search::{Finding, SearchOptions};
 
-// The command line also shows the progress and the coverage of a search.
+// These items are exported for the command line, which shows the progress and the coverage of a
+// search.
 #[doc(hidden)]
 pub use hunt::Hunt;
 #[doc(hidden)]

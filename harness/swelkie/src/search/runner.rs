@@ -1,4 +1,4 @@
-//! Executes the runs of a search.
+//! Lets a search plan, execute and store runs, by implementing its `Runner` trait for `Harness`.
 
 use std::io;
 use std::path::Path;
@@ -20,7 +20,8 @@ use crate::plan::Plan;
 use crate::run::render_report;
 use crate::suite::regression_test;
 
-/// The time for which a shortened trial waits for a write that seems lost, and at least for progress.
+/// The time for which a shortened simulation waits for a write that seems lost. It is also the
+/// lower bound on that simulation's limit for waiting for progress.
 const SHORT_WAIT: Duration = Duration::from_secs(5);
 
 #[doc(hidden)]
@@ -46,7 +47,8 @@ impl Runner for Harness {
             options.max_progress_wait = (spec.recovery().timeout / 2).max(SHORT_WAIT);
             options.max_loss_wait = SHORT_WAIT;
         }
-        // The user's checker examines only complete runs, and may find another bug.
+        // Do not end at the first violation if the user has a checker. The checker examines only
+        // complete runs, and may find another bug.
         options.ends_at_violation = rules.ends_at_violation && spec.checker.is_none();
 
         if rules.leaves_evidence {

@@ -1,4 +1,5 @@
-//! Stores the results of shards, and merges them.
+//! Stores the results of shards, and merges them. A shard is the part of a command's runs that one
+//! CI job executes, as selected by `--shard`.
 //!
 //! ```text
 //!   --shard 1/3 ─► shard-1-of-3/shard.json ─┐

@@ -106,7 +106,8 @@ pub(super) fn find_records(paths: &[PathBuf]) -> Result<BTreeSet<PathBuf>, Merge
 
 /// Adds the records below `directory`, without following symbolic links.
 fn search(directory: &Path, records: &mut BTreeSet<PathBuf>) -> Result<(), MergeError> {
-    // The directory of a run contains the files of nodes, which may have any name.
+    // Do not search the directory of a run. It contains the files of nodes, and one of those could
+    // happen to be called `shard.json`.
     if is_run_directory(directory) {
         return Ok(());
     }

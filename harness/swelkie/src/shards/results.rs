@@ -98,7 +98,8 @@ impl ShardResults {
         match self {
             ShardResults::Suite(suite) => suite.runs.iter().any(RunResult::failed),
             ShardResults::Hunt(hunt) => !hunt.report.findings.is_empty(),
-            // The results of a cell are the same in every attempt.
+            // Failures matter only for choosing among attempts at one shard, and every attempt at
+            // an experiment gives the same results.
             ShardResults::Experiment(_) => false,
         }
     }

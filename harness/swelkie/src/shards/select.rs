@@ -71,7 +71,8 @@ fn remove_duplicates(
     mut shards: Vec<FoundShard>,
     problems: &mut Vec<ShardProblem>,
 ) -> BTreeMap<usize, FoundShard> {
-    // A retry that passed must not hide a failure. Apart from that, more results are better.
+    // Prefer a record with failures, so that a retry that passed cannot hide them. After that,
+    // prefer the most complete record.
     shards.sort_by_key(|shard| Reverse((shard.record.results.has_failures(), shard.record.state)));
 
     let mut by_index: BTreeMap<usize, FoundShard> = BTreeMap::new();

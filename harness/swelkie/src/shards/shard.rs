@@ -1,4 +1,5 @@
-//! The value of `--shard`.
+//! Parses and formats the value of `--shard`, such as `3/8`, which selects a part of a command's
+//! runs.
 
 use std::fmt;
 use std::str::FromStr;

@@ -44,7 +44,8 @@ impl fmt::Display for AnomalyGroup {
             "seeds"
         };
         let list = format_seeds(self.seeds.iter().copied());
-        // Elsewhere, `lost ×3` counts the anomalies of one run.
+        // Write `in 3 runs` and not `×3`, because elsewhere `lost ×3` counts the anomalies of one
+        // run.
         let runs = counted(self.runs, "run", "runs");
         write!(f, "{} in {runs} ({seeds} {list})", self.kind)
     }
@@ -98,8 +99,9 @@ pub fn warnings(runs: &[RunResult]) -> Vec<String> {
 /// assertions that no test covered. Leaves out the warnings of the tests for which `is_printed`
 /// returns `true`, because the reader has seen them.
 ///
-/// An added test contributes only the defects of the node that no other test has shown. Its other
-/// warnings would give advice about options that the user did not choose.
+/// For a test that Swelkie has [added](super::TestCase::added) to a challenge, returns only the
+/// warnings about defects of the node that no other test has shown. Its other warnings would give
+/// advice about options that the user did not choose.
 pub(super) fn named_warnings(
     tests: &[TestResults],
     is_printed: impl Fn(&TestResults) -> bool,

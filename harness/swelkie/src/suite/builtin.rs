@@ -18,7 +18,8 @@ pub fn find_builtin(name: &str) -> Option<(&'static str, &str)> {
     Some((source, prefix))
 }
 
-/// Returns the name of a test that stands for two tests of a built-in suite with the same options.
+/// Returns one name for two tests of a built-in suite that have the same options, and so run only
+/// once.
 ///
 /// The names start with the number of a challenge, so `3d burst` and `3e burst` become
 /// `3d+3e burst`.

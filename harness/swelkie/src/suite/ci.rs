@@ -31,8 +31,8 @@ pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
     })
 }
 
-/// Returns the cases for what no single run shows: the problems of a merge, a suite that ran out of
-/// time, and the tests that passed without exercising what they describe.
+/// Returns test cases for the problems that belong to no single run: the problems of a merge, a
+/// suite that ran out of time, and the tests that passed without exercising what they describe.
 #[must_use]
 pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
     let problems = results.shard_problems.iter();
@@ -67,8 +67,9 @@ pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
     cases
 }
 
-/// Returns an error if skipped runs are all that keeps the results from passing. CI systems count a
-/// skipped case as a success, but the command does not.
+/// Returns a case that reports an error if skipped runs are the only reason why the suite did not
+/// pass. Without it, a CI system would show a success, because it does not count skipped cases as
+/// failures.
 fn incomplete_case(results: &Results) -> Option<ci::Case> {
     let counts = Counts::from_runs(results.runs());
     let has_other_error = counts.failed > 0
@@ -92,7 +93,8 @@ fn incomplete_case(results: &Results) -> Option<ci::Case> {
     })
 }
 
-/// Prefixes `run` with the name of its test, unless that is the workload, which the class names.
+/// Prefixes `run` with the name of its test. Omits the prefix if the test is named after its
+/// workload, because the JUnit class name already has the workload.
 fn case_name(test: &TestCase, run: &str) -> String {
     if test.name == test.spec.workload() {
         run.to_owned()

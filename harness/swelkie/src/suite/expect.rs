@@ -71,7 +71,8 @@ impl Expectation {
     }
 }
 
-/// Returns `true` if the run is unknown only for reasons that a correct node has in a short run.
+/// Returns `true` if the verdict is unknown only because the run exercised too little, as can
+/// happen to a correct node in a short run.
 fn is_vacuous(report: &Report) -> bool {
     report.exit_status == ExitStatus::Inconclusive
         && !report.anomalies.is_empty()

@@ -22,8 +22,9 @@ pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlie
     write_skipped(out, test);
 }
 
-/// Returns `true` if both tests failed with the same program and for the same causes, either before
-/// their first operation or only by data races. A node with such a bug fails most tests of a suite.
+/// Returns `true` if the failure of `test` only repeats that of `other`. Both must have the same
+/// program and the same causes. They must also have failed before their first operation, or only by
+/// data races, because a node with such a bug fails most tests of a suite.
 fn fails_alike(test: &TestResults, other: &TestResults) -> bool {
     let reports = [test, other].map(|each| each.first_failure().and_then(RunResult::report));
     let [Some(first), Some(second)] = reports else {
@@ -69,7 +70,8 @@ fn write_first_failure(out: &mut SummaryWriter, test: &TestResults, run: &RunRes
         return;
     };
 
-    // The summary says all there is to say about a single run that should have been valid.
+    // Use a short heading for a single run that should have been valid, because the run's summary
+    // says the rest.
     if test.runs.len() == 1 && test.test.expect.validity == Validity::Valid {
         let label = out.paint("FAILED", BAD);
         out.blank_line();
@@ -123,7 +125,8 @@ fn write_heading(out: &mut SummaryWriter, test: &TestResults, first_failure: &Ru
     );
 }
 
-/// Says what an added test does and what it is meant to catch, because the challenge does not.
+/// For a test that Swelkie has added to a challenge, writes what the test does and what it is meant
+/// to catch. The text of the challenge does not explain such a test.
 fn write_addition(out: &mut SummaryWriter, test: &TestResults) {
     let Some(description) = &test.test.added else {
         return;

@@ -1,4 +1,4 @@
-//! The JSON form of [`Results`], version 2.
+//! Formats the [`Results`] of a suite as JSON, in version 2 of the format.
 //!
 //! For given seeds in simulation, everything outside the objects named `run` is byte-identical for
 //! any number of jobs.

@@ -11,7 +11,7 @@
 //!   flags ──────┘                                    └─► ci      JUnit, annotations
 //! ```
 //!
-//! [`run_suite`] runs simulations in parallel and real processes one run at a time. Every run is
+//! [`run_suite`] executes simulated runs in parallel, and live runs one at a time. Every run is
 //! reported as passed, failed or skipped with a reason, even after a timeout, an interrupt or a
 //! panic. For given seeds, the results of simulations do not depend on the number of jobs.
 
@@ -105,8 +105,9 @@ pub struct TestCase {
     pub needs: Option<usize>,
     /// The wall-time limit for all runs of the test together.
     pub budget: Option<Duration>,
-    /// What the test does and which mistakes typically fail it, if it is an addition to the original
-    /// tests of a challenge. Each line is a paragraph.
+    /// A description of the test and of the mistakes that typically fail it. It is set only for an
+    /// "added" test, which Swelkie adds to the original tests of a Gossip Glomers challenge. Each
+    /// line is a paragraph.
     ///
     /// Such a test aims at one mistake, with options that work only together. Flags therefore do
     /// not override those options, and a pass is shown without figures, which would describe the
@@ -135,7 +136,8 @@ impl TestCase {
     /// Returns the specification of the run with `seed`.
     #[must_use]
     pub fn spec_with_seed(&self, seed: u64) -> RunSpec {
-        // Another violation must not stop the run before the expected one has occurred.
+        // If the test expects a particular anomaly, run to the end by default. Another violation
+        // could otherwise stop the run before the expected one occurs.
         let expects_kind = !self.expect.kinds.is_empty();
         RunSpec {
             seed: Some(Seed(seed)),

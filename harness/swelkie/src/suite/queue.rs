@@ -1,4 +1,5 @@
-//! The queue from which worker threads take the runs of a wave.
+//! The queue from which worker threads take the runs of a suite. Each queue holds one wave, which
+//! is a group of tests that can run at the same time.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -81,7 +82,8 @@ impl QueuedTest {
             return None;
         }
 
-        // The first run and the pinned seeds start, however short the duration is.
+        // Always start the first run and the seeds that the test sets itself, however short the
+        // duration is.
         let is_duration_over = test
             .seeds
             .duration()

@@ -103,7 +103,8 @@ impl<'a> TestResults<'a> {
 
     /// Returns `true` if every run was vacuous, and none of their operations succeeded.
     ///
-    /// One short run of a correct node can look like that, but all of them suggest a dead cluster.
+    /// A correct node can have one such run if the run is short. If all runs are like that, the
+    /// cluster is probably dead.
     pub(super) fn never_succeeded(&self) -> bool {
         let has_operations = self.summaries().any(|run| run.operations.total > 0);
         has_operations

@@ -28,7 +28,8 @@ pub struct RunResult {
     pub command: String,
     /// The outcome of the run.
     pub outcome: RunOutcome,
-    /// The number of further skipped runs for which this one stands, because they are too many to list.
+    /// The number of further skipped runs that this result represents, because there are too many
+    /// to list.
     pub unlisted: u64,
 }
 
@@ -283,10 +284,11 @@ fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
     counts
 }
 
-/// Returns the values in `report` of the metrics that `test` tracks, without those that are too
-/// coarse for their limit.
+/// Returns the values in `report` of the metrics that `test` tracks. Leaves out a value that was
+/// measured too coarsely to compare with its limit.
 fn tracked_values(report: &Report, test: &TestCase) -> BTreeMap<String, Metric> {
-    // The limits are about a whole test.
+    // Report no metrics for a run that stopped at a violation, because the limits apply to a run of
+    // full length.
     if report.run.ended_at_violation {
         return BTreeMap::new();
     }

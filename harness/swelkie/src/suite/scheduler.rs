@@ -1,4 +1,5 @@
-//! Schedules the tests of a suite in waves.
+//! Schedules the tests of a suite in waves. A wave is a group of tests that can run at the same
+//! time.
 //!
 //! ```text
 //!   wave 1  simulated tests without dependencies    core 1  a1 a3 b1 …
@@ -258,8 +259,9 @@ impl Scheduler<'_> {
                 }),
                 Ok(WorkerEvent::Finished(run)) => {
                     active.retain(|other| other.order != run.order);
-                    // Only the failure that started first is kept, and it may still be running.
-                    // `finish_wave` reports it, so that no reported failure is discarded.
+                    // With `--fail-fast`, leave failures for `finish_wave` to report. Only the
+                    // failed run that started first is kept, and that run may still be in progress,
+                    // so this failure may yet be discarded.
                     if !(self.limits.fail_fast && run.result.failed()) {
                         self.report_finished(&run.result);
                     }

@@ -118,8 +118,9 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
     Some(table)
 }
 
-/// Puts a reason for the failure of `test` first, because the first score shares its row with the
-/// word `FAILED`. The reason is a limit that does not pass, or else the most frequent anomaly.
+/// Moves a reason for the failure of `test` to the front of `scores`, because the first score
+/// shares its row with the word `FAILED`. The reason is a limit that was not met or not measured,
+/// or else the most frequent anomaly.
 fn lead_with_failure(test: &TestResults, scores: &mut Vec<Score>) {
     scores.sort_by_key(|score| score.remark.is_empty());
     if scores.first().is_some_and(Score::meets_limit)
@@ -164,7 +165,8 @@ fn scores(test: &TestResults) -> Vec<Score> {
 
 /// Returns the line of `metric`, or `None` if it has neither a limit nor a value worth showing.
 fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
-    // A node that loses values looks cheap and fast, so only a limit brings up its numbers.
+    // Show a metric of a run that is not valid only if the metric has a limit. A node that loses
+    // values would otherwise look cheap and fast.
     let is_relevant = |run: &&RunResult| {
         run.summary()
             .is_some_and(|summary| metric.limit.is_some() || summary.validity == Validity::Valid)
@@ -175,7 +177,8 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
 
     let remark = match (metric.limit, worst) {
         (None, None) => return None,
-        // A single node, for example, sends no messages and has no latency.
+        // Omit a zero that has no limit. A single node, for example, sends no messages and has no
+        // latency.
         (None, Some(value)) if value.as_f64() == 0.0 => return None,
         (None, Some(_)) => "",
         (Some(limit), Some(value)) if !limit.holds_for(value) => "not met",
@@ -199,7 +202,8 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
     })
 }
 
-/// Returns plain words for a key metric, and else the name.
+/// Returns the label of a metric: plain words for a key metric, and the metric's name for any
+/// other.
 fn label(name: &str, workload: &str) -> String {
     match KeyMetric::find(name, workload) {
         Some(metric) => metric.to_string(),
@@ -212,7 +216,8 @@ fn label(name: &str, workload: &str) -> String {
 fn format_value(value: Metric, limit: Option<Limit>) -> String {
     match (limit, value) {
         (Some(limit), _) => limit.format_measured(value),
-        // Two decimals of a millisecond would be too coarse.
+        // Use milliseconds unless the duration is between 0 and 1 ms, where they would be too
+        // coarse.
         (None, Metric::Duration(0 | 1_000_000..)) => format!("{} ms", three_digits(value.as_f64())),
         (None, _) => format_metric(value),
     }

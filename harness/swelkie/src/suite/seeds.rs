@@ -1,4 +1,4 @@
-//! The seeds of a test.
+//! The seeds with which a test of a suite runs, and the compact formatting of lists of seeds.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Repeats a test with consecutive seeds.
+//! The limits of `--stress-count` and `--stress-duration`, which repeat a test with consecutive
+//! seeds.
 
 use std::time::Duration;
 

@@ -94,7 +94,7 @@ pub(super) fn write_verdict(out: &mut SummaryWriter, results: &Results) {
     );
     out.wrapped(&line, 2);
     if only_additions_failed(results) {
-        // `--only` may have left out an original test that would fail.
+        // Say "that ran", because `--only` may have left out an original test that would fail.
         out.line(
             "  Every original test that ran has passed. What failed is Swelkie's addition (*).",
         );
@@ -115,7 +115,7 @@ fn only_additions_failed(results: &Results) -> bool {
         .iter()
         .partition(|test| test.test.added.is_some());
 
-    // A shard may have no run of some original test.
+    // Count the original tests in the whole suite, because a shard may have no run of some of them.
     let planned = results
         .suite
         .iter()
@@ -215,7 +215,8 @@ fn write_overview(out: &mut SummaryWriter, results: &Results) {
 
 /// Writes the failures and the warnings.
 fn write_details(out: &mut SummaryWriter, results: &Results) {
-    // Maelstrom does not run the added tests.
+    // Warn about what Maelstrom may reject only for original tests, because Maelstrom does not run
+    // the added ones.
     for test in &results.tests {
         if test.test.added.is_none() && !is_shown_in_full(test) {
             write_maelstrom_rejections(out, test);

@@ -1,4 +1,4 @@
-//! The worst value of each tracked metric over the runs of a test.
+//! Finds the worst value of each tracked metric over the runs of a test.
 //!
 //! A test tracks the metrics in its assertions, or else messages per operation and stable latency.
 

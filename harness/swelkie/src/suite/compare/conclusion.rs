@@ -1,8 +1,8 @@
-//! The answer at the top of a ranking, in at most three sentences. The table has the rest.
+//! Writes the conclusion that `swelkie compare` prints above its table, in at most three sentences.
 //!
-//! A comparison says how reliable the most reliable contenders were, which of those was the cheapest
-//! and the fastest, and why the other contenders are out of the running. It names a winner only if
-//! the [evidence](super::evidence) tells it from all its rivals.
+//! The conclusion says how reliable the most reliable contenders were, which of those was the
+//! cheapest and the fastest, and why the other contenders are ruled out. It names a winner only if
+//! the [evidence](super::evidence) shows that the winner is better than all its rivals.
 
 use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, list, quantity};
@@ -21,10 +21,11 @@ const MAX_NAMED: usize = 3;
 /// The smallest number of runs that is suggested.
 const SUGGESTED_RUNS: u64 = 10;
 
-/// The factor by which more runs are suggested. It halves the width of an interval.
+/// The factor by which the conclusion suggests raising the number of runs. Four times as many runs
+/// halve the width of a confidence interval.
 const MORE_RUNS: u64 = 4;
 
-/// The strategy with which a survey advises to start, as the guide does.
+/// The strategy that a survey of all strategies recommends starting with, as the guide does.
 const FIRST_CHOICE: &str = "flood-retry";
 
 /// The answer of a comparison.
@@ -90,7 +91,7 @@ impl Writer<'_> {
         match reliable[..] {
             [] => {}
             [only] => sentences.push(self.describe_single(only)),
-            // Of those that delivered nothing, the cheapest is no winner.
+            // Name no winner if no value reached all nodes. Being the cheapest means nothing then.
             _ if reliable.iter().all(|node| reached_all(node) == Some(0.0)) => {
                 let names = self.names(&reliable);
                 sentences.push(format!("{names} {}.", describe_reach(&reliable)));
@@ -138,10 +139,12 @@ impl Writer<'_> {
         Some((messages.median, "operation"))
     }
 
-    /// Names the cheapest and the fastest of `nodes`, in a sentence that starts with `among` if it
-    /// names anyone. Returns `None` if neither was measured.
+    /// Returns a sentence that names the cheapest and the fastest of `nodes`. If it names any
+    /// contender, the sentence starts with the prefix `among`. Returns `None` if neither metric was
+    /// measured.
     fn name_winners(&mut self, nodes: &[&TestResults], among: &str) -> Option<String> {
-        // The trade-off is between the metric that the user sorts by and the messages.
+        // Name the winners by two metrics: the messages, and the metric that the user sorts by. If
+        // the user sorts by messages or lost values, the second metric is the median latency.
         let metrics = match self.ranking.metric {
             RankingMetric::Messages | RankingMetric::Lost => {
                 [RankingMetric::Messages, RankingMetric::MedianLatency]
@@ -205,7 +208,8 @@ impl Writer<'_> {
         })
     }
 
-    /// Says what sets the rest of `nodes` apart from the `reliable` ones, if there is a rest.
+    /// Returns a sentence that says why the other `nodes` are not among the `reliable` ones, or
+    /// `None` if all of them are.
     fn describe_others(&self, nodes: &[&TestResults], reliable: &[&TestResults]) -> Option<String> {
         let mut groups: Vec<(&str, Vec<&TestResults>)> = Vec::new();
         for &node in nodes {
@@ -324,14 +328,15 @@ impl RankingMetric {
     }
 }
 
-/// Returns the one of `nodes` with the lowest `metric`, followed by those that the runs do not tell
-/// from it. Returns none of them if the lowest is unknown, or if fewer than two were measured.
+/// Returns the node with the lowest `metric`, followed by the nodes that are too close to tell
+/// apart from it. The result is empty if the lowest value is unknown, or if fewer than two nodes
+/// were measured.
 fn leaders<'a>(
     nodes: &[&'a TestResults<'a>],
     metric: RankingMetric,
     source: LatencySource,
 ) -> Vec<&'a TestResults<'a>> {
-    // A latency that reads could not measure may be the lowest.
+    // Name no leader if some latency could not be measured, because that latency may be the lowest.
     let mut runs = nodes.iter().flat_map(|node| reports(node));
     if runs.any(|report| metric.value(report, source).is_err()) {
         return Vec::new();
@@ -368,7 +373,8 @@ fn describe_reach(nodes: &[&TestResults]) -> String {
         return outcome.to_owned();
     };
 
-    // The share says nothing about values that a node refused, or that a fault kept from it.
+    // Say "acknowledged value" if some values were not acknowledged. The share leaves out the
+    // values that a node refused, or never received because of a fault.
     let mut shares = nodes.iter().filter_map(|node| acknowledged(node));
     let value = if shares.any(|share| share < 1.0) {
         "acknowledged value"

@@ -1,4 +1,5 @@
-//! Presents a ranking in the terminal and as a page. Both begin with the conclusion.
+//! Presents the ranking of `swelkie compare` in the terminal and as an HTML page. Both begin with
+//! the conclusion.
 
 use std::path::Path;
 
@@ -31,7 +32,8 @@ use crate::suite::{Counts, RunResult, TestResults, group_anomalies, page};
 /// The width into which the table for the terminal is fitted.
 const MAX_WIDTH: usize = 100;
 
-/// The narrowest column into which names are wrapped. Beyond that, other columns are left out.
+/// The minimum width to which the column of names is wrapped. If the table is still too wide, other
+/// columns are left out.
 const MIN_NAME_WIDTH: usize = 20;
 
 /// The length at which a name is truncated. The parameters of a strategy should stay within it.
@@ -65,7 +67,8 @@ enum Figure {
 }
 
 impl Figure {
-    /// The columns in their order. The number of lost values appears as the reach.
+    /// The columns in their order. Lost values have no column of their own, because `Reach` shows
+    /// them as a share.
     const ALL: [Figure; 9] = [
         Figure::Reach,
         Figure::MessagesPerValue,
@@ -192,8 +195,9 @@ impl Ranking<'_> {
         summary::warnings(out, &[self.saturated_samples(), self.warnings()].concat());
     }
 
-    /// Returns the warnings of the contenders that have not crashed. For those that have, the crash
-    /// itself is shown, and guesses at its cause are left to the summary of the run.
+    /// Returns the warnings of the contenders that have not crashed. For a contender that has
+    /// crashed, the ranking shows only the crash, and leaves guesses at its cause to the summary of
+    /// the run.
     fn warnings(&self) -> Vec<String> {
         named_warnings(&self.results.tests, |node| first_crash(node).is_some())
     }
@@ -239,7 +243,8 @@ impl Ranking<'_> {
         summary.comparison_page(&parts, store)
     }
 
-    /// Returns the badge of the page. Only a problem gets one, and lost values are no problem.
+    /// Returns the badge of the page, or `None` unless a contender failed or the results are
+    /// incomplete. Lost values do not count as a failure here.
     fn badge(&self) -> Option<Badge> {
         let mut standings = self.guaranteed().map(Standing::of);
         if standings.any(|standing| standing == Standing::Failed) {
@@ -313,7 +318,8 @@ impl Ranking<'_> {
         let mut parts = vec![counted(spec.nodes().len() as u64, "node", "nodes")];
         if let Some(topology) = spec.topology() {
             let mut part = format!("{} topology", safe(&topology.to_string()));
-            // The rows of a survey have no room for this remark.
+            // A survey says here how many contenders ignore the topology, because its rows have no
+            // room to mark each one.
             let ignoring = nodes.iter().filter(|node| left_topology(node)).count();
             if self.kind == RankingKind::Survey && ignoring > 0 {
                 part += &format!(" (ignored by {ignoring} of the contenders)");
@@ -357,8 +363,8 @@ impl Ranking<'_> {
             Figure::Metric(RankingMetric::MaxLatency),
         ];
         if self.kind == RankingKind::Survey {
-            // A survey recommends by the messages per operation, and says which strategies may miss
-            // nodes.
+            // A survey can also do without these columns. Its recommendations use the messages per
+            // operation, and its `tolerates` column says which strategies may miss nodes.
             expendable.extend([Figure::MessagesPerValue, Figure::Reach]);
         }
         expendable.push(Figure::Metric(RankingMetric::MedianLatency));
@@ -367,7 +373,8 @@ impl Ranking<'_> {
         let mut table = self.table(&figures, Medium::Terminal);
         for dropped in expendable {
             let mut widths = table::widths(&table.rows);
-            // Only the bytes give way to a long name. Otherwise it is better to wrap the name.
+            // Drop the column of bytes rather than wrap a long name. For any other column, try
+            // wrapping the names first.
             if dropped != Figure::Metric(RankingMetric::Bytes) {
                 widths[0] = widths[0].min(MIN_NAME_WIDTH);
             }
@@ -464,7 +471,7 @@ impl Ranking<'_> {
                 LatencySource::Messages => "latency: the time until messages had taken a value to all nodes; lost values are left out",
             });
         }
-        // If the latencies come from messages, then nothing is missing.
+        // Explain missing latencies only if they come from reads. Messages can always measure them.
         if self.source == LatencySource::Reads {
             for obstacle in obstacles(nodes) {
                 table.notes.push(match obstacle {
@@ -485,11 +492,12 @@ impl Ranking<'_> {
         table
     }
 
-    /// Returns a line for each contender whose sample was all of its peers, in every run.
+    /// Returns a warning for each contender that, in every run, was set to sample so many peers
+    /// that it picked all of them.
     fn saturated_samples(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for node in &self.results.tests {
-            // A random topology differs between runs.
+            // Check every run, because a random topology differs between runs.
             let texts: Option<Vec<String>> = reports(node)
                 .map(|report| describe_saturated_sample(&report.spec, &node.test.harness.registry))
                 .collect();
@@ -513,7 +521,8 @@ impl Ranking<'_> {
         if has_simulations && !test.spec.sim() {
             remarks.push("live".to_owned());
         }
-        // The messages of a run show the use of the topology, for programs and built-in nodes alike.
+        // Leave the topology out of what the node declares that it ignores. It was judged above by
+        // the messages that were really sent, which works for programs too.
         let declared = ignored_options(&test.spec, &test.harness.registry);
         ignored.extend(declared.into_iter().filter(|&key| key != Key::Topology));
         remarks.extend(describe_ignored(&ignored));
@@ -526,14 +535,16 @@ impl Ranking<'_> {
         }
     }
 
-    /// Returns the points of a chart: the messages of each node, and any `benefit` with its range.
-    /// The benefit shows `metric`.
+    /// Returns the points of a chart, one for each contender. The cost is the contender's messages.
+    /// `benefit` returns the other coordinate as `[value, low, high]`, and `metric` is the metric
+    /// that this coordinate stands for.
     fn contenders(
         &self,
         metric: RankingMetric,
         benefit: impl Fn(&TestResults) -> Option<[f64; 3]>,
     ) -> Vec<Contender> {
-        // A contender that crashed early would look cheap.
+        // Leave out the contenders that failed or have no verdict. One that crashed early would
+        // look cheap.
         let nodes = self.results.tests.iter();
         let measured = nodes.filter(|node| Standing::of(node).is_measured());
 
@@ -544,7 +555,8 @@ impl Ranking<'_> {
             } else {
                 measure(node, RankingMetric::Messages, self.source)
             };
-            // The latency alone would not show what a cheap and fast contender has lost.
+            // In a chart of latency, also show how many values arrived. A contender that loses
+            // values would otherwise just look cheap and fast.
             let suffix = match reached_all(node) {
                 Some(share) if share < 1.0 && metric.is_latency() => {
                     format!(" ({} arrived)", percent(share))
@@ -607,7 +619,8 @@ fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
 
 /// Formats the share of the values that reached all nodes. A page also has its range over the runs.
 fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
-    // The share leaves out the nodes that have crashed, so it would flatter their contender.
+    // Show no share for a contender that failed. The share leaves out crashed nodes, so it would
+    // look too good.
     if Standing::of(node) == Standing::Failed {
         return None;
     }

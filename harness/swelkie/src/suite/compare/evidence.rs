@@ -1,12 +1,14 @@
-//! Decides whether the runs tell two contenders apart.
+//! Decides whether one contender of `swelkie compare` is really better than another, or whether the
+//! difference could be chance.
 //!
-//! Only runs are independent of each other. The values of one run are not: a node may draw its peers
-//! once, and one fault decides about many values. A difference therefore counts if it is significant
-//! across runs. One run has no variance to test against, so it shows only differences of a large
-//! factor. That is a rule of thumb, and the conclusion says when it rests on one run.
+//! A difference counts if it is significant across runs, because only runs are independent of each
+//! other. The values within one run are not: a node may choose its peers once, and one fault
+//! affects many values. With a single run there is no variance to test against, so the figures must
+//! differ by a large factor. That is a rule of thumb, and the conclusion says when it rests on one
+//! run.
 //!
-//! Sending nothing is cheap, so one rule holds for the sentences and the charts alike: a contender is
-//! better than another only if it is not [less reliable](is_less_reliable).
+//! A node that sends nothing is cheap, but useless. In both the conclusion and the charts, a
+//! contender is therefore better than another only if it is not [less reliable](is_less_reliable).
 
 use swelkie_lab::interval::{Confidence, Moments, Proportion};
 
@@ -15,14 +17,16 @@ use super::{
 };
 use crate::suite::{FaultActivity, RunSummary, TestResults};
 
-/// The factor between two figures that counts as a difference without a test.
+/// The factor by which two figures must differ to count as different without a statistical test.
 const CLEAR_FACTOR: f64 = 2.0;
 
-/// The same for a run with faults, or with fewer than [`FEW_OPERATIONS`], whose figures vary more.
+/// The factor that replaces [`CLEAR_FACTOR`] for a run with faults, or with fewer than
+/// [`FEW_OPERATIONS`] operations. The figures of such runs vary more.
 const CLEAR_FACTOR_IF_NOISY: f64 = 5.0;
 const FEW_OPERATIONS: u64 = 100;
 
-/// The share of a rival's acknowledgments that a contender needs to count as equally reliable.
+/// A contender counts as less reliable than a rival if its share of acknowledged values is below
+/// this fraction of the rival's share.
 const MIN_RELATIVE_AVAILABILITY: f64 = 0.9;
 
 /// The number of standard errors by which two shares must differ, for a confidence of 95%.
@@ -33,7 +37,8 @@ pub(super) fn most_reliable<'a>(nodes: &[&'a TestResults<'a>]) -> Vec<&'a TestRe
     let mut measured = nodes.to_vec();
     measured.retain(|node| Standing::of(node).is_measured());
 
-    // A contender that refuses values may lose none of the rest, and must not set the standard.
+    // Remove the contenders that refuse values before comparing losses. Such a contender may lose
+    // none of the few values that it accepts, and would make the others look unreliable.
     let mut available = measured.clone();
     available.retain(|node| !measured.iter().any(|other| refuses_more(node, other)));
 
@@ -107,8 +112,9 @@ fn loses_more(first: &TestResults, second: &TestResults) -> bool {
 /// Returns `true` if the `first` share is lower than the `second`, by a two-proportion z-test.
 ///
 /// Unlike the other tests, this one treats the values of a run as independent, and so may see a
-/// difference where there is none. That is the safe side: it only keeps a contender from winning,
-/// and a test across three runs would let one win that loses every tenth value.
+/// difference where there is none. That error is the safer one, because it only keeps a contender
+/// from winning. A test across just three runs could let a contender win although it loses every
+/// tenth value.
 fn share_is_lower(first: Proportion, second: Proportion) -> bool {
     let mut both = first;
     both += second;

@@ -1,7 +1,8 @@
-//! The latency of the values that reached all nodes.
+//! Measures, for `swelkie compare`, how long values took to reach all nodes.
 //!
-//! As in the summary of a test, messages measure the latency if they can, and reads otherwise. Reads
-//! give lower figures than messages, so one source serves all contenders.
+//! As in the summary of a test, the latency is taken from the recorded messages if possible, and
+//! otherwise from the clients' reads. Reads give lower figures than messages, so all contenders
+//! must use the same source.
 
 use std::time::Duration;
 
@@ -18,10 +19,11 @@ use crate::suite::TestResults;
 pub(super) const MEDIAN: &str = "p50";
 pub(super) const MAX: &str = "max";
 
-/// The longest median and maximum that reads can measure, as fractions of the load.
+/// The longest median and maximum latency that reads can measure, as fractions of the time limit.
 ///
-/// Reads end with the load, which cuts the latency of every value that is still spreading. However
-/// slow a node is, its median then approaches half of the load, and its maximum the whole.
+/// Clients stop reading at the time limit, which cuts short the latency of every value that is
+/// still spreading. However slow a node is, its measured median therefore only approaches half of
+/// the time limit, and its maximum the whole time limit.
 const LONGEST_MEDIAN: f64 = 0.25;
 const LONGEST_MAX: f64 = 0.75;
 
@@ -42,7 +44,8 @@ pub(super) enum Obstacle {
 impl LatencySource {
     /// Returns the source for a comparison of `nodes`.
     pub(super) fn choose(nodes: &[TestResults]) -> LatencySource {
-        // A run in which no value reached all nodes has no latency by either source.
+        // Use messages if every run has traced its values through them. Ignore a run in which no
+        // value reached all nodes, because it has no latency by either source.
         let mut runs = nodes.iter().flat_map(reports);
         if runs.all(|report| report.has_followed_values() || stable(report, None, MEDIAN).is_none())
         {
@@ -109,13 +112,16 @@ pub(super) fn obstacles(nodes: &[TestResults]) -> Vec<Obstacle> {
     obstacles
 }
 
-/// Returns a `quantile` of the time for which reads missed a value that reached all nodes.
+/// Returns a `quantile` of the latency as reads measure it: the time for which reads still missed a
+/// value that eventually reached all nodes.
 fn stable(report: &Report, priority: Option<Priority>, quantile: &str) -> Option<Duration> {
-    // A run that broke off, as in a message storm, has no cost, and only part of its latencies.
+    // Return `None` for a run that ended early, as in a message storm. Such a run has only some of
+    // its latencies, and is recognized by its lack of messages per operation.
     report.metrics.get(MESSAGES_PER_OPERATION)?;
 
     let workload = report.spec.workload();
-    // The stable latency includes lost values, if the node that was read last has them.
+    // If values were lost, use the latency of the values that arrived. The stable latency would
+    // include a lost value if the node that was read last has it.
     let has_losses = report
         .metrics
         .count_of(&format!("{workload}.anomalies.lost"))

@@ -154,7 +154,8 @@ impl<'a> Ranking<'a> {
         }
     }
 
-    /// Returns the nodes whose failures count.
+    /// Returns the nodes whose failures count toward the exit status. In a survey, these are only
+    /// the strategies that are not probabilistic.
     fn guaranteed(&self) -> impl Iterator<Item = &TestResults<'a>> {
         self.results.tests.iter().filter(|node| match self.kind {
             RankingKind::Comparison => true,
@@ -357,22 +358,26 @@ fn measure(node: &TestResults, metric: RankingMetric, source: LatencySource) -> 
     spread(node, |report| metric.value(report, source))
 }
 
-/// Returns the spread of the messages between nodes per acknowledged value, the unit of the lab.
+/// Returns the spread of the messages between nodes per acknowledged value, which is the unit of
+/// cost that `swelkie lab` uses.
 fn messages_per_value(node: &TestResults) -> Option<Spread> {
     let acknowledged = format!("{}.acknowledged-count", node.test.spec.workload());
     spread(node, |report| {
         let values = report.metrics.count_of(&acknowledged);
         let messages = report.metrics.count_of("net.servers.msgs");
         let spreads_values = report.spec.workload_properties().propagates && values > 0;
-        // A run that ended early has no cost per operation either: its values were still spreading.
+        // Leave out a run that ended early, because its values were still spreading. Such a run
+        // lacks the messages per operation.
         let has_cost = report.metrics.get(MESSAGES_PER_OPERATION).is_some();
         Ok((spreads_values && has_cost).then(|| messages as f64 / values as f64))
     })
 }
 
-/// Returns the share of the acknowledged values of all runs that are in the final reads of all nodes.
+/// Returns the share of acknowledged values that are in the final reads of all nodes, counted over
+/// all runs.
 ///
-/// The share has no confidence interval, because lucky runs do not reveal that a whole run can fail.
+/// The share has no confidence interval. A whole run can fail at once, and an interval computed
+/// from a few lucky runs would hide that risk.
 fn reached_all(node: &TestResults) -> Option<f64> {
     reach_in_total(node)?.estimate()
 }
@@ -394,8 +399,8 @@ fn reach_with_range(node: &TestResults) -> Option<[f64; 3]> {
     Some([reached_all(node)?, min, max])
 }
 
-/// Returns the acknowledged values of each run that are in the final reads of all nodes. Returns
-/// `None` if some run lacks the final read of a node.
+/// Returns, for each run, the proportion of acknowledged values that are in the final reads of all
+/// nodes. Returns `None` if some run lacks the final read of a node.
 fn reach_by_run(node: &TestResults) -> Option<Vec<Proportion>> {
     let workload = node.test.spec.workload();
     let mut runs = Vec::new();
@@ -403,7 +408,8 @@ fn reach_by_run(node: &TestResults) -> Option<Vec<Proportion>> {
         let count = |name| report.metrics.count_of(&format!("{workload}.{name}"));
         let acknowledged = count("acknowledged-count");
 
-        // Leaving out the runs that were not measured could hide the worst ones.
+        // Give up if any run was not measured, because skipping such runs could hide the worst
+        // ones.
         report
             .metrics
             .get(&format!("{workload}.{ACKNOWLEDGED_LOST}"))?;
@@ -426,7 +432,7 @@ fn rank(
     metric: RankingMetric,
     source: LatencySource,
 ) -> Ordering {
-    // The reliable nodes are equal in both respects, so that the metric decides between them.
+    // Give all reliable nodes the same standing and reach, so that the metric decides between them.
     let [(standing_a, reach_a), (standing_b, reach_b)] = [a, b].map(|node| {
         if reliable.contains(&node.test.name) {
             (None, 1.0)

@@ -1,4 +1,4 @@
-//! The values of the keys that exist only in suite files.
+//! Parses the values of the keys that exist only in suite files, such as `seeds` and `expect`.
 
 use std::fmt::Display;
 use std::num::NonZeroU64;

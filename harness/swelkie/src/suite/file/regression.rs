@@ -55,7 +55,7 @@ pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> St
     let mut spec = portable(spec, project);
     spec.seed = None;
 
-    // A node can choose the key of a cause, through the name of an assertion.
+    // Escape the cause, because it can contain the name of an assertion, which the node controls.
     let name = safe(cause);
     let document = Document {
         suite: SuiteTable {
@@ -73,7 +73,8 @@ pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> St
     format!("# A regression test for {name}.\n{INSTRUCTIONS}\n{tables}")
 }
 
-/// Returns a path by which the suite finds `project`, or `None` if `spec` has no relative path.
+/// Returns the suite's `root-marker`: a relative path that exists in `project`, by which the suite
+/// later finds that directory. Returns `None` if `spec` has no relative path.
 fn root_marker(spec: &RunSpec, project: &Path) -> Option<PathBuf> {
     let working_directory = spec.cwd.clone().filter(|cwd| cwd.is_relative());
     local_programs(spec, project)

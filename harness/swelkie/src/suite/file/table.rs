@@ -1,4 +1,5 @@
-//! The `[[test]]` and `[defaults]` tables: the options of a run, and keys that only suites have.
+//! Parses the `[[test]]` and `[defaults]` tables of a suite file. They hold the options of a run,
+//! and keys that only suites have.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -101,7 +102,8 @@ impl TestTable {
     pub(super) fn to_test(&self, name: String, defaults: &TestTable) -> SuiteTest {
         let expect = self.expect.as_ref().or(defaults.expect.as_ref());
 
-        // A test's own `seed` takes precedence over default seeds, but a default count starts at it.
+        // A test's own `seed` overrides a default list or range of seeds. A default count of seeds
+        // still applies, and starts at the test's seed.
         let default_seeds = if self.spec.seed.is_some() && defaults.lists_seeds() {
             None
         } else {
@@ -139,7 +141,8 @@ pub(super) enum TableKey {
 
 impl TableKey {
     pub(super) fn all() -> impl Iterator<Item = TableKey> {
-        // These options concern one interactive run, or exist only for Maelstrom's scripts.
+        // Suite files do not accept these options, which concern one interactive run or exist only
+        // for Maelstrom's scripts.
         const ONLY_FLAGS: [Key; 4] = [
             Key::LogStderr,
             Key::LogNetSend,
