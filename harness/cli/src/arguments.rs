@@ -51,8 +51,8 @@ impl TestArguments {
         }
     }
 
-    /// Returns the seeds starting at `first` if the arguments request a sweep, or if they name no
-    /// number of seeds and `default_count` is above 1.
+    /// Returns the seeds of a sweep, starting at `first`, or `None` for a single run.
+    /// `default_count` is the number of seeds to use if the arguments give none.
     pub(crate) fn sweep_seeds(&self, first: u64, default_count: usize) -> Option<Seeds> {
         if let Some(seeds) = self.flags.stress.seeds(first) {
             return Some(seeds);

@@ -232,7 +232,8 @@ fn check_model(arguments: &CheckArguments, harness: &Harness) -> Result<Verdict>
     let model = swelkie::internal::model_program(&spec, harness).map_err(usage_error)?;
     let model = model.expect("--model is required without --workload");
 
-    // A signal ends this process, upon which the supervisor kills the model.
+    // The model needs no stop signal. A signal ends this process, and the supervisor process then
+    // kills the model.
     let mut history = arguments.open_history()?;
     histories::check_with_model(&mut *history, |history| {
         model.run_model(history, &mut || None)

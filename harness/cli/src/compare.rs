@@ -66,7 +66,7 @@ fn scoreboard_defaults() -> RunSpec {
         .defaults
 }
 
-/// Returns the options for which the scoreboard has its own defaults.
+/// Returns the options for which the built-in [`SCOREBOARD`] suite has its own defaults.
 fn overridden_keys() -> Vec<Key> {
     let defaults = scoreboard_defaults();
     Key::ALL
@@ -123,7 +123,8 @@ struct NamedCommand {
 }
 
 fn parse_contender(text: &str) -> Result<NamedCommand, &'static str> {
-    // Any other `=` is part of a path or of an argument.
+    // The text before `=` is a name only if it has no space, slash or quote. Otherwise the `=` is
+    // part of a path or of an argument.
     let is_name = |name: &str| !name.is_empty() && !name.contains([' ', '/', '\'', '"']);
     let (name, command) = match text.split_once('=') {
         Some((name, command)) if is_name(name) => (name, command),
@@ -202,7 +203,7 @@ impl CompareArguments {
         let seed = flags.seed().0;
 
         let mut base_spec = flags.or(&scoreboard_defaults());
-        // Every node is measured over the same load, even if it fails.
+        // Run to the end even after a violation, so that every node is measured over the same load.
         base_spec.run_to_end = Some(true);
         let contenders = self.contenders(&base_spec, &harness.registry);
         if contenders.is_empty() {
@@ -222,7 +223,8 @@ impl CompareArguments {
             );
         }
 
-        // Every contender gets the same seeds, so a live one decides for all.
+        // Every contender gets the same seeds, so a single live contender lowers the default to one
+        // run for all of them.
         let is_simulated = contenders.iter().all(|contender| contender.spec.sim());
         let default_runs = if is_simulated { SIMULATED_RUNS } else { 1 };
         let seeds = self
@@ -233,7 +235,8 @@ impl CompareArguments {
         let mut tests = Vec::new();
         let mut plans = Vec::new();
         for Contender { name, spec } in &contenders {
-            // The records of many valid runs would fill the disk.
+            // By default, keep only the records of failed runs. Those of many valid runs would fill
+            // the disk.
             let mut test_spec = spec.clone();
             test_spec.keep.get_or_insert(Keep::Failed);
             let (mut test, plan) = match plan_test(name, test_spec, seeds.clone(), harness) {
@@ -246,7 +249,8 @@ impl CompareArguments {
                 }
                 result => result?,
             };
-            // The name must show a parameter that was added, such as `among=neighbors`.
+            // Take the name from the plan, so that it shows any parameter that planning has added,
+            // such as `among=neighbors`.
             if let Some(node) = &plan.spec().builtin {
                 test.name.clone_from(node);
             }
@@ -261,7 +265,8 @@ impl CompareArguments {
 
     /// Returns the strategies of `--all`, then the built-in nodes, then the programs.
     fn contenders(&self, shared: &RunSpec, registry: &Registry) -> Vec<Contender> {
-        // A strategy that exists to demonstrate a storm would take most of the time, only to fail.
+        // `--all` leaves out the strategies that exist to demonstrate a message storm. They would
+        // take most of the time, only to fail.
         let strategies = registry
             .entries()
             .filter(|entry| self.all && entry.is_strategy() && !entry.causes_storm)
@@ -294,8 +299,9 @@ impl CompareArguments {
     }
 
     fn builtin(&self, name: String, shared: &RunSpec, registry: &Registry) -> Contender {
-        // The default topology is a condition of the comparison, as much as one that the user names.
-        // Planning handles the latter, which may be the complete graph.
+        // Make the node follow the default topology too, because it is a condition of the
+        // comparison. If the user has named a topology, leave this to planning, which makes an
+        // exception for the complete graph.
         let node = if shared.topology().is_some() && !shared.is_set(Key::Topology) {
             registry.for_named_topology(&name)
         } else {

@@ -7,7 +7,8 @@ use swelkie::{Harness, RunSpec};
 
 use crate::terminal;
 
-/// Names the variables that the programs of `specs` mention but will not get, if there are any.
+/// Prints a warning that names the variables which the programs of `specs` mention but will not
+/// inherit, if there are any.
 ///
 /// Only the first call has an effect, because any later runs of a command, such as those of
 /// `--shrink`, have the same programs.

@@ -51,8 +51,8 @@ pub(crate) fn exit_status(error: &anyhow::Error) -> ExitStatus {
     }
 }
 
-/// If `error` suggests other ways to run a test than `--sim` on this platform, bases the
-/// suggestions on the user's `arguments`.
+/// If `error` says that this platform cannot simulate programs, rebuilds the commands that it
+/// suggests from the user's own `arguments`.
 ///
 /// The error knows only the command of a single run, which lacks options such as `--junit`.
 pub(crate) fn suggest_own_command(error: &mut anyhow::Error, arguments: &[OsString]) {

@@ -17,8 +17,8 @@
 //! | 254 | A usage error |
 //! | 255 | A failure of Swelkie itself |
 
-/// Replaces the standard macro in this crate, which panics once the terminal has been closed. This one
-/// ignores errors, and removes colors unless stderr should have them.
+/// A replacement for the standard `eprintln!`, which panics once the terminal has been closed. This
+/// macro ignores write errors, and removes colors unless stderr should have them.
 macro_rules! eprintln {
     ($($argument:tt)*) => {{
         use std::io::Write as _;
@@ -217,7 +217,7 @@ impl Cli {
 
 /// Reads `help` in the place of a subcommand as `--help`, so `help lab run` is `lab run --help`.
 ///
-/// The subcommand that clap offers for this would appear in every list of commands.
+/// clap's own `help` subcommand is disabled, because it would appear in every list of commands.
 fn with_help_flag(definition: &clap::Command, arguments: &[OsString]) -> Vec<OsString> {
     let mut rewritten = arguments.to_vec();
     let mut command = definition;

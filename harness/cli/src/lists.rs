@@ -50,7 +50,8 @@ pub(crate) fn run(topic: &Topic, harness: &Harness) -> Result<ExitStatus> {
     let text = match topic {
         Topic::Nodes { name: None } => nodes(harness),
         Topic::Strategies { name: None } => strategies(harness),
-        // `--builtin` takes both, so users need not know which list has a name.
+        // Look the name up among both nodes and strategies. `--builtin` accepts both, so users need
+        // not know which list has the name.
         Topic::Nodes { name: Some(name) } | Topic::Strategies { name: Some(name) } => {
             let mut out = String::new();
             describe(harness.registry.get(name).map_err(usage_error)?, &mut out);
@@ -211,7 +212,7 @@ fn describe(entry: &NodeEntry, out: &mut String) {
     if let Some(good_for) = entry.use_case {
         let _ = writeln!(out, "    good for: {good_for}");
     }
-    // A hidden node may have a seeded bug that breaks its guarantees.
+    // Omit the guarantees of a hidden node, because it may have a deliberate bug that breaks them.
     if let Some(guarantees) = entry.guarantees
         && !entry.hidden
     {

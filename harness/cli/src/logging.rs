@@ -33,7 +33,7 @@ pub(crate) fn init(verbosity: u8) {
         .with_writer(io::stderr)
         .with_ansi(AutoStream::choice(&io::stderr()) != ColorChoice::Never)
         .with_timer(fmt::time::uptime())
-        // Reporting a closed stderr on stderr would panic.
+        // Do not report write errors. If stderr is closed, reporting that on stderr would panic.
         .log_internal_errors(false);
     let installed = tracing::subscriber::set_global_default(registry().with(layer).with(filter));
     IS_ENABLED.store(installed.is_ok(), Ordering::Relaxed);

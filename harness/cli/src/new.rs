@@ -238,8 +238,10 @@ fn given_dependency(source: &str) -> Result<String> {
 /// Returns the `path` or `version` key with which a manifest depends on this crate, which was
 /// compiled in the directory `built_in`.
 fn default_dependency(built_in: &Path) -> String {
-    // A wheel was built on another machine, and `cargo install` builds a published crate in a cache
-    // that Cargo may clean. Both are releases.
+    // Depend on the clone from which this program was built, if it still exists. Otherwise depend
+    // on the published version. That is the case for a Python wheel, which was built on another
+    // machine, and for `cargo install` from crates.io, which builds in a cache that Cargo may
+    // clean.
     if built_in.ends_with(CRATE_IN_CLONE) && built_in.join("Cargo.toml").is_file() {
         path_dependency(built_in)
     } else {
@@ -270,7 +272,7 @@ pub(crate) fn run(arguments: &NewArguments) -> Result<ExitStatus> {
     // Check all files first, so that a refusal leaves no partial project.
     refuse_to_overwrite(directory, &project)?;
 
-    // A new repository often has this file already, which is no reason to refuse.
+    // Keep an existing `.gitignore` instead of refusing, because a new repository often has one.
     let store = format!("/{}/", default_store());
     if directory.join(GITIGNORE).symlink_metadata().is_ok() {
         terminal::note(&format!(

@@ -3,7 +3,7 @@
 //! Reporting never changes a verdict or an exit status. Write errors become warnings.
 //!
 //! A process can be killed at any time. The JUnit file and the job summary therefore say from the
-//! start that the command did not finish, and only [`Reporter::finish`] takes that back.
+//! start that the command did not finish, and only [`Reporter::finish`] removes that statement.
 
 use std::env;
 use std::ffi::OsString;
@@ -35,7 +35,7 @@ pub(crate) struct Reporter {
     summary: Option<PathBuf>,
     /// The position of this command's [`notice`] in the summary.
     notice: Option<u64>,
-    /// The first case is [`Case::unfinished`].
+    /// The cases so far. Until [`Reporter::finish`] removes it, the first is [`Case::unfinished`].
     results: Results,
     /// `true` to write CI commands to stderr, because stdout is reserved for JSON.
     to_stderr: bool,
@@ -146,7 +146,8 @@ impl Reporter {
             case.compact();
             self.results.cases.push(case);
         }
-        // `finish` writes the file again, with links to postponed reports, and warns if it cannot.
+        // Ignore a write error here. `finish` writes the file again, with links to postponed
+        // reports, and warns if it cannot.
         let _ = self.checkpoint();
     }
 
@@ -161,7 +162,8 @@ impl Reporter {
         if !status.is_interrupted() {
             self.results.cases.remove(0);
         }
-        // A report without cases looks green, as for a shard that got no runs.
+        // Add an error if there are no cases, as in a shard that got no runs. A CI system would
+        // show an empty report as a success.
         if status == ExitStatus::Inconclusive && self.results.cases.is_empty() {
             self.results.cases.push(Case {
                 name: "no runs".to_owned(),
@@ -190,7 +192,8 @@ impl Reporter {
         }
     }
 
-    /// Writes the JUnit file of the unfinished command, if a later write can replace it.
+    /// Writes the JUnit file while the command is still running. Does nothing for a stream, because
+    /// a later write could not replace the contents.
     fn checkpoint(&self) -> Result<()> {
         if self.is_stream {
             return Ok(());
@@ -213,7 +216,7 @@ impl Reporter {
         let text = ci::job_summary(&self.results, SUMMARY_LIMIT.saturating_sub(used));
         file.write_all(text.as_bytes())?;
 
-        // The notice becomes a blank line. Cutting it out would move what other commands have
+        // Overwrite the notice with spaces. Cutting it out would move what other commands have
         // appended since, including their own notices.
         if let Some(start) = self.notice {
             let file = File::options().read(true).write(true).open(path)?;
@@ -233,7 +236,8 @@ fn notice() -> String {
 }
 
 /// Appends a paragraph to the step summary that says that the command did not finish. Returns the
-/// position of its text, or `None` if it does not fit or could not be taken back.
+/// position of its text. Writes nothing and returns `None` if the paragraph does not fit, or if the
+/// summary is not a regular file, from which it could later be erased.
 fn append_notice(path: &Path) -> io::Result<Option<u64>> {
     let paragraph = notice() + "\n\n";
     let length = paragraph.len() as u64;
@@ -278,8 +282,9 @@ fn is_stream(path: &Path) -> bool {
         || fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir())
 }
 
-/// Returns a duplicate of stdout or stderr, if `path` leads to it. A file that is opened again has
-/// its own offset, so later output would overwrite what is written through it.
+/// Returns a duplicate of stdout or stderr, if `path` leads to one of them. Opening `path` again
+/// would create a separate file offset, and later output would then overwrite what was written
+/// there.
 fn own_output(path: &Path) -> Option<File> {
     let target = fs::metadata(path).ok()?;
     for descriptor in [io::stdout().as_fd(), io::stderr().as_fd()] {

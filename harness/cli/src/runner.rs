@@ -1,4 +1,5 @@
-//! Connects the runner to the command line: sharding, signals, progress, output and CI reports.
+//! Runs a suite on behalf of a command, and takes care of sharding, signals, progress, output and
+//! CI reports.
 //!
 //! `suite`, `compare`, `hunt` and the sweeps of `test` each build a [`Suite`] and pass it to a
 //! [`Runner`].
@@ -249,7 +250,8 @@ impl<'a> Runner<'a> {
     }
 
     fn execute(&mut self, mut progress: SuiteProgress) -> Vec<RunResult> {
-        // The merge of a shard may write a CI report, which has a case for every run.
+        // A shard keeps the reports of all runs, because the later merge may write a CI report with
+        // a case for every run.
         let is_shard = self.arguments.shard.is_some();
         let limits = SuiteLimits {
             jobs: self.arguments.jobs(),
@@ -329,7 +331,7 @@ impl<'a> Runner<'a> {
                 },
                 |out| {
                     write(out, results);
-                    // The label differs from that of the reports of single runs.
+                    // Use another label than `report`, which the summaries of single runs use.
                     write_page_path(out, "suite report", page.as_deref());
                 },
             )?;
@@ -386,7 +388,8 @@ impl<'a> Runner<'a> {
         let jobs = self.arguments.jobs;
         self.reporter.finish(results.exit_status);
 
-        // A run that is invalid in the expected way has no mismatch, and is not shrunk.
+        // Look for a run that is invalid and did not meet its test's expectation. A run that was
+        // expected to be invalid is not shrunk.
         let mut runs = results.runs().filter_map(RunResult::summary);
         let invalid =
             runs.find(|run| run.exit_status == ExitStatus::Failure && run.mismatch.is_some());
@@ -399,8 +402,8 @@ impl<'a> Runner<'a> {
     }
 }
 
-/// The place of a page, which the summary names before the page is rendered. A failure to write it is
-/// a warning, and keeps the verdict.
+/// The directory for an HTML page of results. It is created first, so that the summary can print
+/// the page's path before the page is rendered. A failure to write the page is only a warning.
 struct PageSlot<'a> {
     store: &'a Path,
     directory: PathBuf,
@@ -420,7 +423,7 @@ impl<'a> PageSlot<'a> {
 
     /// Saves the page that `render` returns for the store.
     fn save(self, render: impl FnOnce(&Path) -> Page) {
-        // A page links only to the reports that exist.
+        // Render any postponed reports first, because the page links only to reports that exist.
         signals::render_postponed();
         if let Err(error) = render(self.store).save(&self.directory) {
             warn_about_page(self.store, &error);
@@ -477,8 +480,9 @@ impl LiveReport<'_> {
         self.reporter.add(cases);
         let after = self.start.elapsed();
 
-        // One slow write may be a stall. Suspending the command for a minute in the middle of a write
-        // must not hold back the results of the next 20 minutes.
+        // Base the pause on the shorter of the last two writes, because one slow write may be a
+        // fluke. If the command is suspended for a minute in the middle of a write, that must not
+        // hold back the results of the next 20 minutes.
         let write = after - before;
         self.next_flush = after + write.min(self.last_write) * PAUSE_FACTOR;
         self.last_write = write;

@@ -56,7 +56,8 @@ fn latest_run(store: &Path) -> Result<PathBuf> {
         return Ok(latest);
     }
 
-    // The artifacts of CI systems lack the link, which would point to a failing run if there is one.
+    // A store that was downloaded from CI has no `latest` link. Choose the newest run that did not
+    // pass, as the link would after a sweep, or else the newest run.
     let names = archive::names(store).unwrap_or_default();
     let has_failed = |name: &&String| {
         Archive::open(&store.join(name))

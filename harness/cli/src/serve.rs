@@ -126,7 +126,8 @@ fn announce(arguments: &ServeArguments, listening: &Listening, url: &str) -> io:
 fn open(url: &str) -> Option<TempPath> {
     match redirect_in_browser(url) {
         Ok(redirect_file) => {
-            // A browser installed as a snap has a private `/tmp`.
+            // Print a hint, because a browser that is installed as a snap has a private `/tmp`, and
+            // cannot see the file.
             eprintln!("If the browser reports a missing file, open the URL above manually.");
             Some(redirect_file)
         }

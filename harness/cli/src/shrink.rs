@@ -96,7 +96,8 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
         Err(ShrinkError::Run(error)) => return Err(error.into()),
         Err(error) => return Err(usage_error(error)),
     };
-    // The minimized run may lead with another cause, such as a loss that an early stop had hidden.
+    // Name the cause that was shrunk. The summary of the minimized run may start with another
+    // cause, such as a loss that the original run stopped too early to show.
     print(&format!("{}: {shrunk}\n\n", safe(&shrunk.cause)))?;
     let regression_command = regression_command(harness, &shrunk.regression_test);
     if let Some(status) = signals.exit_status() {

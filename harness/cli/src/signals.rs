@@ -1,4 +1,4 @@
-//! Signal handling.
+//! Handles the signals that ask Swelkie to stop, such as the SIGINT of Ctrl-C.
 //!
 //! The first SIGINT, SIGTERM or SIGHUP abandons unfinished work. The command then stores and prints
 //! its results, however long that takes, and renders its HTML last. A further SIGINT or SIGTERM
@@ -18,8 +18,9 @@ use swelkie::internal::Interrupt;
 
 use crate::terminal;
 
-/// The milliseconds after the first signal within which another one counts as the same. For example,
-/// `timeout` signals both its child and the child's process group.
+/// A second signal that arrives within this many milliseconds of the first counts as a duplicate,
+/// and does not terminate the process. For example, `timeout` signals both its child and the
+/// child's process group.
 const DUPLICATE_MILLIS: u64 = 200;
 
 /// The time after a signal at which a command that is still busy says so.
@@ -45,7 +46,8 @@ pub(crate) fn render_postponed() {
     terminal::warn_all(&INTERRUPT.render_postponed());
 }
 
-/// Access to the signal that this process has received, which proves that handlers are installed.
+/// A handle for checking whether a signal has arrived. Holding one proves that the handlers are
+/// installed.
 #[derive(Debug)]
 pub(crate) struct Signals(());
 
@@ -63,7 +65,8 @@ impl Signals {
         let first_signal = Arc::new(FirstSignal::new());
         let (alarm, bell) = UnixStream::pair()?;
         for signal in [SIGINT, SIGTERM, SIGHUP] {
-            // Under `nohup`, the command is meant to outlive its terminal.
+            // Leave SIGHUP ignored if it already is, as under `nohup`, where the command is meant
+            // to outlive its terminal.
             if signal == SIGHUP && is_ignored(signal) {
                 continue;
             }
@@ -111,7 +114,8 @@ fn is_ignored(signal: i32) -> bool {
     }
 }
 
-/// Waits until a signal handler writes to `alarm`, and then for the [`NOTE_DELAY`].
+/// Waits until a signal handler writes to `alarm`. If the process is still running [`NOTE_DELAY`]
+/// later, tells the user that it is stopping.
 fn note_if_busy(mut alarm: UnixStream) {
     if alarm.read_exact(&mut [0]).is_err() {
         return;
@@ -142,13 +146,15 @@ impl FirstSignal {
         }
     }
 
-    /// Records the arrival of `signal`, and terminates the process unless it counts as the first.
+    /// Records the arrival of `signal`. Terminates the process if the first signal arrived more
+    /// than [`DUPLICATE_MILLIS`] earlier.
     ///
     /// This runs in a signal handler, so it must be async-signal-safe.
     fn terminate_if_repeated(&self, signal: i32) {
         let now = self.start.elapsed().as_millis() as u64;
         let first = self.millis.fetch_min(now, Ordering::Relaxed);
-        // A terminal that closes sends SIGHUP twice, possibly after a Ctrl-C.
+        // A SIGHUP never terminates the process here, because a terminal that closes sends it
+        // twice, possibly after a Ctrl-C.
         if signal != SIGHUP && now.saturating_sub(first) > DUPLICATE_MILLIS {
             let _ = low_level::emulate_default_handler(signal);
         }

@@ -1,4 +1,5 @@
-//! Warns about a failure of a program that is older than its sources.
+//! Warns after a failed test if the program is older than its sources, because the user may have
+//! forgotten to rebuild it.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -15,8 +16,8 @@ use crate::terminal;
 
 const C_EXTENSIONS: &[&str] = &["c", "cc", "cpp", "h", "hpp"];
 
-/// The files that mark the root of a project, with the extensions of its sources. Cargo is absent,
-/// because it lists the sources of each binary.
+/// The files that mark the root of a project, with the extensions of its sources. `Cargo.toml` is
+/// not needed here, because Cargo writes a list of the sources beside each binary.
 const MANIFESTS: [(&str, &[&str]); 4] = [
     ("go.mod", &["go"]),
     ("build.zig", &["zig"]),
@@ -24,10 +25,12 @@ const MANIFESTS: [(&str, &[&str]); 4] = [
     ("Makefile", C_EXTENSIONS),
 ];
 
-/// The levels of directories that are searched for sources. The store, for one, is deep and large.
+/// The number of directory levels that are searched for sources. The limit avoids searching all of
+/// a deep and large directory, such as the store.
 const MAX_DEPTH: usize = 3;
 
-/// Names a source that is newer than its program, if the runs of `specs` have not passed.
+/// If `status` is a failure or inconclusive, warns about each program of `specs` that is older than
+/// one of its sources.
 ///
 /// Only the first failure has an effect, because `--shrink` runs the same programs again.
 pub(crate) fn warn_after_failure<'a>(

@@ -16,7 +16,7 @@ use swelkie_report::summary::SummaryWriter;
 
 use super::Color;
 
-/// The width of a layout that needs one although [`stdout_width`] is unknown.
+/// The width to use if a layout needs one, but [`stdout_width`] is unknown.
 pub(crate) const DEFAULT_WIDTH: usize = 100;
 
 /// Sets the color mode for all later output.
@@ -53,7 +53,7 @@ pub(crate) fn warn(text: &str) {
     eprintln!("{} {text}", paint("warning:", yellow));
 }
 
-/// Says on stderr that the code for the coming work, which is limited by the CPU, is not optimized.
+/// Prints a note that this build is unoptimized. Call this before work that is limited by the CPU.
 pub(crate) fn note_unoptimized() {
     note(
         "this build is unoptimized, and several times slower; if this takes minutes, use \

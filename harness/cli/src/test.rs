@@ -72,7 +72,8 @@ fn finish_as_maelstrom(
         Err(_) | Ok(ExitStatus::Usage | ExitStatus::Internal)
     );
     if has_no_verdict && !spec.no_store() {
-        // A script must not read an earlier run's verdict as the verdict of this command.
+        // Remove the links to the latest run, so that a script cannot mistake an earlier run's
+        // verdict for that of this command.
         store::unlink(spec.store(), name(spec));
     }
     if let Ok(status) = result

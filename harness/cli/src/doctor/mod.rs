@@ -162,7 +162,8 @@ fn explain(warnings: &[Warning], cpu_limits: &[CpuLimit]) -> Vec<&'static str> {
     let has_real_counter = cpu_limits.contains(&CpuLimit::RealCounter);
     let low_limit_count = traced::lacking_resources().len();
 
-    // The sources that the machine does not account for in another way are due to missing namespaces.
+    // A real cycle counter and each low resource limit cause one warning about nondeterminism.
+    // Attribute any further warning to missing namespaces.
     let mut paragraphs = Vec::new();
     if source_count > usize::from(has_real_counter) + low_limit_count {
         paragraphs.push(PARTLY_DETERMINISTIC);

@@ -1,4 +1,5 @@
-//! The presentation of each option in `--help`. The text itself is [`Key::help`].
+//! Decides where and how `--help` lists each option of a run. The help text itself comes from
+//! [`Key::help`].
 
 use clap::Arg;
 use swelkie::names;
@@ -168,9 +169,11 @@ pub(super) fn describe(flag: Arg, key: Key) -> Arg {
     match help.value_name {
         Some(name) => flag
             .value_name(name)
-            // The other texts list their values themselves, or point to `swelkie list`.
+            // List the possible values only for `--nemesis`. The help texts of the other options
+            // list their values themselves, or point to `swelkie list`.
             .hide_possible_values(key != Key::Nemesis)
-            // The error of the value parser is clearer than "unexpected argument".
+            // Let a negative number reach the value parser, whose error is clearer than clap's
+            // "unexpected argument".
             .allow_negative_numbers(help.is_numeric),
         None => flag,
     }
@@ -202,7 +205,7 @@ pub(crate) fn list_only(keys: &'static [Key]) -> impl Fn(Arg) -> Arg {
     move |flag| match Key::ALL.iter().find(|key| flag.get_id() == key.name()) {
         Some(key) if !keys.contains(key) => flag.hide(true),
         Some(Key::Nemesis) => flag.hide_possible_values(true),
-        // The remaining list is short enough for `-h`.
+        // Show the remaining options in `-h` too, because there are few of them.
         _ => flag.hide_short_help(false),
     }
 }

@@ -11,11 +11,12 @@ use clap::{Arg, Command};
 use swelkie_protocol::text::short;
 use swelkie_spec::Key;
 
-/// The options whose names programs commonly take as a subcommand, as in `server 8080`.
+/// The options whose names a node's program may well take as a subcommand, as in `server 8080`.
+/// Such a word is not reported as an option that has lost its hyphens.
 const COMMON_SUBCOMMANDS: [Key; 2] = [Key::Server, Key::Store];
 
-/// The options that the lab and the commands that run tests spell differently: the name that was
-/// typed, the option that a command may have instead, and an example of its value.
+/// The options that `swelkie lab` and the other commands spell differently. Each entry has the name
+/// that was typed, the option that the command may have instead, and an example of its value.
 const COUNTERPARTS: [(&str, &str, &str); 9] = [
     ("n", "node-count", "25"),
     ("trials", "stress-count", "10"),
@@ -107,7 +108,8 @@ fn has_long_name(option: &Arg, name: &str) -> bool {
 
 /// Returns the correct spelling of the option called `name`, such as `--nemesis` or `-w`.
 fn spelling(options: &[&Arg], name: &str) -> Option<String> {
-    // clap adds the flags for help only when it parses.
+    // Check for `--help` and `-h` separately, because clap adds them to a command only when it
+    // parses.
     if name == "help" || options.iter().any(|option| has_long_name(option, name)) {
         return Some(format!("--{name}"));
     }
@@ -168,7 +170,8 @@ pub(crate) fn suggest_counterpart(
 fn counterpart(name: &str, definition: &Command, arguments: &[OsString]) -> Option<String> {
     let options = options(definition, arguments);
     let is_accepted = |name: &str| options.iter().any(|option| has_long_name(option, name));
-    // The option is only misplaced, or was typed with one hyphen.
+    // Give no advice if the command does have this option. It was then only misplaced, or typed
+    // with one hyphen.
     if spelling(&options, name).is_some_and(|flag| flag.starts_with("--")) {
         return None;
     }
@@ -205,7 +208,8 @@ fn counterpart(name: &str, definition: &Command, arguments: &[OsString]) -> Opti
 /// Returns a warning for each argument of the nodes that was probably meant for Swelkie.
 /// `definition` must accept `arguments`.
 pub(crate) fn misdirected(definition: &Command, arguments: &[OsString]) -> Vec<String> {
-    // Only clap knows which words are the values of options.
+    // Let clap find the nodes' arguments, because only clap knows which words are the values of
+    // options.
     let end = 1 + own_arguments(arguments).len();
     let Ok(matches) = definition.clone().try_get_matches_from(&arguments[..end]) else {
         return Vec::new();
@@ -245,7 +249,8 @@ pub(crate) fn misdirected(definition: &Command, arguments: &[OsString]) -> Vec<S
     warnings
 }
 
-/// Returns `true` if `value` shows that the bare name before it stands for `option`.
+/// Returns `true` if `value` looks like a value of `option`. If so, the word before it was probably
+/// meant as that option, although it has no leading hyphens.
 fn suits(option: &Arg, value: &str) -> bool {
     let mut subcommands = COMMON_SUBCOMMANDS.iter();
     if subcommands.any(|key| option.get_id() == key.name()) {

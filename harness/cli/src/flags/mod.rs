@@ -31,14 +31,16 @@ pub(crate) const STRESS_DURATION: &str = "stress-duration";
 pub(crate) struct TestFlags {
     pub spec: RunSpec,
     pub stress: Stress,
-    /// Every `--builtin`, for `compare`, which alone keeps more than the last.
+    /// The values of all `--builtin` flags. Only `compare` accepts several, and the other commands
+    /// keep the last one.
     pub builtins: Vec<String>,
 }
 
 impl Args for TestFlags {
     fn augment_args(mut command: Command) -> Command {
         for &key in Key::ALL {
-            // The help lists the flags in this order, and these two belong first in their section.
+            // The help lists flags in the order in which they are added. Add the two stress flags
+            // before `--keep`, so that they come first in their section.
             if key == Key::Keep {
                 command = command.args(stress_flags());
             }
@@ -96,7 +98,8 @@ fn to_name(text: &OsStr) -> String {
 fn flag(key: Key) -> Arg {
     let plain = Arg::new(key.name()).value_parser(OptionParser(key));
     let flag = match key.form() {
-        // `SetTrue` would set an absent switch to `false`, which would override a suite.
+        // Avoid `ArgAction::SetTrue`. It would set an absent switch to `false`, which would
+        // override the value in a suite file.
         Form::Switch => plain
             .action(ArgAction::Set)
             .num_args(0)

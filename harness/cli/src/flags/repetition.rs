@@ -1,7 +1,8 @@
-//! Finds the values on a command line that a later one replaces.
+//! Warns when a flag is given twice, so that its later value replaces the earlier one.
 //!
-//! Appending a flag to a reproduce command is convenient, so the last value counts. But a second
-//! `--faults` or `--checker` would leave a part of the test out, which must not go unnoticed.
+//! The last value counts, because it is convenient to append a flag to a reproduce command. But a
+//! second `--faults` or `--checker` would leave a part of the test out, which must not go
+//! unnoticed.
 
 use std::ffi::OsString;
 

@@ -111,7 +111,8 @@ impl HuntArguments {
             fail_fast: self.fail_fast,
             shard: self.runner.shard,
             harness: harness.clone(),
-            // The benchmark sets this variable to measure what a pattern is worth.
+            // The benchmark sets this variable to leave out fault patterns, and so measures how
+            // much each one contributes.
             disabled_patterns: match std::env::var("SWELKIE_HUNT_WITHOUT") {
                 Ok(names) => names.split(',').map(str::to_owned).collect(),
                 Err(_) => Vec::new(),
@@ -147,7 +148,8 @@ fn run_and_report(
         return Ok(ExitStatus::Success);
     }
 
-    // A bad store would otherwise show only at the first finding.
+    // Check the store now. Otherwise an unwritable store would be noticed only at the first
+    // finding.
     ensure_writable(spec.store())?;
 
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
@@ -169,9 +171,11 @@ fn run_and_report(
     Ok(status)
 }
 
-/// Says how to avoid a version manager's shim, if the programs of `spec` start through one.
+/// Prints advice if the programs of `spec` start through a shim, the slow wrapper script of a
+/// version manager such as pyenv.
 fn note_shim(spec: &RunSpec) {
-    // A PATH for the nodes is probably the remedy already.
+    // Say nothing if the user passes `PATH` to the nodes, because that probably avoids the shim
+    // already.
     if spec
         .env
         .iter()
@@ -296,7 +300,7 @@ pub(crate) fn publish(
         },
     )?;
 
-    // The page links only to the reports that exist.
+    // Render any postponed reports first, because the page links only to reports that exist.
     signals::render_postponed();
     let page = summary.page(spec.store(), results.exit_status, results.wall);
     if let Err(error) = directory.and_then(|directory| page.save(&directory)) {

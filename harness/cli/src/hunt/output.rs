@@ -23,7 +23,7 @@ use crate::search::{headline, regression_command};
 const ADD_ASSERTIONS: &str = "many bugs corrupt a node's state long before a client can tell; \
 assertions in the node find them sooner (see \"Assertions\" in the guide)";
 
-/// The warning after a hunt whose faults all missed.
+/// The warning after a hunt in which no fault had any effect.
 const NO_EFFECT: &str = "no fault affected any message, connection or node, so this hunt tested \
 no fault tolerance; check that the kinds in --nemesis apply to the node";
 
@@ -34,11 +34,12 @@ may assume that links keep their order, as with TCP, pass --fifo";
 /// The note on a finding that may be harmless.
 const NEEDS_STRICT: &str = "this may be harmless, so it fails a single run only with --strict";
 
-/// The note on a finding whose smaller run may not be a failure.
+/// The note on a finding whose minimized run could not be confirmed to fail.
 const UNCONFIRMED: &str = "the confirmation of the smaller run was cut short, so its nodes may only \
 be slow; the original run, under `related`, failed after the full wait";
 
-/// The faults that are suggested for a node that stores nothing.
+/// The kinds of fault to suggest for a node that stores nothing on disk, and so cannot survive a
+/// crash.
 const WITHOUT_CRASHES: [FaultKind; 6] = [
     FaultKind::Partition,
     FaultKind::OneWay,
@@ -76,7 +77,8 @@ pub(super) fn summary(
     }
     warnings.extend(coverage.warnings.lines());
 
-    // Drawn faults are optional, so no single run warns that they had no effect.
+    // Warn here about faults that had no effect. The hunt's random faults are marked as optional,
+    // so no single run warns about them.
     let missing = coverage.kinds.missing();
     if report.findings.is_empty() {
         if let Some(reason) = &coverage.undecided.first_reason
@@ -226,7 +228,8 @@ fn notes(finding: &Finding, coverage: &Coverage, spec: &RunSpec) -> Vec<String> 
         };
         notes.push(format!("the rest of the search injected no {faults}"));
         if optional_fault == OptionalFault::DisklessCrash {
-            // Naming a kind that has no effect would make the next hunt incomplete.
+            // Leave out the kinds that had no effect in this hunt. If the user named one of them,
+            // the next hunt would be inconclusive.
             let kinds = WITHOUT_CRASHES.into_iter();
             let mut kinds = kinds.filter(|&kind| !coverage.kinds.is_ineffective(kind));
             notes.push(format!(

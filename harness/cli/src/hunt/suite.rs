@@ -12,7 +12,8 @@ use swelkie_spec::Key;
 use crate::error::usage_error;
 use crate::suite::override_with;
 
-/// The options that describe one test, in addition to those that a hunt draws.
+/// The options that a hunt does not take from a suite file, because they describe one particular
+/// test. It also leaves out most of the [`DRAWN_OPTIONS`], which it chooses at random.
 const TEST_OPTIONS: [Key; 8] = [
     Key::Faults,
     Key::Nemesis,
@@ -35,7 +36,8 @@ pub(super) fn resolve(flags: &RunSpec) -> Result<RunSpec> {
     };
     let path = Path::new(first);
 
-    // Arguments for the nodes need no `--`, and may well name a TOML file of their own.
+    // If the flags name a node and the first argument is not a suite, treat it as an argument for
+    // the nodes. Those need no `--` before them, and may well name a TOML file.
     let file = match read(path) {
         Ok(file) => file,
         Err(_) if names_node(flags) => return Ok(flags.clone()),
@@ -63,7 +65,8 @@ fn names_node(spec: &RunSpec) -> bool {
 
 fn read(path: &Path) -> Result<SuiteFile> {
     let name = path.display().to_string();
-    // Reading an argument that names a pipe would take the data from the nodes.
+    // Read only regular files. If the argument names a pipe that is meant for the nodes, reading it
+    // would consume their data.
     if !path.is_file() {
         return Err(anyhow!(
             "{name} is not a suite file\nhelp: pass one, or name the node with --bin or --builtin"
@@ -83,7 +86,8 @@ fn system_under_test(file: SuiteFile) -> RunSpec {
         _ => file.defaults,
     };
 
-    // The system may work only with this many nodes or client programs, and with this much patience.
+    // Keep the number of nodes, the timeout of requests and the number of client programs, because
+    // the system may work only with these values.
     let mut kept = vec![Key::NodeCount, Key::RpcTimeout];
     if spec.client.is_some() {
         kept.push(Key::Concurrency);

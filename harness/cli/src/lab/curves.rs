@@ -1,4 +1,6 @@
-//! Measures the curves of a program for `swelkie lab threshold --bin`, and reports them.
+//! Runs the searches of `swelkie lab threshold --bin`, and reports their results. Each search
+//! measures a curve: how reliably the user's program reaches all nodes at different settings of a
+//! parameter.
 
 use std::fs;
 use std::path::Path;
@@ -48,7 +50,8 @@ pub(super) fn run(
 
     let mut reported = Ok(());
     if !curves.is_empty() {
-        // If the schedule cannot be stored, then neither could the results, which is reported below.
+        // Ignore an error from storing the schedule. Storing the results has then failed too, and
+        // that error is reported below.
         let commands = compare_commands(&curves, program, directory).unwrap_or_default();
         if !flags.common.quiet {
             print(&format_summary(&curves, &commands, directory))?;
@@ -70,7 +73,8 @@ pub(super) fn run(
         };
         reported = page.save(directory).map(drop);
     }
-    // If the directory cannot be written, the first error has the advice.
+    // Return the error from measuring first. If the directory cannot be written, both steps fail,
+    // but only the first error mentions `--out`.
     outcome?;
     reported?;
 
@@ -101,14 +105,15 @@ fn measure(
                 progress.show_status(index, &safe(&runs));
             }
             let step = curves[index].advance(program, seed, control);
-            // A row is stored before it is announced, so that not even SIGKILL loses it.
+            // Store each result before printing it, so that not even SIGKILL loses a printed
+            // result.
             if !curves[index].is_empty() {
                 store(curves, directory)?;
             }
             match step {
                 Ok(Some(line)) => progress.print(&safe(&line)),
                 Ok(None) => {}
-                // The type of the inner error decides how it is reported.
+                // Unwrap the inner error, because its type decides how it is reported.
                 Err(CurveError::Cell(error)) => return Err(error.into()),
                 Err(CurveError::Program(error)) => return Err(program::unbox(error)),
             }

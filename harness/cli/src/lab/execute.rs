@@ -168,7 +168,8 @@ fn restrict_to_shard(experiment: &mut Experiment, shard: Shard) {
     }
 }
 
-/// Returns the number of tasks. A task is a cell or a threshold search.
+/// Returns the number of tasks. A task is either a cell, which is one combination of an
+/// experiment's settings, or a threshold search.
 fn task_count(experiment: &Experiment) -> usize {
     experiment.cells.len() + experiment.searches.len()
 }
@@ -220,8 +221,9 @@ fn run_tasks(
         },
     )?;
 
-    // The results are in the order of the tasks, and an interrupt only omits the last ones. Only
-    // their measurements are used, because labels and expected values may have been edited since.
+    // Pair the results with their tasks by position, which works because an interrupt omits only
+    // the last results. Use only the stored measurements, because the labels and expected values
+    // may have been edited since.
     let cells = stored_cells
         .into_iter()
         .zip(&experiment.cells)

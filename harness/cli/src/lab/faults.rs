@@ -1,8 +1,9 @@
-//! The fault schedule of a program's threshold search.
+//! Adapts a fault schedule to the user's program, for `swelkie lab threshold --bin`.
 //!
-//! A schedule must mean the same for a program as for a strategy. The two are simulated differently:
-//! a run of a program ends with a final heal, which restarts nodes and then checks them, whereas a
-//! trial of a strategy has no such heal. This module closes that gap.
+//! A schedule must mean the same for a program as for the built-in strategy with which it is
+//! compared. The two are simulated differently, however. A run of a program ends by healing all
+//! faults, which restarts stopped nodes and then checks them. A trial of a strategy heals nothing.
+//! This module makes the run of a program behave like a trial.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +23,8 @@ pub(super) fn document(cell: &Cell) -> Document {
         None => Document::default(),
     };
 
-    // As in a trial, a node that does not come back before the horizon is not among "all nodes".
+    // If a fault keeps a node down beyond the cell's horizon, which is the time limit of a trial,
+    // stop the node for good. As in a trial, values then need not reach that node.
     for table in &mut document.fault {
         let stops_nodes = matches!(
             table.kind.get_ref(),
@@ -39,7 +41,8 @@ pub(super) fn document(cell: &Cell) -> Document {
             table.forever = Some(true);
             table.duration = None;
             table.wipe = None;
-            // A pause cannot last forever, but to the other nodes a kill looks the same.
+            // A pause cannot last forever, so replace it with a kill, which looks the same to the
+            // other nodes.
             if *table.kind.get_ref() == FaultKind::Pause {
                 table.kind = FaultKind::Kill.into();
             }

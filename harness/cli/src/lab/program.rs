@@ -1,4 +1,5 @@
-//! The measurements of an ordinary program: simulated runs of `broadcast`.
+//! Measures the user's program for `swelkie lab threshold --bin`, by simulating runs of the
+//! `broadcast` workload.
 
 use std::ffi::{OsStr, OsString};
 use std::fmt;
@@ -33,21 +34,22 @@ use crate::{environment, print, terminal, test};
 
 const WORKLOAD: &str = "broadcast";
 
-/// The time from the last broadcast to the end of the load. A whole interval would lengthen the wait
-/// at a low rate.
+/// The time from the last broadcast to the end of the load. It is a short constant, because a whole
+/// interval between broadcasts would lengthen the wait for the final reads at a low rate.
 const LOAD_SLACK: Duration = Duration::from_millis(10);
 
-/// The least number of clients per node in a run with faults. Small clusters get enough for twice the
-/// mean number of values per node.
+/// The minimum number of clients per node in a run with faults. A small cluster gets more: twice as
+/// many clients per node as each node receives values on average.
 const CLIENTS_PER_NODE: usize = 16;
 
-/// The runs per contender in the suggested comparison. A loss of 1% then shows as about ten values.
+/// The number of runs per contender in the suggested `swelkie compare` command. With this many, a
+/// loss of 1% shows as about ten lost values.
 const COMPARISON_RUNS: u64 = 10;
 
 /// A program whose arguments or variables contain the placeholder of a parameter.
 #[derive(Debug)]
 pub(super) struct NodeProgram {
-    /// The program, its arguments and variables, and the wait.
+    /// The options that name the program, its arguments and variables, and the time for recovery.
     template: RunSpec,
     /// The number of broadcasts per second.
     rate: f64,
@@ -55,7 +57,8 @@ pub(super) struct NodeProgram {
     interval: Duration,
     parameter: String,
     harness: Harness,
-    /// Protocol violations that a test only warns about would be the same in every run.
+    /// Ensures that warnings about protocol violations are printed only once, because they would be
+    /// the same in every run.
     warning: Once,
 }
 
@@ -119,15 +122,17 @@ impl NodeProgram {
             node_count: Some(cell.nodes as usize),
             topology: Some(topology),
             time_limit: Some(self.load()),
-            // Most runs lose values, and would be read again and again.
+            // Wait a fixed time before the final reads. Most of these runs lose values, and Swelkie
+            // would otherwise repeat the reads again and again.
             recovery_fixed: Some(true),
             run_to_end: Some(true),
             ..self.with_value(value)
         };
         spec.set_latency(cell.latency);
 
-        // The time limit heals all faults, but they must also hinder a node that repairs losses
-        // later. The wait therefore moves before that limit, apart from the least that a run allows.
+        // All faults are healed at the time limit, but they must also hinder a node that repairs
+        // losses after the last broadcast. Extend the time limit to cover the wait for the final
+        // reads, and keep only the shortest recovery phase that planning allows.
         if let Some(file) = &cell.faults
             && faults::has_faults(file.spec.document())
         {
@@ -145,7 +150,8 @@ impl NodeProgram {
         let Some(file) = &cell.faults else {
             return Ok(Vec::new());
         };
-        // Unlike the schedule of a run, this one has a file that errors can point into.
+        // Plan with the user's original schedule, so that errors can point into its file. The
+        // schedules of the actual runs are generated, and have no file.
         let spec = RunSpec {
             faults: Some(ScheduleSpec::clone(&file.spec).into()),
             ..self.conditions("", cell)?
@@ -162,7 +168,7 @@ impl NodeProgram {
         cell: &Cell,
     ) -> Result<Option<ScheduleSpec>, UsageError> {
         let mut document = faults::document(cell);
-        // Without a schedule of the user's, `--loss` says all that there is to say.
+        // Without a schedule from the user, the command needs only `--loss`.
         if cell.faults.is_none() || document == Document::default() {
             return Ok(None);
         }
@@ -196,7 +202,7 @@ impl NodeProgram {
             latency_dist: (shape != LatencyShape::Constant)
                 .then_some(LatencyDistribution::Exact(shape)),
             loss: (schedule.is_none() && cell.loss > 0.0).then_some(cell.loss),
-            // Half of the operations in a comparison are reads.
+            // Double the rate, because half of the operations in a comparison are reads.
             rate: Some(Rate::PerSecond(2.0 * self.rate)),
             time_limit: run.time_limit,
             recovery: run.recovery,
@@ -260,7 +266,8 @@ impl Program for NodeProgram {
 
         let mut stopped = StoppedNodes::default();
         if cell.faults.is_some() {
-            // A broadcast to a paused node keeps its client busy, and must not delay the others.
+            // Add clients, because a broadcast to a paused node keeps its client busy, and that
+            // must not delay the other broadcasts.
             spec.concurrency = Some(Concurrency::PerNode(
                 CLIENTS_PER_NODE.max(2 * VALUES_PER_RUN as usize / nodes.len()),
             ));
@@ -269,13 +276,15 @@ impl Program for NodeProgram {
             stopped = StoppedNodes::planned(plan.schedule());
         }
 
-        // A run may stop a node that nobody could foresee. If that node was to get later values, the
-        // run is repeated with other origins for them. Up to the stop, the repetition is the same run.
+        // Some faults choose their targets during the run, so they may stop a node that was due to
+        // receive later broadcasts. In that case, repeat the run, and send those broadcasts to
+        // other nodes. The repeated run is identical up to the time of the stop.
         let (report, after_heal) = loop {
             let broadcasts = stopped.broadcasts(&nodes, self.interval, seed);
             set_schedule(&mut spec, cell, broadcasts.clone()).map_err(RunError::from)?;
 
-            // The times of values are read from the journal, which needs a store.
+            // Use a temporary store, because the arrival times of values are read from the stored
+            // journal.
             let scratch = swelkie_drivers::scratch::create_in_memory()?;
             let discarded = RunSpec {
                 store: Some(scratch.path().to_owned()),
@@ -336,7 +345,8 @@ fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> 
     // A refused value counts as lost. Otherwise a node could reach any target by refusing most.
     let reached_all = acknowledged - lost.as_f64() as u64;
 
-    // A node with a slow timer is silent at most instants, so the whole second half of the wait counts.
+    // The nodes count as still sending if they sent anything in the second half of the wait.
+    // Looking only at the last instant would miss a node with a slow timer.
     let total_wait = wait.before_heal + wait.after_heal;
     let end = report.milestones.settled? + wait.after_heal;
     let midpoint = end.0.saturating_sub(total_wait.as_nanos() as u64 / 2);
@@ -389,7 +399,8 @@ impl FailedRun {
         let width = terminal::stdout_width().unwrap_or(usize::MAX);
         eprintln!("{}:", safe(&self.to_string()));
         print(&wrapped_summary(&report, color, width, Detail::Brief))?;
-        // The search has no answer, even if a program that is not deterministic passes this time.
+        // Never report success, even if a nondeterministic program passes this time, because the
+        // search has ended without an answer.
         Ok(report.exit_status.max(ExitStatus::Inconclusive))
     }
 }

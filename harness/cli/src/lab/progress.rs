@@ -6,7 +6,8 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::terminal;
 
-/// The seconds without output after which a log gets the status.
+/// The number of seconds without output after which the status is printed, if stderr is not a
+/// terminal.
 const LOG_INTERVAL: u64 = 20;
 
 /// The progress display of an experiment.

@@ -24,7 +24,8 @@ use crate::terminal::{self, DEFAULT_WIDTH};
 pub(crate) struct ExperimentResults {
     pub cells: Vec<CellResult>,
     pub thresholds: Vec<Threshold>,
-    /// `true` if the last threshold is the range so far of a search that was interrupted.
+    /// `true` if the last search was interrupted. The last of `thresholds` then has only the range
+    /// that the search had narrowed down so far.
     pub has_unfinished_search: bool,
     /// The reasons why results that were merged from shards are incomplete.
     pub shard_problems: Vec<ShardProblem>,
@@ -69,7 +70,9 @@ impl ExperimentResults {
 
     /// Returns the answer of the experiment, sentence by sentence.
     fn conclusion(&self, experiment: &Experiment) -> Vec<String> {
-        // A shipped conclusion was written before these results, which may contradict it.
+        // A built-in experiment comes with a written conclusion. Use it only if the results are
+        // complete and agree with their expected values, because they might otherwise contradict
+        // it.
         let (status, _) = self.verdict();
         if let Some(written) = &experiment.conclusion
             && status == ExitStatus::Success

@@ -1,4 +1,5 @@
-//! The shards of experiments: their records, and the report of their merged results.
+//! Supports `swelkie lab --shard`: records the results of each shard of an experiment, and reports
+//! the merged results.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -82,7 +83,8 @@ impl RunningShard {
     pub(super) fn end(mut self, results: &[CellResult]) -> Result<()> {
         if let ShardResults::Experiment(shard) = &mut self.record.results {
             for ((index, cell), result) in self.cells.iter().zip(results) {
-                // The shard ran without the expected values, which the merge needs.
+                // Add the cell's expected values back. The shard ran without them, but the merge
+                // checks them.
                 let complete = CellResult::new(cell, self.seed, result.measurements.clone());
                 shard.results.insert(*index, complete);
             }
@@ -158,7 +160,8 @@ impl MergedExperiment {
     /// has no cells to run, and serves only to report the merged results.
     fn new(merge: Merge<ExperimentShard>, store: &Path) -> MergedExperiment {
         let shard = merge.results;
-        // The name comes from a downloaded file, and must not lead out of the store.
+        // Use only the last component of the name. It comes from a downloaded file, and must not
+        // lead out of the store.
         let directory_name = Path::new(&merge.name).file_name().unwrap_or_default();
         MergedExperiment {
             directory: store.join("lab").join(directory_name),
@@ -189,7 +192,8 @@ impl MergedExperiment {
     /// Adds the results to the experiment's `cells.jsonl`, as a run without shards would.
     fn store_cells(&self) -> Result<()> {
         let mut store = ResultStore::<CellResult>::open(&self.directory).map_err(usage_error)?;
-        // Only complete results are in the order of a run without shards.
+        // Store nothing unless the results are complete. Otherwise the file would not end up in the
+        // same order as after a run without shards.
         if !self.results.shard_problems.is_empty() {
             return Ok(());
         }

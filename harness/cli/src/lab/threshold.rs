@@ -208,7 +208,8 @@ impl ThresholdArguments {
             candidates: None,
             ..self.search_block(strategy)
         };
-        // The lab would reject a schedule that only a program can run, so the faults are added later.
+        // Build the baseline without faults, and add them afterward. The lab would reject a
+        // schedule that only a program can run.
         block.conditions.faults = None;
         let mut baseline = self.experiment(SAMPLING, block, &harness.registry)?;
 
@@ -222,7 +223,9 @@ impl ThresholdArguments {
         }
         terminal::warn_all(&warnings.into_iter().unique().collect::<Vec<String>>());
 
-        // Other questions keep their results. The name of the baseline has a digest of the conditions.
+        // Put a digest of all inputs in the directory's name, so that different searches do not
+        // overwrite each other's results. `baseline.name` already has a digest of the cluster's
+        // conditions.
         let faults = schedule.as_ref().map(|file| file.spec.text());
         let inputs = format!(
             "{} {program} {candidates} {} {wait:?} {faults:?}",
@@ -320,7 +323,8 @@ impl ThresholdArguments {
     }
 
     fn search_block(&self, strategy: String) -> SearchBlock {
-        // The trials of a program are too slow for large clusters and rare failures.
+        // A program gets more modest defaults, because it is too slow to simulate on large
+        // clusters, or often enough to measure rare failures.
         let (nodes, targets): (&[&str], &[&str]) = match self.bin {
             Some(_) => (&["25"], &["0.99"]),
             None => (&["5", "10", "25", "100", "1000"], &["0.99", "0.999"]),

@@ -1,7 +1,8 @@
 //! Tracks how much of a suite is done.
 //!
-//! This says nothing about the time that is left. A run may stop early, wait for a stuck cluster or
-//! get slower as its nodes' state grows, and none of that shows beforehand.
+//! The fraction that is done is not an estimate of the time that is left. A run may stop early,
+//! wait for a stuck cluster or get slower as its nodes' state grows, and none of that can be
+//! predicted.
 
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use swelkie::suite::TestCase;
 
 /// The size of a suite, against which its progress is measured.
 pub(super) struct Completion {
-    /// The expected length of a run of each test, in the run's own time.
+    /// The expected length of a run of each test. For a simulation, this is virtual time.
     lengths: Vec<Duration>,
     /// The number of runs, or `None` if it is limited only by time.
     total: Option<u64>,
@@ -40,7 +41,8 @@ impl Completion {
 
     /// Returns the fraction of the runs or of the time that is over, whichever is greater.
     ///
-    /// `elapsed` is the wall time, and `active` has the test and the own time of each run in progress.
+    /// `elapsed` is the wall time. For each run in progress, `active` has the index of its test and
+    /// the time that has passed in the run, which is virtual time in a simulation.
     pub(super) fn fraction(
         &self,
         elapsed: Duration,

@@ -113,7 +113,8 @@ impl SuiteProgress {
         if let [run] = state.active
             && let Some(progress) = &run.progress
         {
-            // A simulation changes too quickly to follow, unless it waits.
+            // For a simulation, show only what it is waiting for. The rest of its status changes
+            // too quickly to read.
             let spec = &self.tests[run.test].spec;
             if spec.sim() {
                 parts.extend(describe_wait(progress));

@@ -104,7 +104,7 @@ impl OutputReader {
 
         let thread_matcher = Arc::clone(&matcher);
         thread::spawn(move || {
-            // An error ends the output early, which the comparison shows.
+            // Ignore an error here. It cuts the output short, which the comparison then reports.
             _ = copy_output(stdout, &thread_matcher);
             drop(end_sender);
         });
@@ -113,7 +113,8 @@ impl OutputReader {
 
     /// Waits for the rest of the output of a node that has exited.
     fn finish(self) -> OutputMatcher {
-        // A descendant of the node may keep the pipe open forever.
+        // Wait only for a limited time, because a descendant of the node may keep the pipe open
+        // forever.
         _ = self.end.recv_timeout(EXIT_TIMEOUT);
         self.matcher
             .lock()

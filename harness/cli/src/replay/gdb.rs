@@ -20,8 +20,8 @@ use crate::error::bail_usage;
 use crate::signals::Signals;
 use crate::{print, terminal};
 
-/// The most by which a displayed time is rounded up. Stopping this much earlier puts the stop before
-/// every event that is displayed with the time of `--at`.
+/// The largest amount by which a displayed time is rounded up. The replay stops this much before
+/// `--at`, so that every event that is displayed with that time is still to come.
 const ROUNDING: Duration = Duration::from_micros(500);
 /// The interval at which the socket is checked for a connection, and the process for signals.
 const ACCEPT_INTERVAL: Duration = Duration::from_millis(20);
@@ -98,8 +98,8 @@ impl GdbSocket {
     }
 
     fn print_instructions(&self, program: &Path, now: Time) -> io::Result<()> {
-        // What the user is about to see would not be the stored run. This is only advice, so the
-        // comparison at the end reports any errors.
+        // Warn if the replay already differs from the stored run, because the user would then be
+        // debugging another run. Ignore errors here, since the comparison at the end reports them.
         if !self.stored.report.run.records_discarded
             && let Ok(replayed) = Archive::open(&self.replay_directory)
             && let Ok(comparison) = replay::compare(&self.stored, &replayed)

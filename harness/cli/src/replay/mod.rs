@@ -128,7 +128,8 @@ fn check_node(stored: &Archive, node: &str, arguments: &ReplayArguments) -> Resu
     }
 
     let nodes = stored.report.nodes();
-    // The report does not list client programs. Their input can be printed or fed to a command.
+    // The report does not list client programs, so accept any name if the run had some. A client's
+    // input can be printed or fed to a command.
     let may_be_client = stored.report.spec.client.is_some() && arguments.is_feeding();
     if nodes.iter().any(|name| name == node) || may_be_client {
         return Ok(());

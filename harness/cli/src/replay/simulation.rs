@@ -81,7 +81,8 @@ struct ReplayWatcher<'a> {
 
 impl Watcher for ReplayWatcher<'_> {
     fn progress(&mut self, progress: &Progress) {
-        // The elapsed time excludes startup, so the replay never ends too early.
+        // `elapsed` excludes the nodes' startup, so this test can only end the replay later than
+        // the cutoff, and never earlier.
         self.is_past_cutoff = self
             .stored_cutoff
             .is_some_and(|cutoff| progress.elapsed > cutoff);
@@ -200,7 +201,8 @@ fn format_event(event: Option<&Event>) -> String {
     let Some(event) = event else {
         return "(no more events)".to_owned();
     };
-    // The times may differ by less than the usual millisecond.
+    // Show nanoseconds, because the times may differ by less than the millisecond that is usually
+    // shown.
     let seconds = event.time.nanos() / NANOS_PER_SECOND;
     let nanos = event.time.nanos() % NANOS_PER_SECOND;
     format!("{seconds}.{nanos:09} s  {}", describe(event))

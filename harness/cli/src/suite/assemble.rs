@@ -110,7 +110,8 @@ impl LoadedSuite {
             ..flags.clone()
         };
 
-        // All tests share one base seed. If none is given, the first test that needs it draws it.
+        // All tests share one base seed. If none is given, it is chosen at random when a test first
+        // needs it.
         let mut base_seed = flags.spec.seed.map(|seed| seed.0).or(self.file.seed);
         let mut cases: Vec<TestCase> = Vec::new();
         // The options that the suite gives each of `cases`.
@@ -120,7 +121,7 @@ impl LoadedSuite {
                 continue;
             }
 
-            // Several challenges have a test in common, which need not run twice.
+            // Several challenges have an identical test. Run it only once, under a joint name.
             if self.is_builtin()
                 && let Some(same) = written.iter().position(|spec| **spec == test_in_file.spec)
             {
@@ -131,7 +132,8 @@ impl LoadedSuite {
 
             let mut test = self.apply_flags(test_in_file, &overrides);
             let seeds = seeds(&test, &mut base_seed, runner)?;
-            // A single run keeps its report, as in `swelkie test`. Many would fill the disk.
+            // With several runs, keep only the records of failed ones by default, or they would
+            // fill the disk. A single run keeps its records, as in `swelkie test`.
             if seeds.count() != Some(1) || test.repeat > 1 {
                 test.spec.keep.get_or_insert(Keep::Failed);
             }
@@ -170,7 +172,8 @@ impl LoadedSuite {
             return Ok(names);
         }
 
-        // Results have the joint name of tests that ran as one, so that name selects both.
+        // Identical tests appear in the results under a joint name, so accept that name, and select
+        // both tests.
         let mut only = only.to_vec();
         if self.is_builtin() {
             for (index, first) in self.file.tests.iter().enumerate() {
@@ -225,7 +228,9 @@ impl LoadedSuite {
     fn apply_flags(&self, written: &SuiteTest, flags: &TestFlags) -> SuiteTest {
         let mut test = written.clone();
         test.spec = match written.added {
-            // With another time limit, rate or number of nodes, its schedule would miss its aim.
+            // A test that Swelkie has added to a challenge keeps its own options. With another time
+            // limit, rate or number of nodes, its faults would no longer expose the intended
+            // mistake.
             Some(_) => override_with(&written.spec, &flags.spec),
             None => override_with(&flags.spec, &written.spec),
         };
@@ -266,7 +271,8 @@ impl LoadedSuite {
         }
     }
 
-    /// Says which of the `flags` do not override some `selected` test, because it is an added one.
+    /// Prints a note that names the `flags` which some `selected` test ignores. A test that Swelkie
+    /// has added to a challenge keeps its own options.
     fn note_kept_options(&self, selected: &[&str], flags: &RunSpec) {
         let added: Vec<&SuiteTest> = self
             .file
@@ -283,7 +289,8 @@ impl LoadedSuite {
         }
     }
 
-    /// Points an error from planning the test at `index` at the flag or key that it is about.
+    /// Formats an `error` from planning the test at `index`, so that it points to the flag or the
+    /// key in the file that caused it.
     fn locate(&self, error: &UsageError, index: usize, flags: &TestFlags) -> anyhow::Error {
         let test = &self.file.tests[index];
         let name = excerpt(&test.name, 80);
@@ -350,7 +357,8 @@ fn read(path: &Path) -> Result<String> {
     })
 }
 
-/// Returns the seeds of a test. The first test that needs a missing `base_seed` draws it.
+/// Returns the seeds of a test. If the test needs a `base_seed` and there is none yet, sets it to a
+/// random seed.
 fn seeds(test: &SuiteTest, base_seed: &mut Option<u64>, runner: &RunnerArguments) -> Result<Seeds> {
     if let Some(seeds) = test.seeds(*base_seed) {
         return Ok(seeds);
