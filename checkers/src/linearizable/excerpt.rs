@@ -17,7 +17,7 @@ use std::ops::Range;
 
 use rustc_hash::FxHashSet;
 
-use super::depth_first::{self, Effect};
+use super::depth_first::{self, Obligation};
 use super::register::{Access, Call, INITIAL, Position, Value};
 use super::search::{SearchResult, interleave, with_limit};
 
@@ -382,10 +382,10 @@ impl<'a> Window<'a> {
         let size = (self.required.len() + self.optional.len()) as u64;
         *budget = budget.saturating_sub(SETUP * size);
 
-        let calls = required.map(|call| (call, Effect::Required)).chain(
+        let calls = required.map(|call| (call, Obligation::Required)).chain(
             optional
                 .iter()
-                .map(|&index| (self.calls[index], Effect::Optional)),
+                .map(|&index| (self.calls[index], Obligation::Optional)),
         );
         let search = depth_first::start(self.initial(), calls);
         with_limit(budget, ATTEMPT_BUDGET, |steps| interleave(search, steps))

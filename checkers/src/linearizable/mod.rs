@@ -39,7 +39,7 @@ mod violation;
 #[cfg(test)]
 mod tests;
 
-use depth_first::Effect;
+use depth_first::Obligation;
 use register::{Call, Value};
 use search::{SearchResult, interleave};
 
@@ -47,7 +47,10 @@ use search::{SearchResult, interleave};
 /// find a valid order, and the breadth-first search to show that there is none.
 fn search_register(initial: Value, calls: &[Call], budget: &mut u64) -> SearchResult {
     let searches = [
-        depth_first::start(initial, calls.iter().map(|&call| (call, Effect::Required))),
+        depth_first::start(
+            initial,
+            calls.iter().map(|&call| (call, Obligation::Required)),
+        ),
         breadth_first::start(initial, calls),
     ];
     interleave(searches.into_iter().flatten(), budget)

@@ -260,7 +260,7 @@ impl<'a> Runner<'a> {
             reports: self.keep_reports || is_shard || self.reporter.needs_all_cases(),
             stop: &|| self.signals.received(),
         };
-        let mut watcher = LiveReport {
+        let mut watcher = IncrementalReport {
             progress: &mut progress,
             reporter: self.reporter,
             report_skipped: self.report_skipped,
@@ -447,7 +447,7 @@ fn write_page_path(out: &mut SummaryWriter, label: &str, page: Option<&Path>) {
 }
 
 /// Writes runs to the JUnit file and then prints them, so that not even SIGKILL loses a printed failure.
-struct LiveReport<'a> {
+struct IncrementalReport<'a> {
     progress: &'a mut SuiteProgress,
     reporter: &'a mut Reporter,
     /// See [`Runner::report_skipped`].
@@ -462,7 +462,7 @@ struct LiveReport<'a> {
     last_write: Duration,
 }
 
-impl LiveReport<'_> {
+impl IncrementalReport<'_> {
     fn flush(&mut self) {
         /// The pause after a write, as a multiple of its duration. Each write replaces the whole file,
         /// so one for every run would take quadratic time.
@@ -493,7 +493,7 @@ impl LiveReport<'_> {
     }
 }
 
-impl Watcher for LiveReport<'_> {
+impl Watcher for IncrementalReport<'_> {
     fn on_run_finished(&mut self, _: &TestCase, run: &RunResult) {
         self.pending.push(run.clone());
     }

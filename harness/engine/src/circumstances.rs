@@ -77,7 +77,7 @@ impl Circumstances {
 
     /// Returns `true` if a circumstance that has been recorded so far excuses `node` for not
     /// answering during `period`.
-    pub(crate) fn excuse_silence(&self, node: usize, period: RangeInclusive<Nanos>) -> bool {
+    pub(crate) fn excuses_silence(&self, node: usize, period: RangeInclusive<Nanos>) -> bool {
         let mut silence = Anomaly::new(AnomalyKind::Unresponsive, "");
         silence.scope = Scope::of_node(node, period);
         let mut all = self.periods.values();
@@ -86,9 +86,9 @@ impl Circumstances {
 
     /// Returns all circumstances of a run that has ended.
     pub(crate) fn finish(cx: &Context, fleet: &Fleet) -> Vec<Circumstance> {
-        // `survey` records `StoresNothing` for every restarted node. Keep it only where it is known
-        // to be true: only a simulation can tell whether a node has stored data, and its last
-        // reports arrive after the run.
+        // `record_node_states` records `StoresNothing` for every restarted node. Keep it only where
+        // it is known to be true: only a simulation can tell whether a node has stored data, and
+        // its last reports arrive after the run.
         let stores_nothing = |node| cx.circumstances.is_simulated && !fleet.keeps_state(node, cx);
         cx.circumstances
             .periods
@@ -259,7 +259,7 @@ pub(crate) fn note_silent_adapter(period: RangeInclusive<Time>, node: usize, cx:
 
 /// Records the circumstances that follow from the current state of the nodes, such as a member that
 /// is still down. Call this whenever the engine concludes that the cluster has stopped working.
-pub(crate) fn survey(now: Time, history: &History, fleet: &Fleet, cx: &mut Context) {
+pub(crate) fn record_node_states(now: Time, history: &History, fleet: &Fleet, cx: &mut Context) {
     let membership = fleet.membership();
     for node in membership.uncertain() {
         let text = format!(

@@ -14,15 +14,15 @@ pub enum Stage {
     /// Nodes are being spawned and initialized.
     Starting,
     /// The main phase: clients invoke operations and faults are injected.
-    Operating,
+    Main,
     /// The majority phase: one majority after another must serve the basic operations.
-    Degraded,
+    Majority,
     /// The time limit has passed and faults are healed. Operations in flight are completing.
     Draining,
-    /// Clients are performing rounds of final reads.
-    Recovering,
+    /// The recovery phase: clients perform rounds of final reads.
+    Recovery,
     /// The progress phase: clients retry the basic operations until they succeed.
-    Probing,
+    Progress,
     /// A node has exited by itself and was restarted. The run waits to see whether it stays up.
     Stabilizing,
     /// The run has ended.
@@ -34,11 +34,11 @@ impl fmt::Display for Stage {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(match self {
             Stage::Starting => "starting",
-            Stage::Operating => "running",
-            Stage::Degraded => "testing each majority",
+            Stage::Main => "running",
+            Stage::Majority => "testing each majority",
             Stage::Draining => "awaiting the last replies",
-            Stage::Recovering => "recovering",
-            Stage::Probing => "testing that nodes still work",
+            Stage::Recovery => "recovering",
+            Stage::Progress => "testing that nodes still work",
             Stage::Stabilizing => "watching a restarted node",
             Stage::Finished => "checking the history",
         })

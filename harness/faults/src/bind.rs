@@ -169,7 +169,7 @@ fn select_links(
     cluster: &Participants,
 ) -> Links {
     match selector {
-        DynamicTargets::Targets(_) if kind.is_partitioning() => cluster.isolate(sets[0].clone()),
+        DynamicTargets::Targets(_) if kind.blocks_messages() => cluster.isolate(sets[0].clone()),
         DynamicTargets::Targets(_) => cluster.around(sets[0].clone()),
         DynamicTargets::Between(..) => Links::Both(sets[0].clone(), sets[1].clone()),
         DynamicTargets::FromTo(from, to) => {

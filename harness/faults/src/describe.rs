@@ -142,7 +142,7 @@ fn dynamic_action(action: &Action, targets: &DynamicTargets, cluster: &Participa
         DynamicTargets::Targets(targets) if kind == FaultKind::Operator => {
             format!("via {}", dynamic_set(targets, cluster))
         }
-        DynamicTargets::Targets(targets) if kind.targets_processes() || kind.is_partitioning() => {
+        DynamicTargets::Targets(targets) if kind.targets_processes() || kind.blocks_messages() => {
             dynamic_set(targets, cluster)
         }
         DynamicTargets::Targets(targets) => format!("around {}", dynamic_set(targets, cluster)),
@@ -205,7 +205,7 @@ fn static_action(action: &Action, cluster: &Participants) -> String {
 /// Describes a link fault and the links that it covers.
 pub(crate) fn link_fault(fault: &LinkFault, links: &Links, cluster: &Participants) -> String {
     let fault = FaultEffect::Link(fault.clone());
-    let links = if fault.kind().is_partitioning() {
+    let links = if fault.kind().blocks_messages() {
         blocked_links(links, cluster)
     } else {
         affected_links(links, cluster)

@@ -508,8 +508,8 @@ impl FaultKind {
     /// both sides, and only partitions and holds can form a ring.
     pub(crate) fn accepts_keyword(self, keyword: Keyword) -> bool {
         match keyword {
-            Keyword::MajoritiesRing => self.is_partitioning() && self != FaultKind::OneWay,
-            Keyword::All => !self.is_partitioning(),
+            Keyword::MajoritiesRing => self.blocks_messages() && self != FaultKind::OneWay,
+            Keyword::All => !self.blocks_messages(),
             Keyword::One
             | Keyword::Minority
             | Keyword::MinorityThird
@@ -591,7 +591,7 @@ impl FaultKind {
     }
 
     /// Returns `true` if this kind blocks messages, so that `targets` are isolated from the rest.
-    pub(crate) fn is_partitioning(self) -> bool {
+    pub(crate) fn blocks_messages(self) -> bool {
         let FaultEffect::Link(fault) = self.default_effect() else {
             return false;
         };

@@ -445,12 +445,12 @@ fn link_selection(links: &Links, fault: &LinkFault, cluster: &Participants) -> S
 
     // Do not use `targets` for a partition or a hold, where that key would exclude the links among
     // the targets.
-    let is_partitioning = FaultEffect::Link(fault.clone()).kind().is_partitioning();
+    let blocks_messages = FaultEffect::Link(fault.clone()).kind().blocks_messages();
     match links {
         Links::Between { from, to } => {
             Selection::directed(set_names(from, cluster), set_names(to, cluster))
         }
-        Links::Both(targets, peers) if !is_partitioning && *peers == cluster.all_nodes() => {
+        Links::Both(targets, peers) if !blocks_messages && *peers == cluster.all_nodes() => {
             Selection::targets(set_names(targets, cluster))
         }
         Links::Both(left, right) => {

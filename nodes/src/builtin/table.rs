@@ -63,12 +63,12 @@ struct Transaction {
     message: Message,
     request: Request,
     /// The effect of the latest attempt.
-    effect: Option<Effect>,
+    effect: Option<Execution>,
     conflicts: u32,
 }
 
 #[derive(Debug)]
-struct Effect {
+struct Execution {
     /// The new value of each changed row, or `None` to delete the row.
     writes: Vec<(u64, Option<i64>)>,
     reply: Value,
@@ -84,7 +84,7 @@ struct ServiceReply {
 
 impl Request {
     /// Returns the effect of the request on `rows`, or `None` if the rows do not permit it.
-    fn execute(self, rows: &Rows) -> Option<Effect> {
+    fn execute(self, rows: &Rows) -> Option<Execution> {
         let mut writes = Vec::new();
         let reply = match self {
             Request::Transfer { from, to, amount } => {
@@ -109,7 +109,7 @@ impl Request {
             }
             Request::Unknown => return None,
         };
-        Some(Effect { writes, reply })
+        Some(Execution { writes, reply })
     }
 }
 

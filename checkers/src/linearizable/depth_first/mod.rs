@@ -29,7 +29,7 @@ use moves::{Bridge, Configuration, Move, Scope};
 use pools::{LOOKUP, PoolId, Pools, Shortage};
 use schedule::Schedule;
 
-pub(super) use schedule::Effect;
+pub(super) use schedule::Obligation;
 
 /// The approximate maximum size of the stack in bytes. A full stack ends the search.
 const STACK_MEMORY: usize = 512 << 20;
@@ -37,7 +37,7 @@ const STACK_MEMORY: usize = 512 << 20;
 /// Starts a search. Returns `None` if more than 4,096 calls that complete are open at once.
 pub(super) fn start(
     initial: Value,
-    calls: impl IntoIterator<Item = (Call, Effect)>,
+    calls: impl IntoIterator<Item = (Call, Obligation)>,
 ) -> Option<Box<dyn Search>> {
     let (schedule, pools) = partition_calls(calls);
 
@@ -51,11 +51,11 @@ pub(super) fn start(
 }
 
 /// Puts the calls that complete into a schedule, and the indeterminate ones into pools.
-fn partition_calls(calls: impl IntoIterator<Item = (Call, Effect)>) -> (Schedule, Pools) {
+fn partition_calls(calls: impl IntoIterator<Item = (Call, Obligation)>) -> (Schedule, Pools) {
     let mut completed = Vec::new();
-    let mut effects = Vec::new();
+    let mut obligations = Vec::new();
     let mut indeterminate: BTreeMap<Access, Vec<Position>> = BTreeMap::new();
-    for (call, effect) in calls {
+    for (call, obligation) in calls {
         // A cas from a value to itself only observes that value.
         let operation = match call.operation {
             Access::Cas(from, to) if from == to => Access::Read(from),
@@ -63,18 +63,21 @@ fn partition_calls(calls: impl IntoIterator<Item = (Call, Effect)>) -> (Schedule
         };
 
         // A read that need not take effect constrains nothing.
-        if operation.is_read_only() && (effect == Effect::Optional || call.end.is_none()) {
+        if operation.is_read_only() && (obligation == Obligation::Optional || call.end.is_none()) {
             continue;
         }
         if call.end.is_some() {
             completed.push(Call { operation, ..call });
-            effects.push(effect);
+            obligations.push(obligation);
         } else {
             indeterminate.entry(operation).or_default().push(call.begin);
         }
     }
 
-    (Schedule::new(completed, effects), Pools::new(indeterminate))
+    (
+        Schedule::new(completed, obligations),
+        Pools::new(indeterminate),
+    )
 }
 
 /// A bridge that is being tried, and the pools that it uses.
@@ -363,12 +366,12 @@ impl<const W: usize> DepthFirst<W> {
             let event = *self.schedule.events.get(next.event)?;
 
             if event.is_invocation {
-                let effect = self.schedule.open(event);
+                let obligation = self.schedule.open(event);
                 let operation = self.schedule.operation(event.slot);
                 if !operation.is_read_only() {
                     next.usable.insert(event.slot);
                 }
-                if effect == Effect::Required && !operation.observes(next.value) {
+                if obligation == Obligation::Required && !operation.observes(next.value) {
                     next.required.insert(event.slot);
                 }
             } else if next.required.contains(event.slot) || next.usable.contains(event.slot) {

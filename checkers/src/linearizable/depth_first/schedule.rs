@@ -8,7 +8,7 @@ use crate::linearizable::slots::{Event, events};
 
 /// The obligation of a call to take effect.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::linearizable) enum Effect {
+pub(in crate::linearizable) enum Obligation {
     /// The call takes effect, unless it is indeterminate.
     Required,
     /// The call takes effect between its invocation and its completion, or never.
@@ -17,7 +17,7 @@ pub(in crate::linearizable) enum Effect {
 
 pub(super) struct Schedule {
     calls: Vec<Call>,
-    effects: Vec<Effect>,
+    obligations: Vec<Obligation>,
     /// For each call, the last invocation before its completion that writes the value it expects,
     /// or 0 if there is none.
     last_writer: Vec<Position>,
@@ -28,13 +28,13 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    /// `effects` has an entry for each of `calls`, all of which must complete.
-    pub(super) fn new(calls: Vec<Call>, effects: Vec<Effect>) -> Schedule {
+    /// `obligations` has an entry for each of `calls`, all of which must complete.
+    pub(super) fn new(calls: Vec<Call>, obligations: Vec<Obligation>) -> Schedule {
         let (events, slot_count) = events(&calls);
         let last_writer = last_writers(&calls, &events);
         Schedule {
             calls,
-            effects,
+            obligations,
             last_writer,
             events,
             open: vec![0; slot_count],
@@ -47,9 +47,9 @@ impl Schedule {
     }
 
     /// Puts the call of an invocation into its slot, and returns the call's obligation.
-    pub(super) fn open(&mut self, invocation: Event) -> Effect {
+    pub(super) fn open(&mut self, invocation: Event) -> Obligation {
         self.open[invocation.slot as usize] = invocation.call;
-        self.effects[invocation.call as usize]
+        self.obligations[invocation.call as usize]
     }
 
     /// Moves the cursor back to an earlier event.

@@ -7,7 +7,7 @@ use super::{
     access, brute_force, calls, config, is_linearizable_by_search, prefix, search, sequence, step,
 };
 use crate::linearizable::decide::check_register;
-use crate::linearizable::depth_first::{self, Effect};
+use crate::linearizable::depth_first::{self, Obligation};
 use crate::linearizable::register::{Access, Call};
 use crate::linearizable::search::{SearchResult, interleave};
 use crate::linearizable::{excerpt, search_register, stale};
@@ -110,9 +110,9 @@ impl Workload {
 fn depth_first(calls: &[Call], optional: impl Fn(usize) -> bool) -> SearchResult {
     let calls = calls.iter().enumerate().map(|(index, &call)| {
         let effect = if optional(index) {
-            Effect::Optional
+            Obligation::Optional
         } else {
-            Effect::Required
+            Obligation::Required
         };
         (call, effect)
     });

@@ -131,7 +131,7 @@ fn describe(
     let mut anomaly = assessment.anomaly.clone();
     if let Some(node) = anomaly.node {
         anomaly.node_name = Some(run.nodes[node].to_string());
-        if stalls::is_stall(&anomaly) {
+        if stalls::is_unanswering_node(&anomaly) {
             add_stall_evidence(run, journal, node, &mut anomaly);
         }
     }

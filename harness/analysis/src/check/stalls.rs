@@ -12,7 +12,7 @@ use swelkie_protocol::text::counted;
 use crate::faults::format_faults;
 
 /// Returns `true` for the kinds of anomaly that report a node that does not answer.
-pub(super) fn is_stall(anomaly: &Anomaly) -> bool {
+pub(super) fn is_unanswering_node(anomaly: &Anomaly) -> bool {
     matches!(
         anomaly.kind,
         AnomalyKind::Unresponsive

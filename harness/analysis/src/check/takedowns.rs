@@ -33,7 +33,8 @@ pub(super) fn describe_crash(run: &FinishedRun, anomaly: &Anomaly) -> Option<Str
 /// Returns a sentence about the faults that took nodes down between the operations of `anomaly`, if
 /// there are any.
 pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
-    let lists_its_faults = stalls::is_stall(anomaly) || anomaly.kind == AnomalyKind::NoProgress;
+    let lists_its_faults =
+        stalls::is_unanswering_node(anomaly) || anomaly.kind == AnomalyKind::NoProgress;
     if lists_its_faults || anomaly.inconclusive {
         return None;
     }

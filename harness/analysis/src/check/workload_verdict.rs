@@ -40,7 +40,7 @@ fn implied_validity(run: &FinishedRun, assessment: &Assessment) -> Option<Validi
     }
 
     // A node that does not answer matters here only if its final state is then unknown.
-    if stalls::is_stall(assessment.anomaly) {
+    if stalls::is_unanswering_node(assessment.anomaly) {
         let needs_final_reads = run.workload.properties().final_state == Some(FinalState::PerNode);
         return needs_final_reads.then_some(Validity::Unknown);
     }

@@ -206,7 +206,7 @@ fn search(hunt: &Hunt, spec: &RunSpec, runner: &mut Runner, quiet: bool) -> Resu
     }));
     let record = runner.start_shard(work)?;
 
-    let observer = LiveFindings {
+    let observer = IncrementalFindings {
         progress: SearchProgress::new(quiet, &runner.signals),
         reporter: Mutex::new(&mut *runner.reporter),
         spec,
@@ -225,13 +225,13 @@ fn search(hunt: &Hunt, spec: &RunSpec, runner: &mut Runner, quiet: bool) -> Resu
 }
 
 /// Writes each finding to the JUnit file before it is printed.
-struct LiveFindings<'a> {
+struct IncrementalFindings<'a> {
     progress: SearchProgress<'a>,
     reporter: Mutex<&'a mut Reporter>,
     spec: &'a RunSpec,
 }
 
-impl Observer for LiveFindings<'_> {
+impl Observer for IncrementalFindings<'_> {
     fn on_event(&self, event: Event) {
         if let Event::Found {
             cause,

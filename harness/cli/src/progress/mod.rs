@@ -109,7 +109,7 @@ fn opening_line(spec: &RunSpec) -> String {
 fn status_line(progress: &Progress, nodes: usize, limit: Duration) -> String {
     let elapsed = Duration::from_nanos(progress.elapsed.nanos());
     let clock = match progress.stage {
-        Stage::Operating => format!("{:.1}s of {}", elapsed.as_secs_f64(), exact_duration(limit)),
+        Stage::Main => format!("{:.1}s of {}", elapsed.as_secs_f64(), exact_duration(limit)),
         _ => short_duration(elapsed),
     };
     let [ok, fail, info] = progress.operations;
@@ -142,7 +142,7 @@ mod tests {
     #[test]
     fn status_line_shows_counts_and_faults() {
         let progress = Progress {
-            stage: Stage::Operating,
+            stage: Stage::Main,
             awaited: None,
             elapsed: Time(7_345_000_000),
             operations: [73, 2, 1],
@@ -157,7 +157,7 @@ mod tests {
         );
 
         let waiting = Progress {
-            stage: Stage::Probing,
+            stage: Stage::Progress,
             awaited: Some("n1 to reply".to_owned()),
             ..progress
         };

@@ -1,6 +1,6 @@
 //! End-to-end runs of real processes, mostly node programs like those that users write.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use swelkie::{Concurrency, RunSpec, TopologyChoice};
 use swelkie_checkers::{Anomaly, Validity};
@@ -107,9 +107,8 @@ fn short_run_takes_little_wall_time() {
             options.time_limit = Some(Duration::from_millis(500));
             options.rate = Some(Rate::PerSecond(40.0));
         });
-        let start = Instant::now();
         let report = run.report_unchecked();
-        let duration = start.elapsed();
+        let duration = Duration::from_secs_f64(report.run.wall_s);
         if report.validity == Validity::Valid && duration < LIMIT {
             return;
         }

@@ -139,7 +139,7 @@ impl<'a, C: Core> Driver<'a, C> {
 
             if next_tick <= now {
                 next_tick = now + self.tick_interval();
-                self.poll_silent_sources(now)?;
+                self.do_periodic_work(now)?;
                 self.tick(now)?;
             } else if self.core.wants_tick() {
                 self.tick(now)?;
@@ -162,7 +162,7 @@ impl<'a, C: Core> Driver<'a, C> {
 
     /// Does the periodic work that no [`Event`] triggers: resumes the supervisor if a node has
     /// stopped it, retries its unsent requests, and reads the Antithesis files.
-    fn poll_silent_sources(&mut self, now: Time) -> Result<(), Error> {
+    fn do_periodic_work(&mut self, now: Time) -> Result<(), Error> {
         self.supervisor.resume_guard();
         // Retry the unsent requests. The kernel can reject file descriptors even though the socket
         // is writable, and no event then announces that it will accept them again.

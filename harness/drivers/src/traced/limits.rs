@@ -33,7 +33,7 @@ pub(super) struct TcpWatch {
 }
 
 /// Returns an error if Swelkie runs under an emulator.
-pub(super) fn check_emulation() -> Result<(), Error> {
+pub(super) fn reject_emulator() -> Result<(), Error> {
     if !swelkie_tracer::is_emulated() {
         return Ok(());
     }

@@ -83,7 +83,7 @@ pub fn run<'a>(
     settings: &'a ProgramSettings,
     hooks: Hooks<'a, Engine>,
 ) -> Result<TracedReport, Error> {
-    limits::check_emulation()?;
+    limits::reject_emulator()?;
 
     let mut driver = Driver::start(engine, settings, hooks)?;
     driver.event_loop()?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use swelkie_network::Endpoint;
 use swelkie_protocol::{Body, Time};
 
-use super::pace::Pace;
+use super::pace::LapTimes;
 use super::{Circulation, LONG_PAUSE, MIN_DELIVERIES, SHORT_PAUSE};
 use crate::messaging::Packet;
 
@@ -84,8 +84,8 @@ struct Link {
     latest_id_at_delivery: Option<u64>,
     /// The number of consecutive laps in which no sender paused.
     streak: u64,
-    /// The pace of the consecutive laps, with or without pauses.
-    pace: Pace,
+    /// The durations of the consecutive laps, with or without pauses.
+    lap_times: LapTimes,
     deliveries: u64,
     delivered_at: Time,
     /// The longest time between two deliveries.
@@ -146,12 +146,12 @@ impl TrackedMessage {
         link.sent_id = packet.id;
         link.sent_at = now;
         if !has_returned {
-            link.pace = Pace::default();
+            link.lap_times = LapTimes::default();
             return None;
         }
         Some(Lap {
             streak: link.streak,
-            proves_uneven_pace: link.pace.add_lap(duration),
+            proves_uneven_pace: link.lap_times.add_lap(duration),
             messages,
         })
     }

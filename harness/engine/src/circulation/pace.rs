@@ -17,7 +17,7 @@ const MIN_SLOW_BLOCKS: u64 = 3;
 
 /// The durations of consecutive laps.
 #[derive(Default)]
-pub(super) struct Pace {
+pub(super) struct LapTimes {
     laps: u64,
     current_block: Duration,
     fastest_block: Option<Duration>,
@@ -25,7 +25,7 @@ pub(super) struct Pace {
     slow_blocks: u64,
 }
 
-impl Pace {
+impl LapTimes {
     /// Records a lap. Returns `true` if it ends a block, and the pace has been too uneven for timers.
     pub(super) fn add_lap(&mut self, duration: Duration) -> bool {
         self.laps += 1;
@@ -50,8 +50,8 @@ mod tests {
 
     /// Returns `true` if `count` laps are too uneven, where `millis` gives the duration of each.
     fn is_uneven(count: u64, millis: impl Fn(u64) -> u64) -> bool {
-        let mut pace = Pace::default();
-        (0..count).any(|lap| pace.add_lap(Duration::from_millis(millis(lap))))
+        let mut times = LapTimes::default();
+        (0..count).any(|lap| times.add_lap(Duration::from_millis(millis(lap))))
     }
 
     #[test]

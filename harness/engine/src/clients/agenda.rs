@@ -1,9 +1,8 @@
 //! Plans the progress phase, which checks after the faults that the cluster works again.
 //!
 //! The phase is a sequence of [`Trial`]s. Each trial sends some requests, called *probes*, to some
-//! nodes, and has one [`Goal`]. The goals come in this order:
-//!
-//! Each step is a [`Trial`] with one [`Goal`]. A run skips the trials that it does not need.
+//! nodes, and has one [`Goal`]. A run skips the trials that it does not need. The goals come in
+//! this order:
 //!
 //! 1. `ReadStoredValues`, for each member that has joined.
 //! 2. `ClusterWorks`. If that fails, the phase is over.
@@ -14,7 +13,7 @@
 //! 7. `MemberAnswers`, for each member that may have [stopped answering](super::answers) a kind of
 //!    request. If that fails, `OthersServe` and `MemberAnswersAfterOthers` confirm the suspicion.
 //!
-//! The `Progress` trial passes as soon as any one node serves each probe, which shows that the
+//! The `ClusterWorks` trial passes as soon as any one node serves each probe, which shows that the
 //! cluster works. The individual members are tested only after that, because until then a missing
 //! leader could explain their silence or their errors.
 
@@ -51,9 +50,13 @@ impl Trial {
     }
 }
 
-/// Returns the trials that precede `main`, which is the [`Goal::Progress`] trial. They read keys
-/// through each member that joined during the run and is not silent.
-pub(super) fn before(main: &Trial, is_silent: &[bool], cluster: &Cluster) -> Vec<Trial> {
+/// Returns the trials that precede `main`, which is the [`Goal::ClusterWorks`] trial. They read
+/// keys through each member that joined during the run and is not silent.
+pub(super) fn joiner_read_trials(
+    main: &Trial,
+    is_silent: &[bool],
+    cluster: &Cluster,
+) -> Vec<Trial> {
     let mut reads = main.probes.clone();
     reads.retain(|probe| probe.key().is_some() && !probe.kind.writes());
 
@@ -67,7 +70,11 @@ pub(super) fn before(main: &Trial, is_silent: &[bool], cluster: &Cluster) -> Vec
 /// Returns trials that read the most recently written keys through every member. The earlier trials
 /// have read each key through only one member, but the last fault may have left another member with
 /// old values.
-pub(super) fn last(main: &Trial, operations: &Operations, cluster: &Cluster) -> Vec<Trial> {
+pub(super) fn latest_write_trials(
+    main: &Trial,
+    operations: &Operations,
+    cluster: &Cluster,
+) -> Vec<Trial> {
     let workload = operations.workload();
     let Some(&read) = main
         .probes
@@ -109,9 +116,9 @@ pub(super) fn last(main: &Trial, operations: &Operations, cluster: &Cluster) -> 
         .collect()
 }
 
-/// Returns the trials that follow once `main`, which is the [`Goal::Progress`] trial, has
+/// Returns the trials that follow once `main`, which is the [`Goal::ClusterWorks`] trial, has
 /// succeeded. `first_operation` is the index of the first operation of the phase.
-pub(super) fn after(
+pub(super) fn member_trials(
     now: Time,
     main: &Trial,
     first_operation: usize,
@@ -279,9 +286,9 @@ fn still_serving(probe: &Probe, since: Time, operations: &Operations) -> BTreeSe
     serving
 }
 
-/// Returns the [`Goal::Answer`] trials. They cover each kind of request that all `members` have
-/// answered before, and each member that has not shown since the last fault that it still answers
-/// that kind. The `unresponsive` members are left out, because they have already failed.
+/// Returns the [`Goal::MemberAnswers`] trials. They cover each kind of request that all `members`
+/// have answered before, and each member that has not shown since the last fault that it still
+/// answers that kind. The `unresponsive` members are left out, because they have already failed.
 pub(super) fn answer_trials(
     now: Time,
     members: &[usize],
@@ -319,11 +326,11 @@ pub(super) fn answer_trials(
             if !membership.is_founder(node) && !answers.has_served(&probe, node) {
                 continue;
             }
-            let standing = answers.standing(&probe, node);
+            let recent = answers.recent(&probe, node);
             // Do not start a trial just to test a follow-up request. The final reads have already
             // sent every follow-up request that the member's replies called for.
-            let is_untested = standing.working_at < last_fault && probe.kind != ProbeKind::FollowUp;
-            if is_untested || !standing.ignored.is_empty() {
+            let is_untested = recent.working_at < last_fault && probe.kind != ProbeKind::FollowUp;
+            if is_untested || !recent.ignored.is_empty() {
                 trials.extend(Trial::new(Goal::MemberAnswers, vec![probe], vec![node]));
             }
         }
@@ -341,7 +348,7 @@ pub(super) fn confirmation(
     let mut others = members.to_vec();
     others.retain(|&other| other != node);
     // The members that ignore such requests too are tried last.
-    others.sort_by_cached_key(|&other| operations.answers().standing(&probe, other).ignored.len());
+    others.sort_by_cached_key(|&other| operations.answers().recent(&probe, other).ignored.len());
 
     [
         (Goal::OthersServe, others),

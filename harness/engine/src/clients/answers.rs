@@ -126,7 +126,7 @@ impl Timeouts {
 }
 
 /// How one member has lately treated one kind of request.
-pub(super) struct Standing {
+pub(super) struct RecentAnswers {
     /// The latest time at which the member is known not to have been stuck.
     pub working_at: Time,
     /// The indices of the requests since then, which have all timed out.
@@ -165,7 +165,7 @@ impl Answers<'_> {
         let operation = &self.history.operations[op];
         let is_unavailable = operation
             .cause_kind()
-            .is_some_and(|kind| *kind == CauseKind::from(ErrorCode::TemporarilyUnavailable.name()));
+            .is_some_and(|kind| kind.as_str() == ErrorCode::TemporarilyUnavailable.name());
         // The error may be the reply to a follow-up request that `probe` is not about.
         self.is_answered(op, probe)
             && (!is_unavailable || probe.is_served_by(operation, self.workload))
@@ -301,7 +301,7 @@ impl Answers<'_> {
     }
 
     /// Returns how `node` has treated the latest requests like `probe`.
-    pub(super) fn standing(&self, probe: &Probe, node: usize) -> Standing {
+    pub(super) fn recent(&self, probe: &Probe, node: usize) -> RecentAnswers {
         let operations = &self.history.operations;
         let mut working_at = Time::ZERO;
         let mut ignored = Vec::new();
@@ -337,7 +337,7 @@ impl Answers<'_> {
             ignored.retain(|&op| Time(operations[op].invoked) >= working_at);
         }
 
-        Standing {
+        RecentAnswers {
             working_at,
             ignored,
         }
@@ -349,7 +349,7 @@ impl Answers<'_> {
         let node = self.history.operations[op].node;
         let has_late_reply = self.timeouts.last_reply > Some(since);
         self.is_answered(op, probe)
-            || (has_late_reply && self.standing(probe, node).working_at > since)
+            || (has_late_reply && self.recent(probe, node).working_at > since)
     }
 
     /// Returns `true` if a request like `probe` has succeeded through `node`.
@@ -379,7 +379,7 @@ impl Answers<'_> {
     /// Requests from before `last_fault` prove nothing, because the node may have forwarded them to
     /// a peer that was paused or down.
     pub(super) fn is_stuck(&self, probe: &Probe, node: usize, last_fault: Time) -> bool {
-        let mut ignored = self.standing(probe, node).ignored;
+        let mut ignored = self.recent(probe, node).ignored;
         ignored.retain(|&op| Time(self.history.operations[op].invoked) >= last_fault);
 
         // A follow-up request cannot use a new key, so one blocked key may explain all of them.
@@ -445,7 +445,7 @@ impl Answers<'_> {
         let first_ignored = |node| {
             let served = stalled.iter().filter(|probe| self.has_served(probe, node));
             served
-                .filter_map(|probe| self.standing(probe, node).ignored.first().copied())
+                .filter_map(|probe| self.recent(probe, node).ignored.first().copied())
                 .min()
         };
         let mut nodes = Vec::from_iter(asked);
@@ -468,9 +468,9 @@ impl Answers<'_> {
             return None;
         }
 
-        let standing = self.standing(&probe, node);
+        let recent = self.recent(&probe, node);
         let operations = &self.history.operations;
-        let latest_first = (standing.ignored[0]..operations.len()).rev();
+        let latest_first = (recent.ignored[0]..operations.len()).rev();
         let success_elsewhere = latest_first.clone().find(|&op| {
             let operation = &operations[op];
             operation.node != node
@@ -489,7 +489,7 @@ impl Answers<'_> {
             node,
             probe,
             last_answer: self.last_answer(&probe, node)?,
-            ignored: standing.ignored,
+            ignored: recent.ignored,
             other_answer,
             success_elsewhere,
         })

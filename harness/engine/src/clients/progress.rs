@@ -191,7 +191,7 @@ enum Status {
 enum Next {
     /// The current trial goes on.
     SameTrial,
-    NextTrial,
+    NewTrial,
     EndOfPhase,
 }
 
@@ -224,7 +224,7 @@ impl ProgressPhase {
             probes: progress::required_probes(operations.workload(), operations.history()),
             nodes,
         };
-        let surveys = agenda::before(&main, &is_silent, cluster);
+        let surveys = agenda::joiner_read_trials(&main, &is_silent, cluster);
         ProgressPhase::new(now, config, surveys, main, operations, cluster, cx)
     }
 
@@ -395,11 +395,7 @@ impl ProgressPhase {
         let rules = self.rules();
         let is_ignoring = rules.demand == Demand::Answer
             && rules.patience.timeout != Timeout::Zero
-            && !operations
-                .answers()
-                .standing(&probe, node)
-                .ignored
-                .is_empty();
+            && !operations.answers().recent(&probe, node).ignored.is_empty();
         self.last_key = match self.last_key {
             ProbedKey::Usual if is_ignoring => ProbedKey::Other,
             _ => ProbedKey::Usual,
@@ -443,7 +439,7 @@ impl ProgressPhase {
         };
         match next {
             Next::SameTrial => false,
-            Next::NextTrial => self.start_next_trial(now, operations, cluster, cx),
+            Next::NewTrial => self.start_next_trial(now, operations, cluster, cx),
             Next::EndOfPhase => true,
         }
     }
@@ -459,7 +455,7 @@ impl ProgressPhase {
             }
             OnHang::SkipMember if hung.contains(&self.member()) => {
                 self.skip_silent_member(operations);
-                Some(Next::NextTrial)
+                Some(Next::NewTrial)
             }
             OnHang::KeepTrying | OnHang::EndPhase | OnHang::SkipMember => None,
         }
@@ -478,14 +474,18 @@ impl ProgressPhase {
     fn on_success(&mut self, now: Time, operations: &Operations, cluster: &Cluster) -> Next {
         if self.rules().on_success == OnSuccess::AskMembers && self.occasion != Occasion::Round {
             let first = self.record.first_operation;
-            self.agenda = agenda::after(now, &self.trial, first, operations, cluster).into();
+            self.agenda =
+                agenda::member_trials(now, &self.trial, first, operations, cluster).into();
             if self.occasion == Occasion::End {
-                self.agenda
-                    .extend(agenda::last(&self.trial, operations, cluster));
+                self.agenda.extend(agenda::latest_write_trials(
+                    &self.trial,
+                    operations,
+                    cluster,
+                ));
             }
             self.shared_deadline = now + self.config.timeout(cluster);
         }
-        Next::NextTrial
+        Next::NewTrial
     }
 
     /// Applies the rule for a trial that has given up on the `stalled` probes, unless it has yet to
@@ -506,7 +506,7 @@ impl ProgressPhase {
         }
 
         match rules.on_give_up {
-            OnGiveUp::Continue => Next::NextTrial,
+            OnGiveUp::Continue => Next::NewTrial,
             OnGiveUp::ReportStall => self.report_stall(now, stalled, operations, cluster, cx),
             OnGiveUp::ReportSilence => self.report_silence(now, operations, cluster, cx),
             OnGiveUp::ReportNotServing => {
@@ -628,7 +628,7 @@ impl ProgressPhase {
         self.record.stalled = stalled;
         self.record.unfinished = self.prober.pending();
         self.record.operations = history.operations[self.record.first_operation..].to_vec();
-        circumstances::survey(now, history, &cluster.fleet, cx);
+        circumstances::record_node_states(now, history, &cluster.fleet, cx);
         Next::EndOfPhase
     }
 
@@ -648,7 +648,7 @@ impl ProgressPhase {
         } else if self.fail_member(cluster, cx) {
             self.skip_silent_member(operations);
         }
-        Next::NextTrial
+        Next::NewTrial
     }
 
     /// Records that the member of the current trial has failed every attempt at `probe`.
@@ -661,7 +661,7 @@ impl ProgressPhase {
         cx: &mut Context,
     ) -> Next {
         if !self.fail_member(cluster, cx) {
-            return Next::NextTrial;
+            return Next::NewTrial;
         }
 
         let node = self.member();
@@ -680,7 +680,7 @@ impl ProgressPhase {
                     liveness::describe_error(attempts[attempts.len() - 1]),
                 )
             });
-        Next::NextTrial
+        Next::NewTrial
     }
 
     /// Schedules the trials that confirm that the member of the current trial ignores `probe`.
@@ -693,7 +693,7 @@ impl ProgressPhase {
         cx: &mut Context,
     ) -> Next {
         if self.write_off_if_damaged(cluster, cx) {
-            return Next::NextTrial;
+            return Next::NewTrial;
         }
 
         // The attempts prove nothing if the network has lost them, or if the member was down.
@@ -706,7 +706,7 @@ impl ProgressPhase {
                 self.agenda.push_front(trial);
             }
         }
-        Next::NextTrial
+        Next::NewTrial
     }
 
     /// Records that the member of the current trial has stopped answering `probe`, if the evidence
@@ -722,7 +722,7 @@ impl ProgressPhase {
         let node = self.member();
         let last_fault = cluster.nemesis.last_active(now);
         let Some(stuck) = operations.answers().evidence(probe, node, last_fault) else {
-            return Next::NextTrial;
+            return Next::NewTrial;
         };
 
         if cluster.fleet.has_adapter(node) {

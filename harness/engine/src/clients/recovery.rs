@@ -24,7 +24,7 @@
 //!   has left a request unanswered, until the node replies or the recovery time runs out.
 //! - Simultaneous requests can block each other forever, as two Paxos proposers do. Once a request
 //!   to a node has timed out in this phase, the node therefore gets its later requests at a
-//!   different moment than the other nodes. See [`Pace`].
+//!   different moment than the other nodes. See [`RetrySpacing`].
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -74,7 +74,7 @@ pub(crate) struct RecoveryPhase {
     round: Round,
     /// The nodes that have let a request of an earlier round time out.
     silent: BTreeSet<usize>,
-    pace: Pace,
+    spacing: RetrySpacing,
     /// The time from which the final reads have continuously satisfied the workload.
     recovered: Option<Time>,
     convergence: ConvergenceMonitor,
@@ -82,7 +82,7 @@ pub(crate) struct RecoveryPhase {
 
 /// When to send a request to a node that has timed out before in this phase.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Pace {
+enum RetrySpacing {
     /// Send it when no other request is in flight, or else after a short wait, so that all requests
     /// of the step start within one timeout.
     Staggered,
@@ -144,7 +144,7 @@ impl RecoveryPhase {
             rounds: 0,
             round: Round::default(),
             silent: BTreeSet::new(),
-            pace: Pace::Staggered,
+            spacing: RetrySpacing::Staggered,
             recovered: None,
             convergence: ConvergenceMonitor::new(cluster.messages_in_flight()),
         })
@@ -305,7 +305,7 @@ impl RecoveryPhase {
             None
         } else if operations.slots().is_idle() {
             Some(now)
-        } else if self.pace == Pace::Staggered {
+        } else if self.spacing == RetrySpacing::Staggered {
             Some(now + operations.timeout() / self.silent.len() as u32)
         } else {
             None
@@ -401,9 +401,10 @@ impl RecoveryPhase {
         // A fixed recovery reads only once, so it cannot try again.
         let may_repeat = !(self.config.fixed && has_final_reads(operations.workload()));
         let gives_up = self.next_reads.is_none() && self.recovered.is_none();
-        let can_try_alone = self.is_simulated && may_repeat && self.pace == Pace::Staggered;
+        let can_try_alone =
+            self.is_simulated && may_repeat && self.spacing == RetrySpacing::Staggered;
         if gives_up && may_have_collided && can_try_alone {
-            self.pace = Pace::Alone;
+            self.spacing = RetrySpacing::Alone;
             self.next_reads = Some(now);
         }
 

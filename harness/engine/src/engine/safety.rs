@@ -86,8 +86,8 @@ impl Engine {
     /// Ends the run if a check is due, and finds a violation.
     pub(super) fn end_if_unsafe(&mut self, now: Time) {
         let should_end = match self.stages.current() {
-            Stage::Operating => self.check_load(now),
-            Stage::Degraded | Stage::Recovering | Stage::Probing => self.check_wait(now),
+            Stage::Main => self.check_load(now),
+            Stage::Majority | Stage::Recovery | Stage::Progress => self.check_wait(now),
             Stage::Starting | Stage::Draining | Stage::Stabilizing | Stage::Finished => false,
         };
         if should_end {

@@ -3,16 +3,14 @@
 //! Most runs go through these stages:
 //!
 //! 1. `Starting`: the nodes are spawned and initialized. The stage ends when all of them are up.
-//! 2. `Operating`: clients invoke operations and the nemesis injects faults, until the time limit.
-//!    This is also called the *main phase*.
+//! 2. `Main`: clients invoke operations and the nemesis injects faults, until the time limit.
 //! 3. `Draining`: the faults have been healed. The run waits for the operations that are still in
 //!    flight, and for the nodes that are restarting.
-//! 4. `Recovering`: clients read from every node repeatedly. The last reads are the final reads.
-//! 5. `Probing`: clients send a few new requests, to check that the cluster still works. This is
-//!    also called the *progress phase*.
+//! 4. `Recovery`: clients read from every node repeatedly. The last reads are the final reads.
+//! 5. `Progress`: clients send a few new requests, to check that the cluster still works.
 //!
-//! With `--availability majority`, the stage `Degraded` follows `Operating`. It checks that the
-//! cluster works while a minority of its nodes is impaired. If a node has recently exited and been
+//! With `--availability majority`, the stage `Majority` follows `Main`. It checks that the cluster
+//! works while a minority of its nodes is impaired. If a node has recently exited and been
 //! restarted automatically, the run ends with `Stabilizing`, which checks that the node stays up.
 //!
 //! Any stage can also end the run directly, for example if every node has crashed, or after a
@@ -102,7 +100,7 @@ impl Stages {
     /// Returns the recovery phase while it is in progress.
     pub(super) fn active_recovery(&mut self) -> Option<&mut RecoveryPhase> {
         match self.current {
-            Stage::Recovering => self.recovery.as_mut(),
+            Stage::Recovery => self.recovery.as_mut(),
             _ => None,
         }
     }
@@ -110,8 +108,8 @@ impl Stages {
     /// Returns the progress phase, or that of the majority phase, while it is in progress.
     fn active_progress(&mut self) -> Option<&mut ProgressPhase> {
         match self.current {
-            Stage::Degraded => self.majority.as_mut()?.active_progress(),
-            Stage::Probing => self.progress.as_mut(),
+            Stage::Majority => self.majority.as_mut()?.active_progress(),
+            Stage::Progress => self.progress.as_mut(),
             _ => None,
         }
     }
@@ -119,7 +117,7 @@ impl Stages {
     /// Describes what the progress phase is waiting for, while it is in progress.
     pub(super) fn describe_wait(&self, directory: &Directory) -> Option<String> {
         match self.current {
-            Stage::Probing => self.progress.as_ref()?.describe_wait(directory),
+            Stage::Progress => self.progress.as_ref()?.describe_wait(directory),
             _ => None,
         }
     }
@@ -145,18 +143,18 @@ impl Engine {
         match stages.current {
             // The nodes are spawned by the first timer, which is due immediately.
             Stage::Starting if !self.cluster.fleet.has_started() => Time::ZERO,
-            Stage::Operating => {
+            Stage::Main => {
                 let invocation = self
                     .scheduled_deadline()
                     .unwrap_or_else(|| self.invocation_deadline());
                 stages.milestones.limit.min(invocation)
             }
-            Stage::Recovering => match &stages.recovery {
+            Stage::Recovery => match &stages.recovery {
                 Some(recovery) => recovery.next_deadline(),
                 // Client programs have a final phase instead of rounds of final reads.
                 None => self.final_phase_deadline(),
             },
-            Stage::Degraded | Stage::Probing => self
+            Stage::Majority | Stage::Progress => self
                 .stages
                 .active_progress()
                 .map_or(Time::MAX, |phase| phase.next_deadline()),
@@ -168,22 +166,22 @@ impl Engine {
     pub(super) fn on_stage_deadline(&mut self, now: Time, deadline: Time) {
         match self.stages.current {
             Stage::Starting => self.cluster.fleet.start(&mut self.cx),
-            Stage::Operating if self.stages.milestones.limit <= deadline => {
+            Stage::Main if self.stages.milestones.limit <= deadline => {
                 self.end_main_phase(now);
             }
-            Stage::Operating if self.script.is_some() => self.invoke_scheduled(now),
+            Stage::Main if self.script.is_some() => self.invoke_scheduled(now),
             // Stop once the schedule has ended the operations, even if this operation was due
             // earlier and had to wait for a client.
-            Stage::Operating if self.stages.end_of_operations() <= now => self.pacer.stop(),
-            Stage::Operating => self.invoke_next(now),
-            Stage::Recovering => match &mut self.stages.recovery {
+            Stage::Main if self.stages.end_of_operations() <= now => self.pacer.stop(),
+            Stage::Main => self.invoke_next(now),
+            Stage::Recovery => match &mut self.stages.recovery {
                 Some(recovery) => {
                     recovery.on_deadline(now, &mut self.operations, &self.cluster, &mut self.cx);
                 }
                 // Client programs have a final phase instead of rounds of final reads.
                 None => self.step_final_phase(now, deadline),
             },
-            Stage::Degraded | Stage::Probing => {
+            Stage::Majority | Stage::Progress => {
                 if let Some(progress) = self.stages.active_progress() {
                     progress.on_deadline(now, &mut self.operations, &self.cluster, &mut self.cx);
                 }
@@ -200,7 +198,7 @@ impl Engine {
 
         match self.stages.current {
             Stage::Starting => self.advance_startup(now),
-            Stage::Degraded => self.advance_majority(now),
+            Stage::Majority => self.advance_majority(now),
             Stage::Draining => {
                 let cluster = &mut self.cluster;
                 if cluster.nemesis.settle_membership(now, &cluster.fleet)
@@ -210,10 +208,10 @@ impl Engine {
                     self.start_recovery(now);
                 }
             }
-            Stage::Recovering => self.advance_recovery(now),
-            Stage::Probing => self.advance_progress(now),
+            Stage::Recovery => self.advance_recovery(now),
+            Stage::Progress => self.advance_progress(now),
             Stage::Stabilizing => self.complete(now),
-            Stage::Operating | Stage::Finished => {}
+            Stage::Main | Stage::Finished => {}
         }
 
         if self.stages.current != Stage::Starting && self.cluster.fleet.all_crashed() {
@@ -228,7 +226,7 @@ impl Engine {
             return;
         }
 
-        self.stages.enter(now, Stage::Operating);
+        self.stages.enter(now, Stage::Main);
         self.stages.milestones.zero = Some(now);
         self.stages.milestones.limit = now + self.stages.time_limit;
 
@@ -329,7 +327,7 @@ impl Engine {
 
         self.cluster.fleet.end_main_phase(now);
         if self.stages.has_majority_phase {
-            self.stages.enter(now, Stage::Degraded);
+            self.stages.enter(now, Stage::Majority);
             self.stages.majority = Some(MajorityPhase::new(self.stages.progress_config));
             self.cluster.heal(now, &mut self.cx);
         } else {
@@ -360,7 +358,7 @@ impl Engine {
     /// Schedules the final phase of the client programs, or else starts the rounds of final reads.
     /// Skips recovery if it has nothing to do.
     fn start_recovery(&mut self, now: Time) {
-        self.stages.enter(now, Stage::Recovering);
+        self.stages.enter(now, Stage::Recovery);
         self.stages.milestones.settled = Some(now);
 
         if let Some(programs) = &mut self.programs {
@@ -464,7 +462,7 @@ impl Engine {
             return;
         }
 
-        self.stages.enter(now, Stage::Probing);
+        self.stages.enter(now, Stage::Progress);
         self.stages.milestones.probed = Some(now);
         self.stages.milestones.probed_offset = Some(self.cx.journal.messages_size());
         self.stages.measured = Some(NetworkSnapshot {
@@ -483,7 +481,7 @@ impl Engine {
         {
             let timeout = self.stages.recovery_config.timeout;
             self.operations
-                .fix_liveness(now, timeout, &self.cluster, &mut self.cx);
+                .freeze_liveness(now, timeout, &self.cluster, &mut self.cx);
         }
     }
 
@@ -537,8 +535,8 @@ impl Engine {
         self.operations.report_inconsistencies(&mut self.cx);
         let timeout = self.stages.recovery_config.timeout;
         self.operations
-            .fix_liveness(now, timeout, &self.cluster, &mut self.cx);
-        circumstances::survey(
+            .freeze_liveness(now, timeout, &self.cluster, &mut self.cx);
+        circumstances::record_node_states(
             now,
             self.operations.history(),
             &self.cluster.fleet,

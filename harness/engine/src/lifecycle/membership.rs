@@ -27,7 +27,7 @@ const MIN_MEMBERS: usize = 3;
 const MAX_ACTIONS: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Standing {
+enum MemberStatus {
     Spare,
     Joining,
     Member,
@@ -37,7 +37,7 @@ enum Standing {
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    standing: Standing,
+    status: MemberStatus,
     /// `true` while a request about the node awaits its answer.
     is_pending: bool,
     /// The latest change that may take effect without the harness being told.
@@ -56,10 +56,10 @@ impl Membership {
     pub(super) fn new(node_count: usize, spares: usize) -> Membership {
         let founders = node_count - spares;
         let entries = (0..node_count).map(|node| Entry {
-            standing: if node < founders {
-                Standing::Member
+            status: if node < founders {
+                MemberStatus::Member
             } else {
-                Standing::Spare
+                MemberStatus::Spare
             },
             is_pending: false,
             unconfirmed: None,
@@ -73,7 +73,7 @@ impl Membership {
     /// Returns `true` if `node` is known to be a member.
     #[must_use]
     pub fn contains(&self, node: usize) -> bool {
-        self.entries[node].standing == Standing::Member
+        self.entries[node].status == MemberStatus::Member
     }
 
     /// Iterates over the nodes that are known to be members. There is at least one.
@@ -85,8 +85,8 @@ impl Membership {
     pub fn last_confirmed(&self) -> impl Iterator<Item = usize> {
         (0..self.entries.len()).filter(|&node| {
             matches!(
-                self.entries[node].standing,
-                Standing::Member | Standing::Leaving
+                self.entries[node].status,
+                MemberStatus::Member | MemberStatus::Leaving
             )
         })
     }
@@ -110,8 +110,8 @@ impl Membership {
 
     pub(super) fn is_uncertain(&self, node: usize) -> bool {
         matches!(
-            self.entries[node].standing,
-            Standing::Joining | Standing::Leaving
+            self.entries[node].status,
+            MemberStatus::Joining | MemberStatus::Leaving
         )
     }
 
@@ -123,8 +123,8 @@ impl Membership {
 
     pub(crate) fn may_have_left(&self, node: usize) -> bool {
         matches!(
-            self.entries[node].standing,
-            Standing::Leaving | Standing::Removed
+            self.entries[node].status,
+            MemberStatus::Leaving | MemberStatus::Removed
         )
     }
 
@@ -132,13 +132,13 @@ impl Membership {
     /// `None` if it can.
     pub(crate) fn obstacle(&self, change: Change, node: usize) -> Option<&'static str> {
         let entry = self.entries[node];
-        match (change, entry.standing) {
+        match (change, entry.status) {
             _ if entry.is_pending => Some("was the subject of another request"),
-            (Change::Remove, Standing::Member) if self.members().count() == 1 => {
+            (Change::Remove, MemberStatus::Member) if self.members().count() == 1 => {
                 Some("was the last member")
             }
-            (Change::Add, Standing::Spare | Standing::Joining)
-            | (Change::Remove, Standing::Member | Standing::Leaving) => None,
+            (Change::Add, MemberStatus::Spare | MemberStatus::Joining)
+            | (Change::Remove, MemberStatus::Member | MemberStatus::Leaving) => None,
             (Change::Add, _) => Some("was not a spare (see --spares)"),
             (Change::Remove, _) => Some("was not known to be a member"),
         }
@@ -161,9 +161,9 @@ impl Membership {
     fn begin(&mut self, change: Change, node: usize) {
         let entry = &mut self.entries[node];
         entry.is_pending = true;
-        entry.standing = match change {
-            Change::Add => Standing::Joining,
-            Change::Remove => Standing::Leaving,
+        entry.status = match change {
+            Change::Add => MemberStatus::Joining,
+            Change::Remove => MemberStatus::Leaving,
         };
     }
 
@@ -172,12 +172,12 @@ impl Membership {
         entry.is_pending = false;
 
         let (before, after) = match change {
-            Change::Add => (Standing::Spare, Standing::Member),
-            Change::Remove => (Standing::Member, Standing::Removed),
+            Change::Add => (MemberStatus::Spare, MemberStatus::Member),
+            Change::Remove => (MemberStatus::Member, MemberStatus::Removed),
         };
         match answer {
-            Answer::Accepted => entry.standing = after,
-            Answer::Refused if entry.unconfirmed != Some(change) => entry.standing = before,
+            Answer::Accepted => entry.status = after,
+            Answer::Refused if entry.unconfirmed != Some(change) => entry.status = before,
             Answer::Refused | Answer::Unknown => entry.unconfirmed = Some(change),
         }
     }
@@ -283,12 +283,12 @@ impl Fleet {
         self.mark_disturbed(now, &[node]);
         cx.emit(Effect::MembershipChanged { node });
 
-        match self.membership.entries[node].standing {
-            Standing::Joining | Standing::Leaving => {}
+        match self.membership.entries[node].status {
+            MemberStatus::Joining | MemberStatus::Leaving => {}
             // `keep_down` only prevents restarts. The process keeps running, in order to test that
             // a removed node does not disturb the members.
-            Standing::Removed => self.keep_down(node, cx),
-            Standing::Member | Standing::Spare => {
+            MemberStatus::Removed => self.keep_down(node, cx),
+            MemberStatus::Member | MemberStatus::Spare => {
                 if let Some(index) = self.nodes[node].departure.take() {
                     let status = self.exits[index].report.status;
                     let problem = format!("{status}, although its removal was refused");

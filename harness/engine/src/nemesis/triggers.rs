@@ -274,7 +274,7 @@ impl Nemesis {
     ) {
         // Messages sent during startup count toward dynamic names such as `busiest`, but only those
         // of the main phase can fire a trigger.
-        if !matches!(stage, Stage::Starting | Stage::Operating) {
+        if !matches!(stage, Stage::Starting | Stage::Main) {
             return;
         }
 
@@ -299,7 +299,7 @@ impl Nemesis {
         if directory.is_node(packet.src) {
             self.senders.update_groups(packet.src, &fields);
         }
-        if stage == Stage::Operating {
+        if stage == Stage::Main {
             self.message_types.insert(fields.kind(), is_between_nodes);
             let observation = Observation::Sent(&fields);
             self.evaluate(now, &observation, Occurrence::of(packet), target, directory);

@@ -24,7 +24,7 @@ impl Resolver<'_> {
         match selection {
             Selection::AllLinks => Ok(self.cluster.between_nodes()),
             Selection::Targets(names) => match kind {
-                Some(kind) if kind.is_partitioning() => self.resolve_isolation(kind, names, rng),
+                Some(kind) if kind.blocks_messages() => self.resolve_isolation(kind, names, rng),
                 _ => Ok(self.cluster.around(self.resolve_set(kind, names, rng)?)),
             },
             Selection::Between(left, right) => Ok(Links::Both(

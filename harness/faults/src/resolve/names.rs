@@ -73,7 +73,7 @@ impl Resolver<'_> {
         };
 
         let node_count = self.cluster.nodes.len();
-        let nodes = if kind.is_some_and(FaultKind::is_partitioning) {
+        let nodes = if kind.is_some_and(FaultKind::blocks_messages) {
             choose_side(keyword, node_count, rng)
         } else {
             choose(keyword, node_count, rng)

@@ -180,7 +180,7 @@ impl Resolver<'_> {
             } else {
                 cluster.directed(None, Some(targets))
             }
-        } else if kind.is_partitioning() {
+        } else if kind.blocks_messages() {
             self.random_partition(keyword, rng)
         } else if keyword == Keyword::All {
             cluster.between_nodes()
@@ -225,7 +225,7 @@ fn min_nodes(keyword: Keyword, kind: FaultKind) -> usize {
     match keyword {
         Keyword::MinorityThird => 4,
         Keyword::Minority | Keyword::MajoritiesRing => 3,
-        Keyword::One | Keyword::Majority | Keyword::Random if kind.is_partitioning() => 2,
+        Keyword::One | Keyword::Majority | Keyword::Random if kind.blocks_messages() => 2,
         Keyword::All if !kind.targets_processes() => 2,
         Keyword::One | Keyword::Majority | Keyword::Random | Keyword::All => 1,
     }

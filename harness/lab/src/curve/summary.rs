@@ -15,7 +15,7 @@ use super::rows::{Figures, Row, Side, borders, cheapest, tail};
 use super::steps::Step;
 use super::{Curve, ProgramRun, SAMPLING, VALUES_PER_RUN, steps};
 use crate::effect::Activity;
-use crate::experiment::conclusion::{describe_setting, irrelevance, poor_saving};
+use crate::experiment::conclusion::{describe_conditions, irrelevance, poor_saving};
 use crate::experiment::table::{NO_DATA, Table, format_optional};
 use crate::threshold::FLOODING;
 
@@ -210,7 +210,7 @@ impl Curve {
             timers: true,
             faults: self.all_runs().any(|run| run.met_fault),
         };
-        describe_setting(&cell, &cell.ineffective_conditions(activity))
+        describe_conditions(&cell, &cell.ineffective_conditions(activity))
     }
 
     fn all_runs(&self) -> impl Iterator<Item = &ProgramRun> {

@@ -223,7 +223,7 @@ pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<Strin
         sentences.push(sentence(search, threshold));
         // Mention this cost only if it saves little or nothing over flooding. The table lists all
         // costs anyway.
-        if saving_of(threshold).is_some() {
+        if poor_saving_of(threshold).is_some() {
             sentences.extend(cost(threshold));
         }
     }
@@ -235,7 +235,7 @@ pub fn of_thresholds(searches: &[Search], thresholds: &[Threshold]) -> Vec<Strin
 fn sentence(search: &Search, threshold: &Threshold) -> String {
     let cell = search.candidate_cell(0);
     let parameter = &search.parameter;
-    let mut setting = describe_setting(&cell, &threshold.ineffective);
+    let mut setting = describe_conditions(&cell, &threshold.ineffective);
     // List the strategy's fixed parameters, except those that the rest of the sentence mentions:
     // the searched parameter and, for `sample`, the peers among which it chooses.
     let is_smallest_enough = threshold.range == [0, 0] && !threshold.is_falling;
@@ -434,7 +434,7 @@ fn cost(threshold: &Threshold) -> Option<String> {
     };
     let text = format!("At {parameter}={value}, a value costs {messages} {noun}");
     let flooding = threshold.observed.flooding.map(three_digits);
-    Some(match (flooding, saving_of(threshold)) {
+    Some(match (flooding, poor_saving_of(threshold)) {
         (Some(flooding), Some(saving)) => {
             format!("{text}. Flooding costs {flooding}, so this setting {saving}.")
         }
@@ -443,7 +443,7 @@ fn cost(threshold: &Threshold) -> Option<String> {
     })
 }
 
-fn saving_of(threshold: &Threshold) -> Option<&'static str> {
+fn poor_saving_of(threshold: &Threshold) -> Option<&'static str> {
     poor_saving(
         threshold.messages_per_value()?,
         threshold.observed.flooding?,
@@ -463,7 +463,7 @@ pub(crate) fn poor_saving(messages: f64, flooding: f64) -> Option<&'static str> 
 }
 
 /// Describes the conditions that had an effect, as in `On a grid of 25 nodes with 5% loss`.
-pub(crate) fn describe_setting(cell: &Cell, ineffective: &[Ineffective]) -> String {
+pub(crate) fn describe_conditions(cell: &Cell, ineffective: &[Ineffective]) -> String {
     let nodes = counted(cell.nodes.into(), "node", "nodes");
     let topology_reason = ineffective
         .iter()

@@ -107,7 +107,7 @@ pub(super) struct Crossing {
 
 impl Crossing {
     /// Returns `true` if a candidate that is not ruled out looks as if it were above the target.
-    pub(super) fn is_in_sight(&self) -> bool {
+    pub(super) fn has_promising_candidate(&self) -> bool {
         let mut open = self.evidence.range(self.bounds.low..);
         open.any(|(_, evidence)| evidence.estimate >= self.target)
     }

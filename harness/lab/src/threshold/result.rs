@@ -92,7 +92,7 @@ impl Threshold {
     #[must_use]
     pub fn new(search: &Search, seed: Seed, observed: Observations) -> Threshold {
         let crossing = Crossing::new(search, &observed);
-        let is_falling = crossing.is_inverted && crossing.is_in_sight();
+        let is_falling = crossing.is_inverted && crossing.has_promising_candidate();
         let bounds = crossing.bounds;
         let range = if is_falling {
             [bounds.low - 1, bounds.high - 1]

@@ -58,7 +58,7 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     fn next(&self) -> Option<Step> {
-        let is_promising = self.crossing.is_in_sight();
+        let is_promising = self.crossing.has_promising_candidate();
         // If the first candidate is sufficient and no other looks insufficient, there is no range
         // to narrow.
         let probes = if self.crossing.is_inverted && !is_promising {

@@ -19,7 +19,7 @@ pub(crate) fn key_metrics(report: &Report) -> Markup {
     html! { dl.facts { (definitions(metrics::facts(report))) } }
 }
 
-fn definitions(facts: Vec<metrics::Fact>) -> Markup {
+fn definitions(facts: Vec<metrics::SummaryLine>) -> Markup {
     html! { @for (label, text) in facts { dt { (label) } dd { (safe_line(&text)) } } }
 }
 

@@ -17,7 +17,7 @@ use swelkie_store::report::Report;
 use super::format_metric;
 
 /// A labeled line of the summary: the label and its text.
-pub(crate) type Fact = (&'static str, String);
+pub(crate) type SummaryLine = (&'static str, String);
 
 /// The outcomes of an operation: the word that summaries show, and the one in the names of metrics.
 const OUTCOMES: [(&str, &str); 3] = [("ok", "ok"), ("fail", "fail"), ("indeterminate", "info")];
@@ -65,7 +65,7 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
 }
 
 /// Returns the lines about assertions, errors, traffic, propagation, recovery and harness lateness.
-pub(crate) fn facts(report: &Report) -> Vec<Fact> {
+pub(crate) fn facts(report: &Report) -> Vec<SummaryLine> {
     let metrics = &report.metrics;
     let mut facts = Vec::from_iter(early_stop(report));
     add_assertions(&mut facts, report);
@@ -79,7 +79,7 @@ pub(crate) fn facts(report: &Report) -> Vec<Fact> {
 }
 
 /// Returns the lines of a brief summary. Performance matters only if the run is valid.
-pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
+pub(crate) fn brief_facts(report: &Report) -> Vec<SummaryLine> {
     let metrics = &report.metrics;
     let mut facts = Vec::from_iter(early_stop(report));
     add_outcomes(&mut facts, report);
@@ -103,7 +103,7 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<Fact> {
 }
 
 /// Returns the line that says that a violation has cut the run short, if one has.
-fn early_stop(report: &Report) -> Option<Fact> {
+fn early_stop(report: &Report) -> Option<SummaryLine> {
     if !report.run.ended_at_violation {
         return None;
     }
@@ -118,7 +118,7 @@ fn early_stop(report: &Report) -> Option<Fact> {
 }
 
 /// Adds the number of operations with each outcome, such as `98 ok, 6 fail (node-down 6)`.
-fn add_outcomes(facts: &mut Vec<Fact>, report: &Report) {
+fn add_outcomes(facts: &mut Vec<SummaryLine>, report: &Report) {
     let metrics = &report.metrics;
     let mut parts = Vec::new();
     for (word, outcome) in OUTCOMES.into_iter().chain([PENDING]) {
@@ -154,7 +154,7 @@ fn add_outcomes(facts: &mut Vec<Fact>, report: &Report) {
 }
 
 /// Adds the number of started faults of each kind, such as `1 kill, 2 partition (1 without effect)`.
-fn add_fault_counts(facts: &mut Vec<Fact>, faults: &[FaultRecord]) {
+fn add_fault_counts(facts: &mut Vec<SummaryLine>, faults: &[FaultRecord]) {
     let mut by_kind: BTreeMap<&str, Vec<&FaultRecord>> = BTreeMap::new();
     for fault in faults.iter().filter(|fault| fault.start.is_some()) {
         by_kind
@@ -190,7 +190,7 @@ fn add_fault_counts(facts: &mut Vec<Fact>, faults: &[FaultRecord]) {
 }
 
 /// Adds the number of times that nodes exited by themselves under `--restart`.
-fn add_exits(facts: &mut Vec<Fact>, metrics: &Metrics) {
+fn add_exits(facts: &mut Vec<SummaryLine>, metrics: &Metrics) {
     let exits = metrics.count_of("nodes.exits");
     if exits > 0 {
         let text = format!(
@@ -202,7 +202,7 @@ fn add_exits(facts: &mut Vec<Fact>, metrics: &Metrics) {
 }
 
 /// Adds the delay with which the harness handled its deadlines in a live run.
-fn add_lateness(facts: &mut Vec<Fact>, report: &Report) {
+fn add_lateness(facts: &mut Vec<SummaryLine>, report: &Report) {
     if !report.spec.sim()
         && let Some(lateness) = report.metrics.get("harness.lateness.p99")
         && lateness.as_f64() > 0.0
@@ -216,7 +216,7 @@ fn add_lateness(facts: &mut Vec<Fact>, report: &Report) {
 }
 
 /// Adds the number of node assertions, and the names of those that the run did not cover.
-fn add_assertions(facts: &mut Vec<Fact>, report: &Report) {
+fn add_assertions(facts: &mut Vec<SummaryLine>, report: &Report) {
     if report.assertions.is_empty() {
         return;
     }
@@ -251,7 +251,7 @@ fn add_assertions(facts: &mut Vec<Fact>, report: &Report) {
 }
 
 /// Adds the error counts of failed and indeterminate operations.
-fn add_errors(facts: &mut Vec<Fact>, metrics: &Metrics) {
+fn add_errors(facts: &mut Vec<SummaryLine>, metrics: &Metrics) {
     for (label, prefix) in [
         ("errors", "ops.fail."),
         ("indeterminate", "ops.info."),
@@ -265,7 +265,7 @@ fn add_errors(facts: &mut Vec<Fact>, metrics: &Metrics) {
 }
 
 /// Adds the numbers of sent, dropped and duplicated messages, unless none were sent.
-fn add_network(facts: &mut Vec<Fact>, report: &Report) {
+fn add_network(facts: &mut Vec<SummaryLine>, report: &Report) {
     let metrics = &report.metrics;
     let servers = metrics.count_of("net.servers.msgs");
     let clients = metrics.count_of("net.clients.msgs");
@@ -321,7 +321,7 @@ fn messages_per_operation(report: &Report) -> Option<String> {
 /// If the values could be followed through the messages, the time comes from their paths, and the
 /// overall line ends with `suffix`. Otherwise this falls back to the stable latency, which is
 /// measured by reads and misses part of the time.
-fn add_spreading(facts: &mut Vec<Fact>, report: &Report, suffix: &str) {
+fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
     let metrics = &report.metrics;
     let workload = report.spec.workload();
     if !report.has_followed_values() {
@@ -341,7 +341,7 @@ fn add_spreading(facts: &mut Vec<Fact>, report: &Report, suffix: &str) {
 }
 
 /// Adds the time until values became stable, overall and by priority.
-fn add_stable_latency(facts: &mut Vec<Fact>, metrics: &Metrics, workload: &str) {
+fn add_stable_latency(facts: &mut Vec<SummaryLine>, metrics: &Metrics, workload: &str) {
     // Omit the stable latency if a value was lost. Maelstrom's definition pools the reads of all
     // nodes, and is then misleading.
     if metrics.count_of(&format!("{workload}.anomalies.lost")) > 0 {
@@ -406,7 +406,7 @@ fn describe_paths(report: &Report) -> String {
 }
 
 /// Adds the time until the final reads converged.
-fn add_recovery(facts: &mut Vec<Fact>, report: &Report) {
+fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
     let round_count = report.metrics.count_of("recovery.rounds");
     if round_count == 0 {
         return;

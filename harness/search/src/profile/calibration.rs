@@ -24,7 +24,7 @@ use swelkie_store::{ExitStatus, RunError, Watcher};
 use super::delays::Delays;
 use super::journal::Traffic;
 use super::logs::Logs;
-use super::outage::{Attempt, Outage, Service, local_operations, rejects_requests};
+use super::outage::{Attempt, AttemptResult, Outage, local_operations, rejects_requests};
 use super::{Cost, MIN_TIMER_INTERVALS, Profile, median};
 use crate::runner::{Rules, Runner};
 
@@ -93,7 +93,7 @@ pub(super) struct Baseline {
 
 /// The behavior of a cluster whose nodes are paused one at a time.
 #[derive(Default)]
-pub(super) struct Losses {
+pub(super) struct PauseResults {
     /// The messages of each run with pauses. The run with the shortest pauses comes first.
     pub traffic: Vec<Traffic>,
     /// The typical time from the start of a pause until the other nodes serve their clients again.
@@ -115,7 +115,7 @@ pub(crate) struct FailedRun {
 struct Records {
     exit_status: ExitStatus,
     /// The time at which operations began.
-    zero: Time,
+    operations_start: Time,
     end: Time,
     events: EventCount,
     logs: Logs,
@@ -217,7 +217,7 @@ impl<'a> Calibration<'a> {
         let second_half = &records.attempts[records.attempts.len() / 2..];
         let response_times = second_half
             .iter()
-            .filter(|attempt| attempt.service == Service::Served)
+            .filter(|attempt| attempt.result == AttemptResult::Served)
             .map(|attempt| attempt.duration)
             .collect_vec();
         let has_no_violation = matches!(
@@ -256,11 +256,11 @@ impl<'a> Calibration<'a> {
     ///
     /// We use pauses because a partition would still let a node renew its lease with a service, and
     /// a kill would erase the state of a node that stores nothing.
-    pub(super) fn run_losses(
+    pub(super) fn run_pauses(
         &mut self,
         baseline: &Baseline,
         expected: Duration,
-    ) -> Result<Losses, RunError> {
+    ) -> Result<PauseResults, RunError> {
         let mut lengths = vec![expected];
         if self.fault_free.sim() && !baseline.response_times.is_empty() {
             lengths.push(expected * RETRY_PAUSE_FACTOR);
@@ -275,13 +275,13 @@ impl<'a> Calibration<'a> {
         let mut nodes = all_nodes.clone();
         nodes.truncate(MAX_PAUSED_NODES);
 
-        let mut losses = Losses::default();
+        let mut pause_results = PauseResults::default();
         let mut outages = Vec::new();
         for length in lengths.dedup().filter(|length| !length.is_zero()) {
             let pauses = plan_pauses(nodes, baseline.startup_time, length);
             let records = self.run(&self.pausing_spec(&pauses))?;
-            let first_fault = records.zero + pauses[0].start;
-            losses
+            let first_fault = records.operations_start + pauses[0].start;
+            pause_results
                 .rare_logs
                 .extend(records.logs.rare(first_fault, &baseline.logs));
 
@@ -294,10 +294,10 @@ impl<'a> Calibration<'a> {
                     None => first_missed = first_missed.or(Some(pause.node)),
                 }
             }
-            losses.traffic.push(records.traffic);
+            pause_results.traffic.push(records.traffic);
 
             let Some(node) = first_missed else {
-                losses.failover = typical_outage(&outages, baseline);
+                pause_results.failover = typical_outage(&outages, baseline);
                 break;
             };
             // Do not try a longer pause if the cluster has no quorum without this node, because it
@@ -308,7 +308,7 @@ impl<'a> Calibration<'a> {
             }
             nodes = vec![node];
         }
-        Ok(losses)
+        Ok(pause_results)
     }
 
     /// Returns a run that has the `pauses`, followed by a restart of the last node. The restart
@@ -454,7 +454,7 @@ impl<'a> Calibration<'a> {
             events: report.run.events,
             logs,
             exit_status: report.exit_status,
-            zero: report.milestones.zero.unwrap_or_default(),
+            operations_start: report.milestones.zero.unwrap_or_default(),
             has_reached_limit: report.milestones.healed.is_some(),
             traffic,
             attempts: operations.all.iter().filter_map(Attempt::new).collect(),
@@ -466,7 +466,10 @@ impl<'a> Calibration<'a> {
 impl Records {
     fn cost(&self, startup_time: Duration) -> Cost {
         let EventCount { total, startup, .. } = self.events;
-        let seconds = self.end.since(self.zero + startup_time).as_secs_f64();
+        let seconds = self
+            .end
+            .since(self.operations_start + startup_time)
+            .as_secs_f64();
         Cost {
             total,
             startup,
@@ -489,18 +492,18 @@ impl Records {
                 let first_answer = self
                     .attempts
                     .iter()
-                    .find(|attempt| attempt.service == Service::Served);
+                    .find(|attempt| attempt.result == AttemptResult::Served);
                 first_answer.map(|attempt| attempt.invoked)
             }
         };
-        ready.map_or(Duration::ZERO, |ready| ready.since(self.zero))
+        ready.map_or(Duration::ZERO, |ready| ready.since(self.operations_start))
     }
 
     /// Returns how long `pause` kept the other nodes from serving their clients, or `None` if they
     /// did not serve them again before the pause ended.
     fn outage_during(&self, pause: &Pause, baseline: &Baseline) -> Option<Duration> {
         let patience = patience(&baseline.response_times);
-        let start = self.zero + pause.start;
+        let start = self.operations_start + pause.start;
         // Ignore the requests from just before the end of the pause. They could be held until the
         // node resumes, and still be answered quickly enough to count as served.
         let end = start + pause.length.saturating_sub(patience);

@@ -103,7 +103,7 @@ impl Traffic {
         for sent in self.node_messages.values() {
             // Measure intervals per sender and not per link, because a timer may choose any
             // recipient. Skip the messages of this type that were sent in answer to another node.
-            let timed = sent.iter().filter(|sent| sent.is_timed);
+            let timed = sent.iter().filter(|sent| sent.is_from_timer);
             let by_sender = timed.sorted_by_key(|sent| (sent.link[0], sent.time));
             let intervals = by_sender
                 .tuple_windows()
@@ -284,7 +284,7 @@ impl JournalReader {
             link: [sender, peer],
             time: now,
             is_response: self.nodes[sender].last_sender == recipient,
-            is_timed: self.nodes[sender].last_sender.is_none(),
+            is_from_timer: self.nodes[sender].last_sender.is_none(),
         };
         if message.is_segment {
             self.traffic
@@ -395,7 +395,7 @@ mod tests {
             for millis in times {
                 let transmission = Transmission {
                     time: Time::ZERO + Duration::from_millis(millis),
-                    is_timed: true,
+                    is_from_timer: true,
                     ..Transmission::default()
                 };
                 traffic.count_between_nodes(Some(&kind.into()), transmission);
@@ -411,12 +411,12 @@ mod tests {
         for round in 0..30 {
             time = time + Duration::from_millis([700, 1000, 1300][round % 3]);
             // Probes and their answers look alike.
-            for (delay, is_timed) in [(0, true), (40, false)] {
+            for (delay, is_from_timer) in [(0, true), (40, false)] {
                 let transmission = Transmission {
                     link: [0, 1 + round % 2],
                     time: time + Duration::from_millis(delay),
-                    is_response: !is_timed,
-                    is_timed,
+                    is_response: !is_from_timer,
+                    is_from_timer,
                 };
                 traffic.count_between_nodes(Some(&"packet".into()), transmission);
             }

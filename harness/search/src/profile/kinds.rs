@@ -109,7 +109,7 @@ pub(super) struct Transmission {
     /// `true` if the message directly followed a delivery from its recipient.
     pub is_response: bool,
     /// `true` if no message from any node prompted the message.
-    pub is_timed: bool,
+    pub is_from_timer: bool,
 }
 
 /// The body of a segment in the journal.

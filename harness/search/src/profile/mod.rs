@@ -27,7 +27,7 @@ use swelkie_spec::{RunSpec, UsageError};
 use swelkie_store::{ExitStatus, RunError, Watcher};
 use tracing::info;
 
-use self::calibration::{Baseline, Calibration, Losses};
+use self::calibration::{Baseline, Calibration, PauseResults};
 use self::delays::Delays;
 use self::journal::{Traffic, regular_period};
 use self::kinds::TagOffsets;
@@ -224,27 +224,28 @@ impl Profile {
         // other nothing.
         let is_cluster = first_run.nodes().len() > 1;
         let may_cooperate = first_run.sim() || baseline.traffic.has_peer_traffic;
-        let mut losses = Losses::default();
+        let mut pause_results = PauseResults::default();
         if is_cluster && may_cooperate && baseline.is_working {
-            losses = calibration.run_losses(&baseline, timing.longest_expected_failover())?;
-            if let Some(traffic) = losses.traffic.last() {
+            pause_results =
+                calibration.run_pauses(&baseline, timing.longest_expected_failover())?;
+            if let Some(traffic) = pause_results.traffic.last() {
                 timing.add_retry_timers(traffic);
             }
-            timing.failover = losses.failover;
+            timing.failover = pause_results.failover;
         }
 
         // Infer the tags of socket data from the run that pauses each node, because it has the most
         // kinds of traffic.
-        let varied = losses.traffic.first().unwrap_or(&baseline.traffic);
+        let varied = pause_results.traffic.first().unwrap_or(&baseline.traffic);
         let offsets = TagOffsets::infer(varied.segments.iter());
         profile.uses_sockets = !varied.segments.is_empty();
         baseline.traffic.classify(&offsets);
         profile.add_usual_traffic(&baseline.traffic);
-        for traffic in &mut losses.traffic {
+        for traffic in &mut pause_results.traffic {
             traffic.classify(&offsets);
             profile.add_fault_traffic(traffic);
         }
-        profile.rare_logs = Vec::from_iter(losses.rare_logs);
+        profile.rare_logs = Vec::from_iter(pause_results.rare_logs);
 
         let min_scale = if first_run.sim() {
             MIN_TIME_SCALE

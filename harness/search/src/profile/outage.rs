@@ -30,7 +30,7 @@ const ANSWERS: [ErrorCode; 3] = [
 
 /// What the result of an operation says about the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Service {
+pub(super) enum AttemptResult {
     /// The cluster executed the operation, whatever its result.
     Served,
     /// The operation conflicted with another one, which may be running or stuck.
@@ -47,7 +47,7 @@ pub(super) struct Attempt {
     pub invoked: Time,
     /// The time until the operation completed in any way.
     pub duration: Duration,
-    pub service: Service,
+    pub result: AttemptResult,
 }
 
 impl Attempt {
@@ -57,11 +57,13 @@ impl Attempt {
             return None;
         }
 
-        let service = match &operation.error {
-            _ if operation.completion == Completion::Ok => Service::Served,
-            Some((kind, _)) if ANSWERS.iter().any(|code| code.name() == kind) => Service::Served,
-            Some((kind, _)) if kind == ErrorCode::TxnConflict.name() => Service::Conflict,
-            _ => Service::Disturbed,
+        let result = match &operation.error {
+            _ if operation.completion == Completion::Ok => AttemptResult::Served,
+            Some((kind, _)) if ANSWERS.iter().any(|code| code.name() == kind) => {
+                AttemptResult::Served
+            }
+            Some((kind, _)) if kind == ErrorCode::TxnConflict.name() => AttemptResult::Conflict,
+            _ => AttemptResult::Disturbed,
         };
         let invoked = Time(operation.invoked);
         Some(Attempt {
@@ -69,16 +71,16 @@ impl Attempt {
             f: operation.f.clone(),
             invoked,
             duration: Time(operation.completed?) - invoked,
-            service,
+            result,
         })
     }
 
-    /// Returns the service for a client that waits no longer than `patience`.
-    fn service_within(&self, patience: Duration) -> Service {
+    /// Returns the result for a client that waits no longer than `patience`.
+    fn result_within(&self, patience: Duration) -> AttemptResult {
         if self.duration <= patience {
-            self.service
+            self.result
         } else {
-            Service::Disturbed
+            AttemptResult::Disturbed
         }
     }
 
@@ -104,19 +106,19 @@ impl Outage {
     /// An answer that takes longer than `patience` counts as a disturbance, because a node may hold
     /// requests back until there is a leader.
     pub(super) fn find(attempts: &[Attempt], patience: Duration) -> Outage {
-        let services = attempts
+        let results = attempts
             .iter()
-            .map(|attempt| attempt.service_within(patience))
+            .map(|attempt| attempt.result_within(patience))
             .collect_vec();
 
         let mut sum = 0;
         let mut highest_sum = 0;
         let mut operations = 0;
-        for (index, service) in services.iter().enumerate() {
-            sum += match service {
-                Service::Served => -1,
-                Service::Conflict => 0,
-                Service::Disturbed => DISTURBANCE_WEIGHT,
+        for (index, result) in results.iter().enumerate() {
+            sum += match result {
+                AttemptResult::Served => -1,
+                AttemptResult::Conflict => 0,
+                AttemptResult::Disturbed => DISTURBANCE_WEIGHT,
             };
             if sum > highest_sum {
                 highest_sum = sum;
@@ -130,9 +132,9 @@ impl Outage {
 
         // Check that the service really works after the peak. If some keys stay unavailable, the
         // sum can peak by chance while the outage goes on.
-        let later = &services[operations..];
-        let served = count(later, Service::Served);
-        let disturbed = count(later, Service::Disturbed);
+        let later = &results[operations..];
+        let served = count(later, AttemptResult::Served);
+        let disturbed = count(later, AttemptResult::Disturbed);
         if served >= CONFIRMING_OPERATIONS * (1 + disturbed) {
             Outage::Ended { operations }
         } else {
@@ -145,7 +147,7 @@ impl Outage {
     pub(super) fn find_first_success(attempts: &[Attempt], patience: Duration) -> Outage {
         let first = attempts
             .iter()
-            .position(|attempt| attempt.service_within(patience) == Service::Served);
+            .position(|attempt| attempt.result_within(patience) == AttemptResult::Served);
         match first {
             Some(0) => Outage::None,
             Some(operations) => Outage::Ended { operations },
@@ -159,7 +161,7 @@ pub(super) fn rejects_requests(attempts: &[Attempt]) -> bool {
     let second_half = &attempts[attempts.len() / 2..];
     let failures = second_half
         .iter()
-        .filter(|attempt| attempt.service == Service::Disturbed);
+        .filter(|attempt| attempt.result == AttemptResult::Disturbed);
     3 * failures.count() > second_half.len()
 }
 
@@ -170,7 +172,7 @@ pub(super) fn local_operations(attempts: &[Attempt]) -> BTreeSet<String> {
     let mut local: BTreeSet<String> = attempts.iter().map(|attempt| attempt.f.clone()).collect();
     for attempt in attempts
         .iter()
-        .filter(|attempt| attempt.service != Service::Served)
+        .filter(|attempt| attempt.result != AttemptResult::Served)
     {
         local.remove(&attempt.f);
     }
@@ -179,7 +181,7 @@ pub(super) fn local_operations(attempts: &[Attempt]) -> BTreeSet<String> {
     others.retain(|attempt| !local.contains(&attempt.f));
     let can_succeed = others
         .iter()
-        .any(|attempt| attempt.service == Service::Served);
+        .any(|attempt| attempt.result == AttemptResult::Served);
     if can_succeed && rejects_requests(&others) {
         local
     } else {
@@ -187,11 +189,8 @@ pub(super) fn local_operations(attempts: &[Attempt]) -> BTreeSet<String> {
     }
 }
 
-fn count(services: &[Service], wanted: Service) -> usize {
-    services
-        .iter()
-        .filter(|service| **service == wanted)
-        .count()
+fn count(results: &[AttemptResult], wanted: AttemptResult) -> usize {
+    results.iter().filter(|result| **result == wanted).count()
 }
 
 #[cfg(test)]
@@ -205,10 +204,10 @@ mod tests {
             f: "write".to_owned(),
             invoked: Time::ZERO,
             duration: Duration::from_secs(if outcome == '~' { 2 } else { 1 }),
-            service: match outcome {
-                '-' => Service::Disturbed,
-                'x' => Service::Conflict,
-                _ => Service::Served,
+            result: match outcome {
+                '-' => AttemptResult::Disturbed,
+                'x' => AttemptResult::Conflict,
+                _ => AttemptResult::Served,
             },
         });
         Outage::find(&Vec::from_iter(attempts), Duration::from_secs(1))
@@ -230,16 +229,16 @@ mod tests {
                 f: ["write", "read"][index % 2].to_owned(),
                 invoked: Time::ZERO,
                 duration: Duration::ZERO,
-                service: if matches!(index % 6, 0 | 2) {
-                    Service::Disturbed
+                result: if matches!(index % 6, 0 | 2) {
+                    AttemptResult::Disturbed
                 } else {
-                    Service::Served
+                    AttemptResult::Served
                 },
             })
             .collect_vec();
         assert!(local_operations(&attempts).iter().eq(["read"]));
 
-        attempts[1].service = Service::Disturbed;
+        attempts[1].result = AttemptResult::Disturbed;
         assert!(local_operations(&attempts).is_empty());
     }
 

@@ -275,7 +275,7 @@ impl Shrinker<'_> {
         current: &FailingRun,
         candidates: &[Setup],
     ) -> Option<(usize, FailingRun)> {
-        let goal = Goal::after(current);
+        let goal = Goal::preserving(current);
         self.trials
             .first_failing(candidates, goal, self.effort.attempts)
     }
@@ -360,9 +360,9 @@ impl Shrinker<'_> {
         expansions: &[Setup],
         list: List,
     ) -> Option<FailingRun> {
-        let (_, mut expanded) = self
-            .trials
-            .first_failing(expansions, Goal::after(failing), 1)?;
+        let (_, mut expanded) =
+            self.trials
+                .first_failing(expansions, Goal::preserving(failing), 1)?;
         self.minimize(&mut expanded, list);
         Some(expanded)
     }

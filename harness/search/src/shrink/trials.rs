@@ -62,7 +62,7 @@ pub(crate) struct Trials<'a> {
     limit: Limit,
     observer: &'a dyn Observer,
     start: Instant,
-    stall: Mutex<Stall>,
+    plateau: Mutex<Plateau>,
     runs: AtomicU64,
     /// The simulated candidates that missed their goal.
     rejected: Mutex<BTreeSet<SetupKey>>,
@@ -72,7 +72,7 @@ pub(crate) struct Trials<'a> {
 }
 
 /// The period without progress, which began when a candidate last failed.
-struct Stall {
+struct Plateau {
     start: Instant,
     runs: u64,
     /// `true` once the period has reached the limit. It stays `true` even if a run that was still
@@ -110,7 +110,7 @@ pub(super) enum Goal {
 
 impl Goal {
     /// Returns the goal that keeps a run as useful for a regression test as `current` is.
-    pub(super) fn after(current: &FailingRun) -> Goal {
+    pub(super) fn preserving(current: &FailingRun) -> Goal {
         let setup = &current.setup;
         let is_network_random =
             is_drawn(setup.latency()) || !setup.faults.plan.network.permanent.is_empty();
@@ -167,7 +167,7 @@ impl<'a> Trials<'a> {
             limit,
             observer,
             start: Instant::now(),
-            stall: Mutex::new(Stall {
+            plateau: Mutex::new(Plateau {
                 start: Instant::now(),
                 runs: 0,
                 is_final: false,
@@ -193,16 +193,16 @@ impl<'a> Trials<'a> {
     }
 
     fn has_stalled(&self) -> bool {
-        let mut stall = lock(&self.stall);
-        stall.is_final |= self.limit.is_reached(stall.start.elapsed(), stall.runs);
-        stall.is_final
+        let mut plateau = lock(&self.plateau);
+        plateau.is_final |= self.limit.is_reached(plateau.start.elapsed(), plateau.runs);
+        plateau.is_final
     }
 
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     fn record_progress(&self) {
-        let mut stall = lock(&self.stall);
-        stall.start = Instant::now();
-        stall.runs = 0;
+        let mut plateau = lock(&self.plateau);
+        plateau.start = Instant::now();
+        plateau.runs = 0;
     }
 
     /// Removes and returns the error that has stopped the search, if any.
@@ -264,7 +264,7 @@ impl<'a> Trials<'a> {
 
         let mut setup = original.setup.clone();
         setup.spec.recovery = Some((recovery / RECOVERY_DIVISOR).max(MIN_RECOVERY));
-        let (_, shorter) = self.first_failing(&[setup], Goal::after(original), 1)?;
+        let (_, shorter) = self.first_failing(&[setup], Goal::preserving(original), 1)?;
         Some(shorter)
     }
 
@@ -492,7 +492,7 @@ impl<'a> Trials<'a> {
 
     fn count_run(&self) {
         self.runs.fetch_add(1, Ordering::Relaxed);
-        lock(&self.stall).runs += 1;
+        lock(&self.plateau).runs += 1;
     }
 
     fn watcher(&self) -> impl Watcher {

@@ -48,7 +48,7 @@ use swelkie_protocol::{Rng, Seed, Unsynced};
 use swelkie_spec::{Concurrency, Key, LatencyDistribution, RunSpec};
 use swelkie_workloads::Keys;
 
-use self::generator::{ALL_NODES, Cluster, Faults, MAX_CLOCK_STEP, Setting};
+use self::generator::{ALL_NODES, Cluster, Faults, MAX_CLOCK_STEP, RunContext};
 use self::load::Extent;
 use self::pattern::{Load, Pattern, System};
 use self::random::{log_uniform, pick, pick_weighted, round_time};
@@ -303,7 +303,7 @@ impl<'a> Swarm<'a> {
             Stage::Swarm => self.draw_nodes(pattern, seed, rng),
             _ => (self.nodes(SMALL_CLUSTER), None),
         };
-        let mut run = Setting {
+        let mut run = RunContext {
             cluster: self.cluster(seed, &nodes, spares),
             scale: self.scale(),
             time_limit: extent.time_limit,

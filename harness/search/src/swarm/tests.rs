@@ -658,7 +658,7 @@ fn outages_around_corruptions_hit_only_the_peers_of_the_likely_victim() {
     let mut outages = 0;
     for seed in (0..20).map(Seed) {
         let cluster = swarm(&given, profile).cluster(seed, &nodes, None);
-        let run = Setting {
+        let run = RunContext {
             cluster,
             scale: 0.2,
             time_limit: 11.0,

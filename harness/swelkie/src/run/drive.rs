@@ -28,7 +28,7 @@ use super::recorder::Recorder;
 use crate::plan::{Nodes, Resolved};
 
 /// The results of a run that has not been checked yet.
-pub(super) struct Execution {
+pub(super) struct UncheckedRun {
     pub outcome: FinishedRun,
     pub events: EventCount,
     /// The panic message of each node, if any.
@@ -62,7 +62,7 @@ pub(super) fn execute(
     resolved: &Resolved,
     store: &mut Store,
     watcher: &mut dyn Watcher,
-) -> Result<Execution, RunError> {
+) -> Result<UncheckedRun, RunError> {
     let mut engine = Engine::new(config);
     let mut recorder = Recorder::new(
         store,
@@ -79,7 +79,7 @@ pub(super) fn execute(
     let store_warning = recorder.finish(&mut engine);
     let driver = result?;
 
-    let mut execution = Execution {
+    let mut execution = UncheckedRun {
         events: engine.event_count(),
         outcome: engine.into_outcome(),
         panics: driver.panics,

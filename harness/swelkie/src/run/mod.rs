@@ -29,7 +29,7 @@ use swelkie_store::store::Store;
 use swelkie_store::{ExitStatus, RunError, Watcher};
 use tracing::{debug, info, info_span};
 
-use self::drive::Execution;
+use self::drive::UncheckedRun;
 use self::files::RunFiles;
 use crate::harness::Harness;
 use crate::interrupt::Completion;
@@ -39,7 +39,7 @@ pub(crate) use self::files::render_report;
 
 /// The maximum number of events for which an interrupted run still renders its HTML report. A
 /// larger report would keep the user waiting, and `swelkie report` can render it later.
-const MAX_HURRIED_EVENTS: u64 = 50_000;
+const MAX_EVENTS_RENDERED_AFTER_SIGNAL: u64 = 50_000;
 
 /// Plans and executes a run. Blocks the calling thread, which may belong to a tokio runtime.
 ///
@@ -119,7 +119,9 @@ impl Plan {
         ));
         files.close(&mut report, &schedule, &mut execution.store_warnings)?;
         record_execution(&mut report, &resolved, execution);
-        if report.run.events.total > MAX_HURRIED_EVENTS && report.exit_status.is_interrupted() {
+        if report.run.events.total > MAX_EVENTS_RENDERED_AFTER_SIGNAL
+            && report.exit_status.is_interrupted()
+        {
             report.run.report = None;
         }
         files.publish(&mut report, stopwatch);
@@ -148,7 +150,7 @@ impl Plan {
 /// A run that has been executed and checked.
 struct CheckedRun {
     store: Store,
-    execution: Execution,
+    execution: UncheckedRun,
     /// The final content of `faults.toml`.
     schedule: String,
     checked: CheckResult,
@@ -202,7 +204,7 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
 }
 
 /// Fills in what the engine and the driver observed, and appends their warnings.
-fn record_execution(report: &mut Report, resolved: &Resolved, execution: Execution) {
+fn record_execution(report: &mut Report, resolved: &Resolved, execution: UncheckedRun) {
     let outcome = execution.outcome;
     let run_warnings = [
         execution.trace_warning,

@@ -21,7 +21,7 @@ use swelkie_store::checker::{CheckerOutput, ModelOutput};
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_store::store::Store;
 
-use super::drive::Execution;
+use super::drive::UncheckedRun;
 use super::timed;
 use crate::plan::Resolved;
 
@@ -32,7 +32,7 @@ const MAX_JOURNAL_SIZE: u64 = 256 << 20;
 /// Returns the verdict of a run. `schedule` is the final content of `faults.toml`.
 pub(super) fn check(
     resolved: &Resolved,
-    execution: &mut Execution,
+    execution: &mut UncheckedRun,
     store: &Store,
     schedule: &str,
     watcher: &mut dyn Watcher,

@@ -24,7 +24,7 @@ use swelkie_engine::Progress;
 
 use super::cancellation::Cancellation;
 use super::queue::RunQueue;
-use super::worker::{FinishedRun, Worker, WorkerEvent};
+use super::worker::{FinishedJob, Worker, WorkerEvent};
 use super::{RunOutcome, RunResult, TestCase};
 
 /// The longest time between two calls of [`Watcher::on_progress`].
@@ -247,7 +247,7 @@ impl Scheduler<'_> {
     }
 
     /// Forwards events to the watcher until all workers have exited. Returns the finished runs.
-    fn receive_runs(&mut self, events: &Receiver<WorkerEvent>) -> Vec<FinishedRun> {
+    fn receive_runs(&mut self, events: &Receiver<WorkerEvent>) -> Vec<FinishedJob> {
         let mut finished = Vec::new();
         let mut active: Vec<ActiveRun> = Vec::new();
         loop {

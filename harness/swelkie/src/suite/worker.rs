@@ -29,7 +29,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// A run that a worker has executed.
-pub(crate) struct FinishedRun {
+pub(crate) struct FinishedJob {
     /// The position of the run in the wave's start order.
     pub order: u64,
     pub result: RunResult,
@@ -40,7 +40,7 @@ pub(crate) enum WorkerEvent {
     /// A run started.
     Started(Job),
     /// A run finished.
-    Finished(Box<FinishedRun>),
+    Finished(Box<FinishedJob>),
     /// A run made progress.
     Progress(Job, Progress),
     /// A run produced a log line.
@@ -77,7 +77,7 @@ impl Worker<'_, '_> {
                 lock(self.queue).close();
             }
 
-            let finished = Box::new(FinishedRun {
+            let finished = Box::new(FinishedJob {
                 order: job.order,
                 result: run,
             });

@@ -40,7 +40,7 @@ use disk::host_files::HostFiles;
 use disk::inodes::Inodes;
 use kernel::affinity::PinnedCpu;
 use kernel::duplicate::Duplicate;
-use kernel::sys::{self, SharedPage, StopReason, Tid, Until, Watchdog};
+use kernel::sys::{self, SharedPage, StopReason, Tid, Until, WatchdogTimer};
 use kernel::{fence, proc};
 use machine::limits::Limits;
 use node::VirtualHost;
@@ -124,7 +124,7 @@ pub struct Tracer {
     uses_sockets: bool,
     cpu: PinnedCpu,
     faulting: Faulting,
-    watchdog: Watchdog,
+    watchdog: WatchdogTimer,
     debugger: Option<Box<Debugger>>,
 }
 
@@ -157,7 +157,7 @@ impl Tracer {
             uses_sockets: false,
             cpu: PinnedCpu::acquire(),
             faulting: Faulting::new(),
-            watchdog: Watchdog::new()?,
+            watchdog: WatchdogTimer::new()?,
             debugger: None,
         })
     }

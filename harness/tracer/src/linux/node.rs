@@ -46,7 +46,7 @@ pub(crate) struct VirtualHost {
     pub(crate) stopped: BTreeMap<Tid, Vec<ThreadId>>,
     /// The number of consecutive system calls that have achieved nothing, such as reads that fail
     /// with `EAGAIN`.
-    pub(crate) idle_count: u64,
+    pub(crate) poll_streak: u64,
     /// The virtual nanoseconds that have passed in spin loops and in series of calls that achieve
     /// nothing.
     pub(crate) busy_wait_time: u64,
@@ -120,7 +120,7 @@ impl VirtualHost {
             spinning: Vec::new(),
             checked_loops: BTreeSet::new(),
             stopped: BTreeMap::new(),
-            idle_count: 0,
+            poll_streak: 0,
             busy_wait_time: 0,
             streak: None,
             signal_pending: false,
@@ -151,23 +151,23 @@ impl VirtualHost {
     }
 
     /// Charges time for a nonblocking poll or a yield, which takes a microsecond at first.
-    pub(crate) fn charge_idle(&mut self) {
+    pub(crate) fn charge_poll(&mut self) {
         if self.ready.is_empty() {
             self.clock.advance(MICROSECOND);
         } else {
             self.clock.read();
         }
-        self.charge_fruitless_call();
+        self.charge_polling_call();
     }
 
     /// Charges time for a call that achieves nothing, such as a read that fails with `EAGAIN`. A
     /// node that makes only such calls is polling until some time has passed. The cost therefore
     /// grows quadratically with the number of consecutive calls, up to a millisecond per call.
-    pub(crate) fn charge_fruitless_call(&mut self) {
+    pub(crate) fn charge_polling_call(&mut self) {
         const CALLS_PER_STEP: u64 = 128;
 
-        self.idle_count += 1;
-        let growth = (self.idle_count / CALLS_PER_STEP).pow(2).saturating_sub(1);
+        self.poll_streak += 1;
+        let growth = (self.poll_streak / CALLS_PER_STEP).pow(2).saturating_sub(1);
         self.clock.advance(MILLISECOND.min(growth * MICROSECOND));
     }
 

@@ -19,7 +19,7 @@ use rustc_hash::FxHashMap;
 use swelkie_checkers::{History, MissingValue, Nanos, Phase, Value, ValueId};
 use swelkie_store::report::Reason;
 
-use super::outages::{Outage, Outages};
+use super::outages::{NodeOutage, NodeOutages};
 use crate::causes::MAX_BACKOFF_FACTOR;
 use crate::propagation::{Arrival, Attempts, Path, Propagation};
 
@@ -69,7 +69,7 @@ pub(super) struct Evidence<'a> {
     /// The endpoint to which the relevant dropped messages were addressed.
     pub dropped_at: Option<usize>,
     /// The outages that can have lost the value, or the one that stopped its sender or relay.
-    pub outages: Vec<&'a Outage<'a>>,
+    pub outages: Vec<&'a NodeOutage<'a>>,
 }
 
 impl<'a> Evidence<'a> {
@@ -86,7 +86,7 @@ impl<'a> Evidence<'a> {
     }
 
     /// Creates evidence that blames an outage. Without one, the value was simply never sent.
-    fn blaming(node: usize, cause: LossCause, outage: Option<&'a Outage<'a>>) -> Evidence<'a> {
+    fn blaming(node: usize, cause: LossCause, outage: Option<&'a NodeOutage<'a>>) -> Evidence<'a> {
         match outage {
             Some(outage) => Evidence {
                 outages: vec![outage],
@@ -115,7 +115,7 @@ struct Gap {
 /// Classifies missing values by their paths, the reads of the nodes, and the outages.
 pub(super) struct Classifier<'a> {
     propagation: &'a Propagation,
-    outages: &'a Outages<'a>,
+    outages: &'a NodeOutages<'a>,
     /// For each node, its successful reads in completion order.
     reads: Vec<Vec<Read>>,
     /// For each node, the invocation time of its last final read, if it had one.
@@ -130,7 +130,7 @@ impl<'a> Classifier<'a> {
         missing: &[&MissingValue],
         history: &History,
         propagation: &'a Propagation,
-        outages: &'a Outages<'a>,
+        outages: &'a NodeOutages<'a>,
     ) -> Classifier<'a> {
         let missing_ids: BTreeSet<ValueId> = missing.iter().map(|missing| missing.value).collect();
         let mut reads = vec![Vec::new(); history.nodes.len()];
@@ -268,7 +268,7 @@ impl<'a> Classifier<'a> {
         &self,
         arrival: &Arrival,
         last_read_index: Option<usize>,
-    ) -> Vec<&'a Outage<'a>> {
+    ) -> Vec<&'a NodeOutage<'a>> {
         let reads = &self.reads[arrival.endpoint];
         let last_with_value = last_read_index.map(|index| reads[index]);
 
@@ -319,7 +319,7 @@ impl<'a> Classifier<'a> {
         path: &Path,
         node: usize,
         recipient: usize,
-    ) -> (LossCause, Option<&'a Outage<'a>>) {
+    ) -> (LossCause, Option<&'a NodeOutage<'a>>) {
         // A message that is still in flight could have delivered the value in a longer run.
         let endpoint = &path.endpoints[recipient];
         if endpoint.in_flight > 0 {
@@ -364,7 +364,7 @@ impl<'a> Classifier<'a> {
     }
 
     /// Returns the outages of the sender of `attempts` since the last of those attempts.
-    fn outages_of_sender(&self, path: &Path, attempts: &Attempts) -> &'a [Outage<'a>] {
+    fn outages_of_sender(&self, path: &Path, attempts: &Attempts) -> &'a [NodeOutage<'a>] {
         let sender = path
             .endpoints
             .iter()
@@ -453,8 +453,8 @@ impl<'a> Classifier<'a> {
 
     /// Returns the restart of one possible sender, if every one of them restarted after it had
     /// received the value. Otherwise a restart is not to blame.
-    fn restart_of_all_senders(&self, path: &Path, gap: &Gap) -> Option<&'a Outage<'a>> {
-        let restarts: Option<Vec<&Outage>> = gap
+    fn restart_of_all_senders(&self, path: &Path, gap: &Gap) -> Option<&'a NodeOutage<'a>> {
+        let restarts: Option<Vec<&NodeOutage>> = gap
             .border
             .iter()
             .filter(|&&peer| !self.outages.stayed_down(peer))
@@ -475,7 +475,7 @@ fn next_retry(attempts: &Attempts) -> Nanos {
 }
 
 /// Returns `true` unless the retries had evidently stopped before the `outage` of their sender.
-fn is_interrupted_by(attempts: &Attempts, outage: &Outage) -> bool {
+fn is_interrupted_by(attempts: &Attempts, outage: &NodeOutage) -> bool {
     // A single attempt does not show when a retry would have been due.
     attempts.count == 1
         || outage

@@ -10,7 +10,7 @@ use swelkie_protocol::text::{counted, list, short};
 use swelkie_protocol::units::timestamp;
 
 use super::classify::{Evidence, LossCause};
-use super::outages::{Outage, Outages};
+use super::outages::{NodeOutage, NodeOutages};
 use crate::faults::format_faults;
 use crate::propagation::{Arrival, EndpointState, INFERRED_CAVEAT, Path, Propagation};
 
@@ -61,7 +61,7 @@ pub(super) struct Group<'a> {
     pub propagation: &'a Propagation,
     pub history: &'a History,
     pub faults: &'a [FaultRecord],
-    pub outages: &'a Outages<'a>,
+    pub outages: &'a NodeOutages<'a>,
 }
 
 impl<'a> Group<'a> {
@@ -428,7 +428,7 @@ impl<'a> Group<'a> {
 
     /// Returns the outage of the value's sender, if the recipient may have been killed before it
     /// read the message, and the sender was down before it could have tried again.
-    fn outage_that_prevented_a_retry(&self, loss: Loss) -> Option<&'a Outage<'a>> {
+    fn outage_that_prevented_a_retry(&self, loss: Loss) -> Option<&'a NodeOutage<'a>> {
         let evidence = loss.evidence;
         let was_sent_again = loss.path.endpoints[evidence.node].latest != evidence.arrival;
         if !evidence.is_unconfirmed || was_sent_again {
@@ -470,7 +470,7 @@ fn describe_attempts(path: &Path, recipient: &EndpointState) -> String {
 }
 
 /// Formats the outages after which a node no longer had a value.
-fn describe_restarts(outages: &[&Outage]) -> String {
+fn describe_restarts(outages: &[&NodeOutage]) -> String {
     if let [outage] = outages {
         return format!("{} without it", outage.describe());
     }
@@ -486,7 +486,7 @@ fn describe_restarts(outages: &[&Outage]) -> String {
 }
 
 /// Returns a sentence for each fault that undid changes on the disk of `node`.
-fn describe_undone_changes(outages: &[&Outage], node: &str) -> impl Iterator<Item = String> {
+fn describe_undone_changes(outages: &[&NodeOutage], node: &str) -> impl Iterator<Item = String> {
     let faults = outages.iter().flat_map(|outage| &outage.faults);
     faults.filter_map(move |fault| {
         let changes: Vec<String> = fault.undone(node).collect();

@@ -21,7 +21,7 @@ use super::values::ValueCause;
 use crate::propagation::Propagation;
 use classify::{Classifier, Evidence, LossCause};
 use describe::{Case, Group};
-use outages::Outages;
+use outages::NodeOutages;
 
 pub use stored::explain_stored_value;
 
@@ -37,7 +37,7 @@ pub(super) fn find(
     if missing.is_empty() {
         return Vec::new();
     }
-    let outages = Outages::new(propagation, records.history, records.faults);
+    let outages = NodeOutages::new(propagation, records.history, records.faults);
     let classifier = Classifier::new(missing, records.history, propagation, &outages);
 
     let mut groups = group_by_cause(missing, propagation, &classifier);
@@ -83,7 +83,7 @@ pub(crate) fn explain_values(
         return explanations;
     }
 
-    let outages = Outages::new(propagation, history, faults);
+    let outages = NodeOutages::new(propagation, history, faults);
     let classifier = Classifier::new(missing, history, propagation, &outages);
     for (value, paragraphs) in missing.iter().zip(&mut explanations) {
         let Some(path) = propagation.path(value.value) else {

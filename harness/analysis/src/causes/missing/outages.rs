@@ -10,7 +10,7 @@ use swelkie_protocol::units::timestamp;
 use crate::propagation::{Arrival, Propagation};
 
 /// The time between two incarnations of a node, or after the last one.
-pub(super) struct Outage<'a> {
+pub(super) struct NodeOutage<'a> {
     pub node: usize,
     /// The faults that took the node down or undid its disk writes, earliest first.
     pub faults: Vec<&'a FaultRecord>,
@@ -20,7 +20,7 @@ pub(super) struct Outage<'a> {
     pub restart: Option<Nanos>,
 }
 
-impl Outage<'_> {
+impl NodeOutage<'_> {
     /// Returns the time at which a fault took the node down, or `None` if the node exited itself.
     pub(super) fn killed(&self) -> Option<Nanos> {
         self.killed
@@ -48,18 +48,18 @@ impl Outage<'_> {
 }
 
 /// The outages of each endpoint, in order. The outage at index `i` ends incarnation `i + 1`.
-pub(super) struct Outages<'a> {
-    by_endpoint: Vec<Vec<Outage<'a>>>,
+pub(super) struct NodeOutages<'a> {
+    by_endpoint: Vec<Vec<NodeOutage<'a>>>,
     history: &'a History,
 }
 
-impl<'a> Outages<'a> {
+impl<'a> NodeOutages<'a> {
     /// Derives the outages of each endpoint from the starts of its incarnations.
     pub(super) fn new(
         propagation: &Propagation,
         history: &'a History,
         faults: &'a [FaultRecord],
-    ) -> Outages<'a> {
+    ) -> NodeOutages<'a> {
         let mut by_endpoint = Vec::new();
         for (node, name) in propagation.endpoints().iter().enumerate() {
             let starts = propagation.incarnations(node);
@@ -78,7 +78,7 @@ impl<'a> Outages<'a> {
                 let killed = kills
                     .first()
                     .and_then(|fault| fault.took_down(name.as_str()));
-                outages.push(Outage {
+                outages.push(NodeOutage {
                     node,
                     faults: kills,
                     killed: killed.map(Time::nanos),
@@ -87,7 +87,7 @@ impl<'a> Outages<'a> {
             }
             by_endpoint.push(outages);
         }
-        Outages {
+        NodeOutages {
             by_endpoint,
             history,
         }
@@ -99,12 +99,12 @@ impl<'a> Outages<'a> {
     }
 
     /// Returns the last outage of an endpoint.
-    pub(super) fn last(&self, endpoint: usize) -> Option<&Outage<'a>> {
+    pub(super) fn last(&self, endpoint: usize) -> Option<&NodeOutage<'a>> {
         self.by_endpoint[endpoint].last()
     }
 
     /// Returns the outages of an endpoint that had not ended by `time`.
-    pub(super) fn since(&self, endpoint: usize, time: Nanos) -> &[Outage<'a>] {
+    pub(super) fn since(&self, endpoint: usize, time: Nanos) -> &[NodeOutage<'a>] {
         let outages = &self.by_endpoint[endpoint];
         let ended =
             outages.partition_point(|outage| outage.restart.is_some_and(|restart| restart <= time));
@@ -113,7 +113,7 @@ impl<'a> Outages<'a> {
 
     /// Returns the outages of the recipient after `arrival`. This compares incarnations, because an
     /// arrival and a restart can have the same time.
-    pub(super) fn after(&self, arrival: &Arrival) -> &[Outage<'a>] {
+    pub(super) fn after(&self, arrival: &Arrival) -> &[NodeOutage<'a>] {
         let earlier = arrival.incarnation.saturating_sub(1);
         let outages = &self.by_endpoint[arrival.endpoint];
         outages.get(earlier..).unwrap_or_default()

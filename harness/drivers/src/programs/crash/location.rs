@@ -8,7 +8,7 @@ use swelkie_engine::Crash;
 
 use super::{at_location, message};
 use crate::programs::regex;
-use crate::programs::traces::{self, Frame, Language, Trace};
+use crate::programs::traces::{self, Frame, Language, StackTrace};
 
 /// Returns the crash of the last stack trace or panic in `lines`.
 pub(super) fn find(lines: &[&str]) -> Option<Crash> {
@@ -28,7 +28,7 @@ pub(super) fn find(lines: &[&str]) -> Option<Crash> {
 }
 
 /// Returns the crash that `trace` reports, if any.
-pub(in crate::programs) fn of_trace(trace: &Trace) -> Option<Crash> {
+pub(in crate::programs) fn of_trace(trace: &StackTrace) -> Option<Crash> {
     let frames = &trace.frames[..];
     let text = trace.message.unwrap_or_default();
     match trace.language? {

@@ -19,7 +19,7 @@ use swelkie_protocol::text::{self, counted};
 use swelkie_store::regular_file;
 
 use crate::programs::regex;
-use crate::programs::traces::{self, Frame, Language, Trace};
+use crate::programs::traces::{self, Frame, Language, StackTrace};
 
 /// The number of distinct stacks that are shown.
 const MAX_STACKS: usize = 5;
@@ -40,7 +40,7 @@ struct Thread<'a> {
 }
 
 impl<'a> Thread<'a> {
-    fn new(trace: &Trace<'a>) -> Thread<'a> {
+    fn new(trace: &StackTrace<'a>) -> Thread<'a> {
         let mut thread = Thread::default();
         for &frame in &trace.frames {
             if frame.is_library && thread.frames.is_empty() {

@@ -28,7 +28,7 @@ const MAX_MESSAGE_LINES: usize = 10;
 
 /// A stack trace, or the report of a panic or an exception.
 #[derive(Debug, Default)]
-pub(super) struct Trace<'a> {
+pub(super) struct StackTrace<'a> {
     /// The language, or `None` if nothing but the start of the trace was recognized.
     pub language: Option<Language>,
     /// The type of the error, such as `KeyError`. If Java or JavaScript exceptions are chained,
@@ -84,14 +84,14 @@ pub(super) fn has_marker(output: &[u8]) -> bool {
 }
 
 /// Returns the traces in `lines`, in order. The lines must not be blank or have colors.
-pub(super) fn parse<'a>(lines: &[&'a str]) -> impl Iterator<Item = Trace<'a>> {
+pub(super) fn parse<'a>(lines: &[&'a str]) -> impl Iterator<Item = StackTrace<'a>> {
     let mut next = 0;
     std::iter::from_fn(move || {
         let start = (next..lines.len()).find(|&index| starts_trace(&lines[index..]))?;
         let own_lines = &lines[start..start + layout::leading_len(&lines[start..])];
-        let mut trace = Trace {
+        let mut trace = StackTrace {
             span: start..start + own_lines.len(),
-            ..Trace::default()
+            ..StackTrace::default()
         };
 
         // Try the formats that are recognized by their frames first. A heading is less reliable,
@@ -136,7 +136,7 @@ fn starts_goroutine(line: &str) -> bool {
 }
 
 /// Reads a thread of a dump, or a traceback. The exception below the frames extends the span.
-fn python<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
+fn python<'a>(lines: &[&'a str], trace: &mut StackTrace<'a>) -> Option<Language> {
     // Use the last heading, and strip the `| ` margin below. In an exception group, each member has
     // its own heading and that margin.
     let format = regex!(PYTHON_HEADING);
@@ -161,7 +161,7 @@ fn python<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
 }
 
 /// Reads the last run of `at` frames and the exception above it, which may start before the span.
-fn at_frames<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
+fn at_frames<'a>(lines: &[&'a str], trace: &mut StackTrace<'a>) -> Option<Language> {
     // A JVM's dump lists the monitors of a frame below it, as in `- locked <0x6c19b18>`.
     let mut span = trace.span.clone();
     let last = span.rfind(|&index| regex!(r"^\s+at ").is_match(lines[index]))?;
@@ -209,7 +209,7 @@ fn at_frame(line: &str) -> Option<(Language, Frame<'_>)> {
 }
 
 /// Reads `a.rb:1:in 'f': message (Error)` and the `from` frames below it.
-fn ruby<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
+fn ruby<'a>(lines: &[&'a str], trace: &mut StackTrace<'a>) -> Option<Language> {
     let frame = regex!(r"^(?:\s+from )?(?<path>\S.*?):(?<line>\d+):in [`'](?<function>[^']*)'");
     let heading = lines
         .iter()
@@ -225,7 +225,7 @@ fn ruby<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
 }
 
 /// Reads the stack of a goroutine, in which each call takes two lines, and the panic above it.
-fn go<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
+fn go<'a>(lines: &[&'a str], trace: &mut StackTrace<'a>) -> Option<Language> {
     let later_lines = &lines[trace.span.end..];
     let lines = &lines[trace.span.clone()];
 
@@ -261,7 +261,7 @@ pub(super) fn go_frame<'a>(call: &'a str, location: &'a str) -> Option<Frame<'a>
 }
 
 /// Reads the report of an uncaught exception, which has no frames.
-fn cpp<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
+fn cpp<'a>(lines: &[&'a str], trace: &mut StackTrace<'a>) -> Option<Language> {
     let heading = regex!(CPP_HEADING);
     let found = lines.iter().find_map(|line| heading.captures(line))?;
     let mut texts = lines.iter().map(|line| line.trim_start());
@@ -272,7 +272,7 @@ fn cpp<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
 
 /// Reads a panic. Its message is below its location, before it (until Rust 1.73), or after it (in
 /// a simulated built-in node).
-fn rust<'a>(lines: &[&'a str], trace: &mut Trace<'a>) -> Option<Language> {
+fn rust<'a>(lines: &[&'a str], trace: &mut StackTrace<'a>) -> Option<Language> {
     let heading = lines.iter().position(|it| it.contains("panicked at "))?;
     let format = regex!(
         r"panicked at (?:'(?<before>.*)', )?(?<path>[^:]+):(?<line>\d+)(?::\d+: (?<after>.+))?"

@@ -60,10 +60,10 @@ pub(crate) struct Operations {
     completed: [u64; 3],
     timeouts: Timeouts,
     peers: PeerMonitors,
-    /// `true` once `fix_liveness` has been called. Later replies do not change which nodes count as
-    /// responsive.
-    is_liveness_fixed: bool,
-    /// The nodes that have replied to any request, even late, since `fix_liveness` was called.
+    /// `true` once `freeze_liveness` has been called. Later replies do not change which nodes count
+    /// as responsive.
+    is_liveness_frozen: bool,
+    /// The nodes that have replied to any request, even late, since `freeze_liveness` was called.
     revived: BTreeSet<usize>,
 }
 
@@ -97,7 +97,7 @@ impl Operations {
             completed: [0; 3],
             timeouts: Timeouts::default(),
             peers: PeerMonitors::default(),
-            is_liveness_fixed: false,
+            is_liveness_frozen: false,
             revived: BTreeSet::new(),
             workload: config.workload,
         }
@@ -651,7 +651,7 @@ impl Operations {
             // be recorded until the end of the run.
             let is_excused = cluster.fleet.has_adapter(node)
                 || cluster.fleet.is_damaged(node)
-                || cx.circumstances.excuse_silence(node, silence);
+                || cx.circumstances.excuses_silence(node, silence);
             !is_excused && !self.revived.contains(&node)
         });
         nodes
@@ -689,7 +689,7 @@ impl Operations {
 
     /// Records that `node` has ignored the progress phase, although it had no reason to.
     pub(super) fn mark_absent(&mut self, node: usize) {
-        // Do not mark a node that has replied since `fix_liveness`. The history does not record
+        // Do not mark a node that has replied since `freeze_liveness`. The history does not record
         // those replies in `last_served`, so the checker would wrongly call the node silent.
         if !self.revived.contains(&node) {
             self.history.absentees.insert(node);
@@ -698,7 +698,7 @@ impl Operations {
 
     /// Records that `endpoint`, if it is a node, replied to a request that was invoked at `invoked`.
     fn mark_served(&mut self, endpoint: Endpoint, invoked: u64) {
-        if self.is_liveness_fixed {
+        if self.is_liveness_frozen {
             self.revived.insert(endpoint.index());
         } else if let Some(record) = self.history.nodes.get_mut(endpoint.index()) {
             record.last_served = record.last_served.max(invoked);
@@ -711,14 +711,14 @@ impl Operations {
     ///
     /// If this is called again, it records circumstances only for the nodes that have also ignored
     /// the progress phase.
-    pub(crate) fn fix_liveness(
+    pub(crate) fn freeze_liveness(
         &mut self,
         now: Time,
         recovery_timeout: Duration,
         cluster: &Cluster,
         cx: &mut Context,
     ) {
-        let is_first_call = !std::mem::replace(&mut self.is_liveness_fixed, true);
+        let is_first_call = !std::mem::replace(&mut self.is_liveness_frozen, true);
 
         let fleet = &cluster.fleet;
         let timeout = self.peer_timeout(recovery_timeout);

@@ -10,7 +10,7 @@ use super::chart::{Band, Chart, Point, Series};
 use super::scaled_point;
 use crate::curve::Curve;
 use crate::estimate::Estimate;
-use crate::experiment::conclusion::describe_setting;
+use crate::experiment::conclusion::describe_conditions;
 use crate::interval::{Confidence, Proportion};
 use crate::threshold::{Candidates, Search, Threshold, adjective};
 
@@ -127,7 +127,7 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
         });
     }
 
-    let setting = describe_setting(&search.cell, &targets[0].ineffective);
+    let setting = describe_conditions(&search.cell, &targets[0].ineffective);
     let placeholder = format!("{{{}}}", search.parameter);
     let strategy = search.cell.strategy.replace(&placeholder, "…");
     let title = format!("{setting}: {strategy}");

@@ -40,7 +40,7 @@ pub(super) struct Cluster<'a> {
 }
 
 /// The run that faults are drawn for.
-pub(super) struct Setting<'a> {
+pub(super) struct RunContext<'a> {
     pub cluster: Cluster<'a>,
     /// The time scale, which is the unit of the times in a series.
     pub scale: f64,
@@ -99,7 +99,7 @@ impl Cluster<'_> {
     }
 }
 
-impl Setting<'_> {
+impl RunContext<'_> {
     /// Adds the faults of the row `name` to `faults`. They do not depend on any other row.
     pub(super) fn add_row(&self, name: &str, row: &[Series], faults: &mut Faults) {
         let mut generator = Generator {
@@ -138,7 +138,7 @@ impl Setting<'_> {
 
 /// The state of drawing one row.
 struct Generator<'a> {
-    run: &'a Setting<'a>,
+    run: &'a RunContext<'a>,
     name: &'a str,
     rng: Rng,
     faults: &'a mut Faults,
@@ -151,7 +151,7 @@ struct Generator<'a> {
 }
 
 /// The draws that the faults of a series share.
-struct Shared<'a> {
+struct SeriesDraws<'a> {
     series: &'a Series,
     kind: FaultKind,
     event: Event,
@@ -223,7 +223,7 @@ impl Generator<'_> {
     }
 
     /// Returns `None` if the `series` does not apply to the run.
-    fn draw_shared<'s>(&mut self, series: &'s Series) -> Option<Shared<'s>> {
+    fn draw_shared<'s>(&mut self, series: &'s Series) -> Option<SeriesDraws<'s>> {
         let cluster = self.run.cluster;
         let choices = cluster.choices(series);
         if choices.is_empty() {
@@ -234,7 +234,7 @@ impl Generator<'_> {
         let (trigger, targets) = pick(&mut self.rng, &triggers);
         let target = pick(&mut self.rng, &targets);
         let (Span::Scales(durations) | Span::Share(durations)) = &series.duration;
-        Some(Shared {
+        Some(SeriesDraws {
             series,
             kind,
             event: self.draw_event(trigger, kind, target),
@@ -256,8 +256,8 @@ impl Generator<'_> {
     }
 
     /// Draws the times of the faults of a series.
-    fn draw_slots(&mut self, shared: &Shared, is_until_next: bool) -> Vec<Slot> {
-        let Setting { end, .. } = *self.run;
+    fn draw_slots(&mut self, shared: &SeriesDraws, is_until_next: bool) -> Vec<Slot> {
+        let RunContext { end, .. } = *self.run;
         if shared.event.is_rare {
             return self.draw_occurrences(shared, is_until_next);
         }
@@ -301,7 +301,7 @@ impl Generator<'_> {
     }
 
     /// Draws the duration of a fault that is armed `at` a time, and ends by the end of all faults.
-    fn draw_slot(&mut self, shared: &Shared, at: f64, period: f64) -> Slot {
+    fn draw_slot(&mut self, shared: &SeriesDraws, at: f64, period: f64) -> Slot {
         Slot {
             at,
             duration: self.draw_duration(shared, period).min(self.run.end - at),
@@ -310,14 +310,19 @@ impl Generator<'_> {
         }
     }
 
-    fn draw_duration(&mut self, shared: &Shared, period: f64) -> f64 {
+    fn draw_duration(&mut self, shared: &SeriesDraws, period: f64) -> f64 {
         match shared.series.duration {
             Span::Scales(_) => self.run.scale * self.vary(shared.duration),
             Span::Share(_) => period * shared.duration,
         }
     }
 
-    fn draw_periodic(&mut self, shared: &Shared, start: f64, periods: &Range<f64>) -> Vec<Slot> {
+    fn draw_periodic(
+        &mut self,
+        shared: &SeriesDraws,
+        start: f64,
+        periods: &Range<f64>,
+    ) -> Vec<Slot> {
         let cluster = self.run.cluster;
         let node_count = cluster.nodes.len();
         let factor = log_uniform(&mut self.rng, periods);
@@ -362,7 +367,7 @@ impl Generator<'_> {
 
     /// Draws the occurrences of a rare event that get a fault. The first always gets one, because it
     /// may be the only one.
-    fn draw_occurrences(&mut self, shared: &Shared, is_until_next: bool) -> Vec<Slot> {
+    fn draw_occurrences(&mut self, shared: &SeriesDraws, is_until_next: bool) -> Vec<Slot> {
         let most = match shared.event.trigger {
             Trigger::Log => MAX_LOG_FAULTS,
             _ => MAX_REPETITIONS,
@@ -400,8 +405,8 @@ impl Generator<'_> {
     }
 
     /// Draws one slot for each fault of the followed series.
-    fn draw_followers(&mut self, shared: &Shared) -> Vec<Slot> {
-        let Setting { scale, end, .. } = *self.run;
+    fn draw_followers(&mut self, shared: &SeriesDraws) -> Vec<Slot> {
+        let RunContext { scale, end, .. } = *self.run;
         let mut slots = Vec::new();
         for (index, followed) in self.followed.clone() {
             let mut duration = self.draw_duration(shared, followed.period);

@@ -11,7 +11,7 @@ use swelkie_network::Latency;
 use swelkie_protocol::units::{HumanDuration, Percentage};
 use swelkie_protocol::{FallibleCall, Synced};
 
-use super::{Cluster, Generator, Shared, Slot};
+use super::{Cluster, Generator, SeriesDraws, Slot};
 use crate::swarm::pattern::{Period, Series, Target};
 use crate::swarm::random::{log_uniform, pick, round_time};
 
@@ -34,7 +34,7 @@ impl<'a> Cluster<'a> {
 
 impl Generator<'_> {
     /// Draws the parameters that all faults of a series share.
-    pub(super) fn draw_series_parameters(&mut self, shared: &Shared, fault: &mut FaultTable) {
+    pub(super) fn draw_series_parameters(&mut self, shared: &SeriesDraws, fault: &mut FaultTable) {
         let cluster = self.run.cluster;
         let rng = &mut self.rng;
         let percent = log_uniform(rng, &shared.series.percent).round_ties_even();
@@ -79,7 +79,7 @@ impl Generator<'_> {
     /// Draws the parameters in which the faults of a series differ.
     pub(super) fn draw_fault_parameters(
         &mut self,
-        shared: &Shared,
+        shared: &SeriesDraws,
         slot: Slot,
         fault: &mut FaultTable,
     ) {

@@ -6,7 +6,7 @@ use rand::seq::IndexedRandom as _;
 use swelkie_faults::format::{NameList, Selection};
 use swelkie_faults::{FaultKind, Reference, victim_rank};
 
-use super::{ALL_NODES, Cluster, Generator, Shared, Slot};
+use super::{ALL_NODES, Cluster, Generator, SeriesDraws, Slot};
 use crate::swarm::SMALL_CLUSTER;
 use crate::swarm::pattern::{Target, Trigger};
 use crate::swarm::random::pick;
@@ -73,7 +73,7 @@ impl Cluster<'_> {
 
 impl Generator<'_> {
     /// Draws the processes or links that one fault of a series affects.
-    pub(super) fn draw_selection(&mut self, shared: &Shared, slot: Slot) -> Selection {
+    pub(super) fn draw_selection(&mut self, shared: &SeriesDraws, slot: Slot) -> Selection {
         let cluster = self.run.cluster;
         let nodes = cluster.nodes;
         let busiest = if cluster.swarm.profile.has_peer_traffic {
@@ -147,7 +147,7 @@ impl Generator<'_> {
     }
 
     /// Selects the links between `near` and `far`, in one or both directions.
-    fn draw_links(&mut self, shared: &Shared, near: Vec<String>, far: &str) -> Selection {
+    fn draw_links(&mut self, shared: &SeriesDraws, near: Vec<String>, far: &str) -> Selection {
         let near = NameList::from(near);
         if !shared.is_one_way && shared.target != Target::Stream {
             Selection::between(near, far)

@@ -7,7 +7,7 @@ use swelkie_faults::FaultKind;
 use swelkie_faults::format::{FaultTable, NameList, Pattern, Selection, TriggerTable};
 use swelkie_protocol::{CrashPoint, FallibleCall};
 
-use super::{ALL_NODES, Cluster, Generator, Shared, Slot};
+use super::{ALL_NODES, Cluster, Generator, SeriesDraws, Slot};
 use crate::profile::{MessageKind, MessageRole};
 use crate::swarm::pattern::{Message, Target, Tier, Trigger};
 use crate::swarm::random::{pick, pick_weighted};
@@ -198,7 +198,7 @@ impl Generator<'_> {
     /// Makes `fault` wait for the event of its series.
     pub(super) fn draw_trigger(
         &mut self,
-        shared: &Shared,
+        shared: &SeriesDraws,
         slot: Slot,
         is_until_next: bool,
         fault: &mut FaultTable,

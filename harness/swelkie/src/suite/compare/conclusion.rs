@@ -10,7 +10,7 @@ use swelkie_protocol::units::percent;
 
 use super::evidence::{acknowledged, is_lower, most_reliable, refuses_more};
 use super::{
-    LatencySource, Ranking, RankingKind, RankingMetric, Standing, Tolerance, measure,
+    ContenderOutcome, LatencySource, Ranking, RankingKind, RankingMetric, Tolerance, measure,
     messages_per_value, reached_all, registry_entry, reports,
 };
 use crate::suite::TestResults;
@@ -239,16 +239,16 @@ impl Writer<'_> {
         nodes: &[&TestResults],
         reliable: &[&TestResults],
     ) -> &'static str {
-        match Standing::of(node) {
-            Standing::Failed => return "failed",
-            Standing::Unknown => return "had a run without a verdict",
-            Standing::Skipped => return "did not finish a run",
-            Standing::Passed | Standing::LostValues => {}
+        match ContenderOutcome::of(node) {
+            ContenderOutcome::Failed => return "failed",
+            ContenderOutcome::Unknown => return "had a run without a verdict",
+            ContenderOutcome::Skipped => return "did not finish a run",
+            ContenderOutcome::Passed | ContenderOutcome::LostValues => {}
         }
 
         let mut measured = nodes
             .iter()
-            .filter(|other| Standing::of(other).is_measured());
+            .filter(|other| ContenderOutcome::of(other).is_comparable());
         if measured.any(|other| refuses_more(node, other)) {
             return "acknowledged fewer values";
         }
@@ -268,7 +268,7 @@ impl Writer<'_> {
         let source = self.ranking.source;
         let mut candidates = strategies.to_vec();
         candidates.retain(|node| {
-            Standing::of(node) == Standing::Passed
+            ContenderOutcome::of(node) == ContenderOutcome::Passed
                 && Tolerance::from_test(node.test) == Tolerance::LossAndKills
         });
         let first = *candidates.iter().find(|node| {
@@ -364,7 +364,7 @@ fn describe_reach(nodes: &[&TestResults]) -> String {
     let Some((lowest, highest)) = range else {
         let have_passed = nodes
             .iter()
-            .all(|node| Standing::of(node) == Standing::Passed);
+            .all(|node| ContenderOutcome::of(node) == ContenderOutcome::Passed);
         let outcome = if have_passed {
             "passed"
         } else {

@@ -20,8 +20,8 @@ use super::conclusion::Conclusion;
 use super::evidence::is_better;
 use super::latency::{LatencySource, MEDIAN, Obstacle, obstacles};
 use super::{
-    Ranking, RankingKind, RankingMetric, Spread, Standing, Tolerance, left_topology, measure,
-    messages_per_value, reach_with_range, reached_all, registry_entry, reports, spread,
+    ContenderOutcome, Ranking, RankingKind, RankingMetric, Spread, Tolerance, left_topology,
+    measure, messages_per_value, reach_with_range, reached_all, registry_entry, reports, spread,
 };
 use crate::plan::{describe_saturated_sample, ignored_options};
 use crate::suite::aggregate::named_warnings;
@@ -153,9 +153,9 @@ impl Ranking<'_> {
 
         out.blank_line();
         for node in self.guaranteed() {
-            let label = match Standing::of(node) {
-                Standing::Failed => out.paint("FAILED", BAD),
-                Standing::Unknown => out.paint("UNKNOWN", UNDECIDED),
+            let label = match ContenderOutcome::of(node) {
+                ContenderOutcome::Failed => out.paint("FAILED", BAD),
+                ContenderOutcome::Unknown => out.paint("UNKNOWN", UNDECIDED),
                 _ => continue,
             };
             out.wrapped(&format!("{label}  {}", describe_failure(node)), 2);
@@ -164,18 +164,18 @@ impl Ranking<'_> {
             }
         }
         let example = [
-            ("first failure", Standing::Failed),
-            ("no verdict", Standing::Unknown),
-            ("first loss", Standing::LostValues),
+            ("first failure", ContenderOutcome::Failed),
+            ("no verdict", ContenderOutcome::Unknown),
+            ("first loss", ContenderOutcome::LostValues),
         ]
         .into_iter()
-        .find_map(|(label, standing)| {
+        .find_map(|(label, outcome)| {
             self.guaranteed().find_map(|node| {
                 let mut runs = node.runs.iter();
                 Some((
                     label,
                     node,
-                    runs.find(|run| Standing::of_run(run) == standing)?,
+                    runs.find(|run| ContenderOutcome::of_run(run) == outcome)?,
                 ))
             })
         });
@@ -229,8 +229,8 @@ impl Ranking<'_> {
             if let Some(crash) = first_crash(node) {
                 test.description += &format!(". {}", crash.split_whitespace().join(" "));
             }
-            match Standing::of(node) {
-                Standing::LostValues => lossy.push(test),
+            match ContenderOutcome::of(node) {
+                ContenderOutcome::LostValues => lossy.push(test),
                 _ => summary.failed.push(test),
             }
         }
@@ -246,8 +246,8 @@ impl Ranking<'_> {
     /// Returns the badge of the page, or `None` unless a contender failed or the results are
     /// incomplete. Lost values do not count as a failure here.
     fn badge(&self) -> Option<Badge> {
-        let mut standings = self.guaranteed().map(Standing::of);
-        if standings.any(|standing| standing == Standing::Failed) {
+        let mut outcomes = self.guaranteed().map(ContenderOutcome::of);
+        if outcomes.any(|outcome| outcome == ContenderOutcome::Failed) {
             return Some(Badge::Failed);
         }
 
@@ -255,10 +255,10 @@ impl Ranking<'_> {
             self.results.exit_status,
             ExitStatus::Success | ExitStatus::Failure
         );
-        let is_measured = self
+        let is_comparable = self
             .guaranteed()
-            .all(|node| Standing::of(node).is_measured());
-        (!(self.is_complete() && is_decided && is_measured)).then_some(Badge::Incomplete)
+            .all(|node| ContenderOutcome::of(node).is_comparable());
+        (!(self.is_complete() && is_decided && is_comparable)).then_some(Badge::Incomplete)
     }
 
     /// Returns the charts of the page.
@@ -435,7 +435,7 @@ impl Ranking<'_> {
         // The table has the titles in its first row.
         let failed = nodes
             .iter()
-            .positions(|node| Standing::of(node) == Standing::Failed);
+            .positions(|node| ContenderOutcome::of(node) == ContenderOutcome::Failed);
         table.failed_rows = failed.map(|index| index + 1).collect();
         if figures.contains(&Figure::Reach) && self.has_losses() {
             table.notes.push(
@@ -546,7 +546,7 @@ impl Ranking<'_> {
         // Leave out the contenders that failed or have no verdict. One that crashed early would
         // look cheap.
         let nodes = self.results.tests.iter();
-        let measured = nodes.filter(|node| Standing::of(node).is_measured());
+        let measured = nodes.filter(|node| ContenderOutcome::of(node).is_comparable());
 
         let point = |node: &TestResults| {
             let [value, low, high] = benefit(node)?;
@@ -621,7 +621,7 @@ fn format_counts(counts: &[u64], singular: &str, plural: &str) -> String {
 fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
     // Show no share for a contender that failed. The share leaves out crashed nodes, so it would
     // look too good.
-    if Standing::of(node) == Standing::Failed {
+    if ContenderOutcome::of(node) == ContenderOutcome::Failed {
         return None;
     }
     let [share, min, max] = reach_with_range(node)?;
@@ -639,11 +639,11 @@ fn with_range(figure: String, [min, max]: [String; 2], medium: Medium) -> String
 
 /// Returns the cell that says what went wrong. If all cells are empty, the table has no such column.
 fn result(node: &TestResults) -> &'static str {
-    match Standing::of(node) {
-        Standing::Passed | Standing::LostValues => "",
-        Standing::Unknown => "UNKNOWN",
-        Standing::Failed => "FAILED",
-        Standing::Skipped => "skipped",
+    match ContenderOutcome::of(node) {
+        ContenderOutcome::Passed | ContenderOutcome::LostValues => "",
+        ContenderOutcome::Unknown => "UNKNOWN",
+        ContenderOutcome::Failed => "FAILED",
+        ContenderOutcome::Skipped => "skipped",
     }
 }
 
@@ -654,9 +654,9 @@ fn use_case(node: &TestResults) -> &'static str {
 
 fn tolerance(node: &TestResults) -> &'static str {
     match Tolerance::from_test(node.test) {
-        _ if Standing::of(node) == Standing::Failed => "FAILED",
+        _ if ContenderOutcome::of(node) == ContenderOutcome::Failed => "FAILED",
         Tolerance::Probabilistic => "may miss nodes",
-        _ if Standing::of(node) == Standing::LostValues => "lost values",
+        _ if ContenderOutcome::of(node) == ContenderOutcome::LostValues => "lost values",
         Tolerance::Unknown => "?",
         Tolerance::LossAndKills => "loss and kills",
         Tolerance::Kills => "kills",
@@ -665,11 +665,11 @@ fn tolerance(node: &TestResults) -> &'static str {
     }
 }
 
-/// Returns a text such as `mine in 3 of 5 runs: crash`, about the runs that decide the standing of `node`.
+/// Returns a text such as `mine in 3 of 5 runs: crash`, about the runs that decide the outcome of `node`.
 fn describe_failure(node: &TestResults) -> String {
-    let standing = Standing::of(node);
+    let outcome = ContenderOutcome::of(node);
     let runs = node.runs.iter();
-    let worst = runs.filter(|run| Standing::of_run(run) == standing);
+    let worst = runs.filter(|run| ContenderOutcome::of_run(run) == outcome);
     let groups = group_anomalies(worst.clone());
     let kinds: Vec<&str> = groups.iter().map(|group| group.kind.as_str()).collect();
     format!(

@@ -13,7 +13,8 @@
 use swelkie_lab::interval::{Confidence, Moments, Proportion};
 
 use super::{
-    LatencySource, RankingMetric, Standing, finished_report, measure, reach_in_total, reports,
+    ContenderOutcome, LatencySource, RankingMetric, finished_report, measure, reach_in_total,
+    reports,
 };
 use crate::suite::{FaultActivity, RunSummary, TestResults};
 
@@ -35,7 +36,7 @@ const CLEAR_STANDARD_ERRORS: f64 = 1.96;
 /// Returns those of `nodes` that have not failed, and that are no less reliable than any other.
 pub(super) fn most_reliable<'a>(nodes: &[&'a TestResults<'a>]) -> Vec<&'a TestResults<'a>> {
     let mut measured = nodes.to_vec();
-    measured.retain(|node| Standing::of(node).is_measured());
+    measured.retain(|node| ContenderOutcome::of(node).is_comparable());
 
     // Remove the contenders that refuse values before comparing losses. Such a contender may lose
     // none of the few values that it accepts, and would make the others look unreliable.
@@ -105,7 +106,7 @@ fn loses_more(first: &TestResults, second: &TestResults) -> bool {
     match [first, second].map(reach_in_total) {
         [Some(own), Some(other)] => share_is_lower(own, other),
         // If the losses were not counted, then any loss has to count as a clear one.
-        _ => Standing::of(first) > Standing::of(second),
+        _ => ContenderOutcome::of(first) > ContenderOutcome::of(second),
     }
 }
 

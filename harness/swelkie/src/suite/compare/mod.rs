@@ -256,7 +256,7 @@ fn validity(node: &TestResults) -> Validity {
 
 /// How the runs of a contender ended, from the best case to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Standing {
+enum ContenderOutcome {
     /// Every run was valid.
     Passed,
     /// Some values did not reach all nodes. That is a measurement, and not a failure.
@@ -269,28 +269,30 @@ enum Standing {
     Skipped,
 }
 
-impl Standing {
-    /// Returns the worst standing among the completed runs of `node`.
-    fn of(node: &TestResults) -> Standing {
-        let standings = node.runs.iter().map(Standing::of_run);
-        let completed = standings.filter(|&standing| standing != Standing::Skipped);
-        completed.max().unwrap_or(Standing::Skipped)
+impl ContenderOutcome {
+    /// Returns the worst outcome among the completed runs of `node`.
+    fn of(node: &TestResults) -> ContenderOutcome {
+        let outcomes = node.runs.iter().map(ContenderOutcome::of_run);
+        let completed = outcomes.filter(|&outcome| outcome != ContenderOutcome::Skipped);
+        completed.max().unwrap_or(ContenderOutcome::Skipped)
     }
 
-    fn of_run(run: &RunResult) -> Standing {
+    fn of_run(run: &RunResult) -> ContenderOutcome {
         let status = run.summary().map(|summary| summary.exit_status);
         match run.status() {
-            RunStatus::Skipped => Standing::Skipped,
-            RunStatus::Passed => Standing::Passed,
-            RunStatus::Failed if run.only_lost_values() => Standing::LostValues,
-            RunStatus::Failed if status == Some(ExitStatus::Inconclusive) => Standing::Unknown,
-            RunStatus::Failed => Standing::Failed,
+            RunStatus::Skipped => ContenderOutcome::Skipped,
+            RunStatus::Passed => ContenderOutcome::Passed,
+            RunStatus::Failed if run.only_lost_values() => ContenderOutcome::LostValues,
+            RunStatus::Failed if status == Some(ExitStatus::Inconclusive) => {
+                ContenderOutcome::Unknown
+            }
+            RunStatus::Failed => ContenderOutcome::Failed,
         }
     }
 
     /// Returns `true` if nothing went wrong, apart from lost values.
-    fn is_measured(self) -> bool {
-        self <= Standing::LostValues
+    fn is_comparable(self) -> bool {
+        self <= ContenderOutcome::LostValues
     }
 }
 
@@ -424,7 +426,8 @@ fn reach_by_run(node: &TestResults) -> Option<Vec<Proportion>> {
 }
 
 /// Orders the nodes that are named in `reliable` by the median of `metric`, then by messages, and by
-/// name. The others follow in the order of their [`Standing`], the least reliable at the end.
+/// name. The others follow in the order of their [`ContenderOutcome`], the least reliable at the
+/// end.
 fn rank(
     a: &TestResults,
     b: &TestResults,
@@ -432,17 +435,20 @@ fn rank(
     metric: RankingMetric,
     source: LatencySource,
 ) -> Ordering {
-    // Give all reliable nodes the same standing and reach, so that the metric decides between them.
-    let [(standing_a, reach_a), (standing_b, reach_b)] = [a, b].map(|node| {
+    // Give all reliable nodes the same outcome and reach, so that the metric decides between them.
+    let [(outcome_a, reach_a), (outcome_b, reach_b)] = [a, b].map(|node| {
         if reliable.contains(&node.test.name) {
             (None, 1.0)
         } else {
-            (Some(Standing::of(node)), reached_all(node).unwrap_or(1.0))
+            (
+                Some(ContenderOutcome::of(node)),
+                reached_all(node).unwrap_or(1.0),
+            )
         }
     });
 
-    standing_a
-        .cmp(&standing_b)
+    outcome_a
+        .cmp(&outcome_b)
         .then_with(|| reach_b.total_cmp(&reach_a))
         .then_with(|| compare_medians(a, b, metric, source))
         .then_with(|| compare_medians(a, b, RankingMetric::Messages, source))

@@ -89,12 +89,23 @@ impl Call {
         self.identify().is_some_and(|call| {
             matches!(
                 call,
-                S::read | S::readv | S::pread64 | S::preadv | S::preadv2
-            ) || matches!(
-                call,
-                S::write | S::writev | S::pwrite64 | S::pwritev | S::pwritev2
-            ) || matches!(call, S::recvfrom | S::recvmsg | S::recvmmsg)
-                || matches!(call, S::sendto | S::sendmsg | S::sendmmsg)
+                S::read
+                    | S::readv
+                    | S::pread64
+                    | S::preadv
+                    | S::preadv2
+                    | S::write
+                    | S::writev
+                    | S::pwrite64
+                    | S::pwritev
+                    | S::pwritev2
+                    | S::recvfrom
+                    | S::recvmsg
+                    | S::recvmmsg
+                    | S::sendto
+                    | S::sendmsg
+                    | S::sendmmsg
+            )
         })
     }
 

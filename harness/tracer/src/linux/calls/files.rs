@@ -48,7 +48,7 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
     match tracer.readiness(call, &files) {
         Readiness::None => {}
         Readiness::HungUp => {
-            tracer.nodes[call.node].charge_fruitless_call();
+            tracer.nodes[call.node].charge_polling_call();
             return CallAction::Native;
         }
         Readiness::Ready => return CallAction::Native,
@@ -66,7 +66,7 @@ pub(super) fn wait_until_readable(tracer: &mut Tracer, call: &Call) -> CallActio
         None => call.fd_has_flag(fd, failing_modes),
     };
     if fails_at_once {
-        tracer.nodes[call.node].charge_fruitless_call();
+        tracer.nodes[call.node].charge_polling_call();
         return CallAction::Native;
     }
 
@@ -100,7 +100,7 @@ pub(super) fn recvmsg(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 fn receive(tracer: &mut Tracer, call: &Call, flags: i32) -> CallAction {
     if flags & (libc::MSG_DONTWAIT | libc::MSG_ERRQUEUE | libc::MSG_OOB) != 0 {
-        tracer.nodes[call.node].charge_fruitless_call();
+        tracer.nodes[call.node].charge_polling_call();
         return CallAction::Native;
     }
 

@@ -208,7 +208,7 @@ fn wait_until_ready(
 
     // A nonblocking poll must take time, or a loop around it would hold up the clock.
     if timeout == Some(0) {
-        tracer.handle_idle(call.node);
+        tracer.handle_empty_poll(call.node);
         return CallAction::Native;
     }
 

@@ -77,7 +77,7 @@ pub(super) fn clone(tracer: &mut Tracer, call: &Call) -> CallAction {
         threads.filter(|thread| thread.is_leader()).count() >= MAX_PROCESSES
     };
     if is_at_limit {
-        tracer.nodes[call.node].charge_fruitless_call();
+        tracer.nodes[call.node].charge_polling_call();
         CallAction::fail(libc::EAGAIN)
     } else {
         CallAction::Native
@@ -146,7 +146,7 @@ pub(super) fn wait(tracer: &mut Tracer, call: &Call) -> CallAction {
         return CallAction::Native;
     }
     if !wait.is_blocking(call) {
-        tracer.nodes[call.node].charge_fruitless_call();
+        tracer.nodes[call.node].charge_polling_call();
     }
 
     let mut registers = call.registers;

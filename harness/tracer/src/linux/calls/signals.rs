@@ -56,7 +56,7 @@ pub(super) fn rt_sigtimedwait(tracer: &mut Tracer, call: &Call) -> CallAction {
         return CallAction::Native;
     }
     if timeout == Some(0) {
-        tracer.handle_idle(call.node);
+        tracer.handle_empty_poll(call.node);
         return CallAction::fail(libc::EAGAIN);
     }
 

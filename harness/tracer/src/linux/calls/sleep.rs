@@ -139,7 +139,7 @@ fn check_can_sleep_on(id: libc::clockid_t, call: &Call) -> Result<()> {
 
 /// Yields to other threads. The vDSO replacement also calls this when the clock passes its limit.
 pub(super) fn sched_yield(tracer: &mut Tracer, call: &Call) -> CallAction {
-    tracer.handle_idle(call.node);
+    tracer.handle_empty_poll(call.node);
     CallAction::Yield
 }
 

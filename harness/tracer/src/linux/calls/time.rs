@@ -18,7 +18,7 @@ pub(super) const RUSAGE_SIZE: usize = 144;
 /// node that does nothing but read the clock is waiting for time to pass.
 fn read_clock(tracer: &mut Tracer, call: &Call, kind: ClockKind) -> u64 {
     let host = &mut tracer.nodes[call.node];
-    host.charge_fruitless_call();
+    host.charge_polling_call();
     host.clock.read_kind(kind)
 }
 

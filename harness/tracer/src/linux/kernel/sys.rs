@@ -5,7 +5,7 @@
 //!
 //! ptrace, process memory and CPU affinity go through nix. File descriptors go through rustix, as
 //! in the rest of the workspace. Raw libc calls remain where neither has a wrapper, and wherever a
-//! signal number is involved: nodes and the [`Watchdog`] use real-time signals, which nix's
+//! signal number is involved: nodes and the [`WatchdogTimer`] use real-time signals, which nix's
 //! `Signal` cannot represent.
 
 use std::ffi::OsString;
@@ -44,7 +44,7 @@ pub(crate) const MIN_PAGE_SIZE: u64 = 4096;
 pub(crate) const ERESTARTSYS: i64 = 512;
 /// The kernel's internal error for a call that it restarts unless a signal handler runs.
 pub(crate) const ERESTARTNOHAND: i64 = 514;
-/// The period of the [`Watchdog`] in nanoseconds, on a machine without a [`slowdown`].
+/// The period of the [`WatchdogTimer`] in nanoseconds, on a machine without a [`slowdown`].
 pub(crate) const TICK_PERIOD: u64 = 10_000_000;
 
 /// Returns the kernel's page size in bytes.
@@ -121,7 +121,7 @@ fn decode(status: c_int) -> StopReason {
 pub(crate) enum WaitStatus {
     /// A tracee has changed state.
     Event(Tid, StopReason),
-    /// The [`Watchdog`] interrupted the wait.
+    /// The [`WatchdogTimer`] interrupted the wait.
     Tick,
     /// No tracees remain (`ECHILD`).
     NoChildren,
@@ -596,17 +596,17 @@ pub(crate) fn allowed_cpus() -> Vec<usize> {
 }
 
 thread_local! {
-    /// `true` if the watchdog has signaled this thread since the last [`Watchdog::take_tick`].
+    /// `true` if the watchdog has signaled this thread since the last [`WatchdogTimer::take_tick`].
     static HAS_TICKED: AtomicBool = const { AtomicBool::new(false) };
 }
 
 /// A POSIX timer that interrupts [`wait`] periodically, by signaling the thread that created it.
-pub(crate) struct Watchdog(libc::timer_t);
+pub(crate) struct WatchdogTimer(libc::timer_t);
 
-impl Watchdog {
+impl WatchdogTimer {
     /// Starts a timer that interrupts the calling thread with a signal every [`TICK_PERIOD`], times
     /// the machine's [`slowdown`].
-    pub(crate) fn new() -> io::Result<Watchdog> {
+    pub(crate) fn new() -> io::Result<WatchdogTimer> {
         let period = libc::timespec {
             tv_sec: 0,
             tv_nsec: (TICK_PERIOD * slowdown::factor()).cast_signed(),
@@ -636,7 +636,7 @@ impl Watchdog {
         }
         // SAFETY: the timer exists, and the pointer for the old setting may be null.
         unsafe { libc::timer_settime(timer, 0, &raw const setting, std::ptr::null_mut()) };
-        Ok(Watchdog(timer))
+        Ok(WatchdogTimer(timer))
     }
 
     /// Returns `true` if the timer has expired since the previous call.
@@ -660,7 +660,7 @@ fn install_tick_handler(signal: c_int) {
     }
 }
 
-impl Drop for Watchdog {
+impl Drop for WatchdogTimer {
     fn drop(&mut self) {
         // SAFETY: `new` created the timer, and it is deleted only here.
         unsafe { libc::timer_delete(self.0) };

@@ -38,7 +38,7 @@ pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result
     let blocked = sys::signal_mask(tid);
     sys::set_signal_mask(tid, !sys::signal_bit(libc::SIGTRAP));
 
-    let mut injector = Injector::new(tid, registers);
+    let mut injector = StepInjector::new(tid, registers);
     // Do this first, because every ptrace stop is slow while the tracee and the tracer differ in
     // which instructions fault.
     emulate_cpu(&mut injector, &auxv)?;
@@ -55,7 +55,7 @@ pub(crate) fn prepare(tid: Tid, random: &mut dyn FnMut(&mut [u8])) -> io::Result
 }
 
 /// Makes the program see the emulated CPU, as far as the host allows.
-fn emulate_cpu(injector: &mut Injector, auxv: &AuxiliaryVector) -> io::Result<()> {
+fn emulate_cpu(injector: &mut StepInjector, auxv: &AuxiliaryVector) -> io::Result<()> {
     for call in arch::cpu::setup_calls() {
         injector.syscall(call.number, call.arguments)?;
     }
@@ -102,7 +102,7 @@ pub(crate) fn restore_segv_handler(tid: Tid, action: &SignalAction) {
 
     // Only the trap of the single step may arrive during the injected call.
     sys::set_signal_mask(tid, !sys::signal_bit(libc::SIGTRAP));
-    let mut injector = Injector::new(tid, sys::registers(tid));
+    let mut injector = StepInjector::new(tid, sys::registers(tid));
     let address = injector.write_to_stack(action);
     let old_action = 0;
     let arguments = [libc::SIGSEGV as u64, address, old_action, MASK_SIZE];
@@ -113,7 +113,7 @@ pub(crate) fn restore_segv_handler(tid: Tid, action: &SignalAction) {
 }
 
 /// Maps the clock page into the tracee and into the tracer.
-fn map_clock(injector: &mut Injector) -> io::Result<Rc<SharedPage>> {
+fn map_clock(injector: &mut StepInjector) -> io::Result<Rc<SharedPage>> {
     const PROTECTION: u64 = (libc::PROT_READ | libc::PROT_WRITE) as u64;
     const FLAGS: u64 = (libc::MAP_SHARED | libc::MAP_FIXED) as u64;
 
@@ -133,7 +133,7 @@ fn map_clock(injector: &mut Injector) -> io::Result<Rc<SharedPage>> {
 }
 
 /// Maps an empty page for the replacements of the vDSO functions into the tracee.
-fn map_code(injector: &mut Injector) -> io::Result<()> {
+fn map_code(injector: &mut StepInjector) -> io::Result<()> {
     const PROTECTION: u64 = (libc::PROT_READ | libc::PROT_EXEC) as u64;
     const FLAGS: u64 = (libc::MAP_PRIVATE | libc::MAP_FIXED | libc::MAP_ANONYMOUS) as u64;
     const NO_FD: u64 = u64::MAX;
@@ -223,19 +223,19 @@ impl StackWords {
 }
 
 /// Injects system calls into a stopped thread. Restores its code and registers when dropped.
-struct Injector {
+struct StepInjector {
     tid: Tid,
     registers: Registers,
     /// The original bytes that the system call instruction has overwritten.
     original_code: [u8; SYSCALL_INSTRUCTION.len()],
 }
 
-impl Injector {
-    fn new(tid: Tid, registers: Registers) -> Injector {
+impl StepInjector {
+    fn new(tid: Tid, registers: Registers) -> StepInjector {
         let mut original_code = [0; SYSCALL_INSTRUCTION.len()];
         sys::read(tid, registers.instruction_pointer(), &mut original_code);
         sys::patch(tid, registers.instruction_pointer(), &SYSCALL_INSTRUCTION);
-        Injector {
+        StepInjector {
             tid,
             registers,
             original_code,
@@ -277,7 +277,7 @@ impl Injector {
     }
 }
 
-impl Drop for Injector {
+impl Drop for StepInjector {
     fn drop(&mut self) {
         sys::patch(
             self.tid,

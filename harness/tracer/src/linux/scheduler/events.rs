@@ -122,13 +122,13 @@ impl Tracer {
     }
 
     fn run_handler(&mut self, handler: calls::Handler, call: &Call) -> CallAction {
-        let idle_count = self.nodes[call.node].idle_count;
+        let poll_streak = self.nodes[call.node].poll_streak;
         let action = handler(self, call);
 
-        // Unless the handler has counted the call as fruitless, the node is no longer just polling.
+        // Unless the handler has charged the call as a poll, the node is no longer just polling.
         let node = &mut self.nodes[call.node];
-        if node.idle_count == idle_count {
-            node.idle_count = 0;
+        if node.poll_streak == poll_streak {
+            node.poll_streak = 0;
         }
 
         let halts_after_output = node.halt_after_output && self.output_stream(call).is_some();

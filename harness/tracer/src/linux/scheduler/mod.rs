@@ -127,7 +127,7 @@ impl Tracer {
                 // Count the time as busy-waiting if the node has been polling. That includes
                 // polling the clock, because the vDSO replacement yields when the node is too far
                 // ahead.
-                if host.idle_count > 0 {
+                if host.poll_streak > 0 {
                     host.busy_wait_time += host.clock.now().saturating_sub(start);
                 }
                 // The ready threads stay queued until the run time catches up with the node.

@@ -100,7 +100,7 @@ impl Tracer {
     pub(super) fn throttle_if_cyclic(&mut self, call: &Call) {
         let host = &mut self.nodes[call.node];
         // Start over if the node is only polling, because such calls already have a growing cost.
-        let is_polling = host.idle_count > MAX_CYCLE_LEN;
+        let is_polling = host.poll_streak > MAX_CYCLE_LEN;
         host.streak
             .take_if(|streak| is_polling || streak.thread != call.thread);
 

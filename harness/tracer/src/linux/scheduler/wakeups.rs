@@ -180,11 +180,11 @@ impl Tracer {
 
     /// Handles a nonblocking poll or a yield. First checks whether other threads have become
     /// runnable.
-    pub(crate) fn handle_idle(&mut self, node: usize) {
+    pub(crate) fn handle_empty_poll(&mut self, node: usize) {
         if self.nodes[node].ready.is_empty() {
             self.wake_ready_files(node);
         }
-        self.nodes[node].charge_idle();
+        self.nodes[node].charge_poll();
     }
 
     /// Wakes the threads whose file descriptors are ready. Returns `true` if there were any.

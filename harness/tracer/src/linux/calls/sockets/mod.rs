@@ -288,7 +288,7 @@ impl Tracer {
         let host = &mut self.nodes[call.node];
         let halt = match failure {
             Failure::Error(error) => {
-                host.charge_fruitless_call();
+                host.charge_polling_call();
                 return error.into();
             }
             Failure::Refused { call: name, error } => {

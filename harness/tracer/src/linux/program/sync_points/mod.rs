@@ -118,24 +118,62 @@ fn read_functions(elf: &mut ElfStream<LittleEndian, File>) -> Option<Vec<Functio
 }
 
 /// The top-level directories of Go's standard library that have lock operations.
-const GO_LIBRARIES: &str = "compress context crypto database encoding expvar fmt go html image \
-    internal io log math mime net os reflect regexp runtime strconv strings sync syscall testing \
-    text time unique vendor weak";
+const GO_LIBRARIES: &[&str] = &[
+    "compress", "context", "crypto", "database", "encoding", "expvar", "fmt", "go", "html",
+    "image", "internal", "io", "log", "math", "mime", "net", "os", "reflect", "regexp", "runtime",
+    "strconv", "strings", "sync", "syscall", "testing", "text", "time", "unique", "vendor", "weak",
+];
 
 /// The prefixes of the names of Go's functions that synchronize.
-const GO_OPERATIONS: &str = "sync.(*Mutex). sync.(*RWMutex). sync.(*Map). internal/sync.(* \
-    sync/atomic. runtime.chansend1 os.(*File).Write fmt.Print fmt.Fprint";
+const GO_OPERATIONS: &[&str] = &[
+    "sync.(*Mutex).",
+    "sync.(*RWMutex).",
+    "sync.(*Map).",
+    "internal/sync.(*",
+    "sync/atomic.",
+    "runtime.chansend1",
+    "os.(*File).Write",
+    "fmt.Print",
+    "fmt.Fprint",
+];
 
 /// Rust's standard crates, and common ones that synchronize internally. Each also stands for the
 /// crates that add an underscore and a suffix to its name.
-const RUST_LIBRARIES: &str =
-    "std core alloc tokio mio futures crossbeam parking lock once bytes log tracing signal anyhow";
+const RUST_LIBRARIES: &[&str] = &[
+    "std",
+    "core",
+    "alloc",
+    "tokio",
+    "mio",
+    "futures",
+    "crossbeam",
+    "parking",
+    "lock",
+    "once",
+    "bytes",
+    "log",
+    "tracing",
+    "signal",
+    "anyhow",
+];
 
 /// Parts of the names of Rust's types that synchronize, and their methods that do so. Safe Rust cannot
 /// touch shared data between two of these calls, so the release of a lock needs no sync point.
-const RUST_TYPES: &str = "::Mutex ::RwLock ::Atomic ::Stdout Sender";
-const RUST_METHODS: &str =
-    "lock try_lock read write load store swap fetch_add compare_exchange send write_all write_fmt";
+const RUST_TYPES: &[&str] = &["::Mutex", "::RwLock", "::Atomic", "::Stdout", "Sender"];
+const RUST_METHODS: &[&str] = &[
+    "lock",
+    "try_lock",
+    "read",
+    "write",
+    "load",
+    "store",
+    "swap",
+    "fetch_add",
+    "compare_exchange",
+    "send",
+    "write_all",
+    "write_fmt",
+];
 
 #[derive(Clone, Copy)]
 enum Language {
@@ -158,14 +196,14 @@ impl Language {
     fn is_own(self, name: &str) -> bool {
         match self {
             // Functions in C and assembly have no package, or start with an underscore.
-            Language::Go => name.split_once(['.', '/']).is_some_and(|(root, _)| {
-                !root.starts_with('_') && !GO_LIBRARIES.split(' ').any(|library| library == root)
-            }),
+            Language::Go => name
+                .split_once(['.', '/'])
+                .is_some_and(|(root, _)| !root.starts_with('_') && !GO_LIBRARIES.contains(&root)),
             // A release build inlines the closure of a thread into this function.
             Language::Rust if name.contains("::__rust_begin_short_backtrace") => true,
             Language::Rust => rust_path(name).split_once("::").is_some_and(|(root, _)| {
                 let family = root.split_once('_').map_or(root, |(family, _)| family);
-                !RUST_LIBRARIES.split(' ').any(|library| library == family)
+                !RUST_LIBRARIES.contains(&family)
             }),
         }
     }
@@ -175,15 +213,12 @@ impl Language {
         let synchronizes = match self {
             // The slow path of an inlined operation follows an atomic instruction.
             Language::Go if name.ends_with("Slow") => false,
-            Language::Go => GO_OPERATIONS
-                .split(' ')
-                .any(|start| name.starts_with(start)),
+            Language::Go => GO_OPERATIONS.iter().any(|start| name.starts_with(start)),
             Language::Rust if name == "std::io::stdio::_print" => true,
             Language::Rust => {
                 let (_, method) = name.rsplit_once("::")?;
                 let path = rust_path(name);
-                RUST_METHODS.split(' ').any(|known| known == method)
-                    && RUST_TYPES.split(' ').any(|part| path.contains(part))
+                RUST_METHODS.contains(&method) && RUST_TYPES.iter().any(|part| path.contains(part))
             }
         };
         synchronizes.then_some(if name.ends_with("Unlock") {
