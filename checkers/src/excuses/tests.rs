@@ -48,7 +48,7 @@ struct GuideRow {
 
 /// Returns the lines of the guide's table that starts with `heading`, without its header.
 fn guide_table(heading: &str) -> Vec<String> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../harness/guide/verdicts.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../harness/guide/excuses.md");
     let guide = std::fs::read_to_string(path).unwrap();
     let lines = guide.lines().skip_while(|line| !line.starts_with(heading));
     let body = lines.skip(2).take_while(|line| line.starts_with('|'));

@@ -322,7 +322,7 @@ fn first_command_of_the_readme_prints_its_summary() {
     let directory = tempfile::tempdir().unwrap();
     let output = program()
         .args(arguments.split(' '))
-        .args(["--sim", "--seed", "1"])
+        .arg("--sim")
         .current_dir(&directory)
         .output()
         .unwrap();
