@@ -87,8 +87,8 @@ impl Circumstances {
     /// Returns all circumstances of a run that has ended.
     pub(crate) fn finish(cx: &Context, fleet: &Fleet) -> Vec<Circumstance> {
         // `record_node_states` records `StoresNothing` for every restarted node. Keep it only where
-        // it is known to be true: only a simulation can tell whether a node has stored data, and
-        // its last reports arrive after the run.
+        // it is known to be true. Only a simulation can tell whether a node has stored data, and
+        // its last reports arrive after the run, so this cannot be decided earlier.
         let stores_nothing = |node| cx.circumstances.is_simulated && !fleet.keeps_state(node, cx);
         cx.circumstances
             .periods
@@ -167,9 +167,9 @@ pub(crate) fn note_damage(
     let corrupted = Circumstance::new(CircumstanceKind::Corrupted, nanos(period.clone()), &text);
     cx.circumstances.add(corrupted.with_node(node));
 
-    // Choose the advice by what would still prevent a verdict if the user passed
-    // `--availability majority`. If the user has passed it and nothing does, the damage is no
-    // excuse for the other nodes.
+    // The advice names what would still prevent a verdict if the user passed
+    // `--availability majority`. If the user has passed that flag and nothing prevents a verdict,
+    // record nothing more, because the damage is then no excuse for the other nodes.
     let alone = BTreeSet::from([node]);
     let by_role = fleet.quorum_with(Redundancy::EachRole);
     let help = if !by_role.can_spare(&alone) {
@@ -242,7 +242,8 @@ pub(crate) fn survey_silent_node(
     }
 }
 
-/// Records that the adapter of `node` has left requests unanswered during `period`.
+/// Records that the adapter of `node` has left requests unanswered during `period`. An adapter is
+/// the program that passes the clients' requests on to a server.
 pub(crate) fn note_silent_adapter(period: RangeInclusive<Time>, node: usize, cx: &mut Context) {
     let name = cx.directory.node_name(node);
     let text = format!("the adapter of {name} may have hung instead of its server");
@@ -277,8 +278,8 @@ pub(crate) fn record_node_states(now: Time, history: &History, fleet: &Fleet, cx
         );
     }
 
-    // Include the lost nodes whose membership is uncertain, because the members may depend on them
-    // too.
+    // Also include the nodes that are down for good and may or may not be members, because the
+    // members may depend on them too.
     let down = membership.members().filter(|&node| !fleet.is_up(node));
     for node in down.chain(fleet.lost_members()).collect::<BTreeSet<_>>() {
         let text = format!("{} stayed down", cx.directory.node_name(node));

@@ -17,7 +17,7 @@ pub(crate) struct Cluster {
     pub network: Network,
     pub transport: Transport,
     pub nemesis: Nemesis,
-    /// The time of the latest suspension of the harness.
+    /// The latest time at which the harness itself was found to have been suspended or stalled.
     pub last_suspension: Option<Time>,
 }
 
@@ -64,7 +64,8 @@ impl Cluster {
         nemesis.observe_log(now, node, line, &mut target, &cx.directory);
     }
 
-    /// Shows the nemesis a crash point that `node` has reached.
+    /// Shows the nemesis a crash point that `node` has reached: a point in a disk call at which a
+    /// fault can be triggered.
     pub(crate) fn observe_crash_point(
         &mut self,
         now: Time,

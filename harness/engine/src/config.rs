@@ -1,4 +1,10 @@
 //! The fully resolved configuration of a run.
+//!
+//! Once the nodes have started, a run has these phases. The *main phase* invokes operations and
+//! injects faults. The optional *majority phase* checks that the cluster works without a minority
+//! of its nodes. Then all faults end, which is the *final heal*. The *recovery phase* lets the
+//! nodes catch up and takes the final reads. Last, the *progress phase* retries some requests until
+//! the cluster serves them again.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,7 +19,8 @@ use crate::services::Service;
 
 /// The configuration of an [`Engine`](crate::Engine).
 pub struct Config {
-    /// The nodes under test. At least one member must be a frontend.
+    /// The nodes under test. At least one member must be a *frontend*, which is a node that clients
+    /// send requests to.
     pub nodes: Vec<NodeConfig>,
     /// The workload, which generates operations and interprets replies.
     pub workload: Box<dyn Workload>,
@@ -23,7 +30,8 @@ pub struct Config {
     pub services: Vec<Box<dyn Service>>,
     /// The seed from which all random streams are derived.
     pub seed: Seed,
-    /// `true` if the run is in virtual time, where the progress phase can afford a long wait.
+    /// `true` if the run is in virtual time, where the progress phase can afford to wait much
+    /// longer for the cluster to work again.
     pub simulated: bool,
     /// The length of the main phase, during which operations are generated.
     pub time_limit: Duration,
@@ -44,8 +52,9 @@ pub struct Config {
     pub agreement: Duration,
     /// The behavior of the network in the absence of faults.
     pub network: NetworkConfig,
-    /// The fault schedule. Listed operations that the workload cannot
-    /// [adopt](Workload::adopt) are skipped, so the caller should validate them.
+    /// The fault schedule, which may also list the operations that the clients invoke. An operation
+    /// that the workload cannot [adopt](Workload::adopt) is skipped, so the caller should validate
+    /// the list first.
     pub schedule: Schedule,
     /// The options that are passed through from the command line.
     pub options: EngineOptions,
@@ -60,7 +69,8 @@ impl Config {
         self.nodes.iter().map(|node| node.name.clone()).collect()
     }
 
-    /// Returns the time that the cluster gets to work again after the faults, on a fast network.
+    /// Returns how long the progress phase waits for a request to succeed. In a simulation, the
+    /// phase extends this time if the network is slow or a clock has stepped.
     pub(crate) fn progress_timeout(&self) -> Duration {
         /// A simulation waits for at least this many recovery timeouts.
         const RECOVERY_TIMEOUTS: u32 = 10;
@@ -97,8 +107,8 @@ pub struct EngineOptions {
     /// If this limit ends the wait, a run without the limit must confirm the loss.
     pub max_loss_wait: Duration,
     /// `true` to stop invoking operations if a violation of safety is found early in the main
-    /// phase. If the violation is found later, the run skips its majority phase or its progress
-    /// phase.
+    /// phase. Safety is checked again before the majority phase, where a violation ends the run,
+    /// and before the progress phase, which is skipped after a violation.
     pub stops_early: bool,
     /// `true` to end a run that has violated safety, instead of waiting for its nodes to recover.
     /// Searches set this, because they need only one reason for which a run has failed.
@@ -221,7 +231,8 @@ impl fmt::Display for Rate {
 /// the workload for [`Config::agreement`], or when it times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// The time after which no new round of reads starts, counted from when the last node is up.
+    /// The time for which rounds of reads are normally repeated, counted from when the last node is
+    /// up.
     pub timeout: Duration,
     /// `true` to wait for the whole timeout and then read once, as Maelstrom does.
     pub fixed: bool,

@@ -41,7 +41,8 @@ pub(crate) enum Effect {
     NodeUp { node: usize },
     /// The node is down for good.
     NodeLost { node: usize },
-    /// The node had been written off because of damaged files, but is being wiped and will restart.
+    /// The node had been counted as down for good because of damaged files, but is being wiped and
+    /// will restart.
     NodeBack { node: usize },
     /// Count the node as down for good, because its files are damaged and it has failed its
     /// requests after the faults.
@@ -52,7 +53,8 @@ pub(crate) enum Effect {
     ClientDone { slot: usize },
     /// The node started during a pause fault, and was paused at once.
     StartedPaused { node: usize },
-    /// Reset the connections that this activation of a `reset` fault selects.
+    /// Reset the connections that a `reset` fault selects. An *activation* is one occurrence of a
+    /// fault, and is given by its index.
     ResetConnections { activation: usize },
     /// The node has stopped because of a disk error. It stays down until the nemesis releases it.
     GaveUp {

@@ -54,7 +54,8 @@ pub enum Input {
     },
 }
 
-/// An event of one incarnation of a process. Lines have no newline, and need not be valid UTF-8.
+/// An event of one *incarnation* of a process, which lasts from a start to the next exit. Lines
+/// have no newline, and need not be valid UTF-8.
 #[derive(Clone, Debug)]
 pub enum ProcessInput {
     /// The process was started.
@@ -109,14 +110,14 @@ pub enum ProcessInput {
     },
     /// A simulated program used a socket. See [`socket`] for the contract.
     Socket(socket::Command),
-    /// A simulated program has reached a crash point while the engine
-    /// [watches its disk](crate::Engine::watches_disk). It must not run any further until the
-    /// engine's outputs have been executed.
+    /// A simulated program has reached a *crash point*, such as a disk call at which a fault can be
+    /// triggered, while the engine [watches its disk](crate::Engine::watches_disk). It must not run
+    /// any further until the engine's outputs have been executed.
     CrashPoint {
         /// The kind of crash point. Never [`CrashPoint::Any`] or [`CrashPoint::Call`].
         point: CrashPoint,
-        /// Whether the disk call is starting or has completed. For an unsynced send, the phase is
-        /// always `Completed`.
+        /// Whether the disk call is starting or has completed. For a send while the program has
+        /// unsynced changes, the phase is always `Completed`.
         phase: CallPhase,
         /// The file of a disk call, relative to the data directory and escaped for display. Empty
         /// for the directory itself.
@@ -179,7 +180,7 @@ pub struct ExitReport {
     pub status: Exit,
     /// The last few lines of stderr.
     pub stderr_tail: String,
-    /// The signature by which this exit is recognized if it counts as a crash, or `None` if the
+    /// The signature that identifies the crash, in case this exit counts as one, or `None` if the
     /// driver cannot tell.
     pub crash: Option<Crash>,
     /// `true` if stderr shows that a panic of Rust or Go has ended the process.

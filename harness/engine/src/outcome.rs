@@ -62,9 +62,11 @@ pub struct FinishedRun {
     pub history: History,
     /// The requests that timed out at their clients, by their index for [`History::operation`].
     pub timed_out: BTreeMap<usize, TimedOutRequest>,
-    /// The record of the majority phase, if the run had one.
+    /// The record of the majority phase, if the run had one. That phase checks that the cluster
+    /// works without a minority of its nodes.
     pub majority: Option<MajorityRecord>,
-    /// The record of the progress phase, if the run had one.
+    /// The record of the progress phase, if the run had one. That phase checks that the cluster
+    /// works again after the faults.
     pub progress: Option<ProgressRecord>,
     /// `true` if the run had no progress phase, because it had violated safety.
     pub has_skipped_progress: bool,
@@ -86,7 +88,8 @@ pub struct FinishedRun {
     /// The outcome of each activation of a fault, followed by the faults that never started.
     pub faults: Vec<FaultRecord>,
     /// The faults that waited until the time limit for a trigger, for a message that fits their
-    /// `match`, or for their targets to become known.
+    /// `match`, or for their targets to become known. This includes corruptions that damaged
+    /// nothing, and requests that no node supports.
     pub unfired: Vec<UnfiredFault>,
     /// The types of the messages sent in the main phase. Empty unless the schedule has a pattern.
     pub message_types: MessageTypes,
@@ -143,7 +146,7 @@ pub struct Progress {
     pub operations: [u64; 3],
     /// Number of messages sent.
     pub messages: u64,
-    /// Number of nodes that are up.
+    /// Number of members that are up.
     pub up: usize,
     /// Summaries of the active faults.
     pub faults: Vec<String>,

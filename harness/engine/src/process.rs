@@ -60,7 +60,8 @@ pub struct IncarnationId {
 pub enum ProcessKind {
     /// The program of the node with this index, which speaks the protocol itself.
     Node(usize),
-    /// The program of the node with this index, all of whose output is its log.
+    /// The program of the node with this index, which does not speak the protocol. All of its
+    /// output is treated as its log.
     Server(usize),
     /// The client that speaks the protocol for the server with this index, from a host of its own.
     Adapter(usize),

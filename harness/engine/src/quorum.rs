@@ -2,9 +2,9 @@
 //! working.
 //!
 //! The members are divided into groups, such as the nodes that have the same role, and enough nodes
-//! must remain in every group. A group normally needs a majority of its nodes. The exception is a
-//! group of two frontends (nodes that receive client requests) with backends behind them, where one
-//! frontend is enough.
+//! must remain in every group. A group normally needs a majority of its nodes. There are two
+//! exceptions. In a group of two frontends (nodes that receive client requests) with backends
+//! behind them, one frontend is enough. Under `Redundancy::Frontends`, every backend is needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +16,8 @@ pub enum Redundancy {
     /// The frontends are one group. All other nodes are needed, because each may be the only one of
     /// its kind.
     Frontends,
-    /// Each role is a group, and so are the frontends and the other nodes that no role names. A
-    /// test selects this rule with `--availability majority`.
+    /// Each role is a group, and the nodes without a role form two more groups: the frontends and
+    /// the others. A test selects this rule with `--availability majority`.
     EachRole,
 }
 

@@ -94,7 +94,8 @@ pub enum EndReason {
     },
     /// The nodes caused a [message storm](crate::storm).
     Storm(StormEvidence),
-    /// The reaper process was terminated externally, which also terminated the nodes.
+    /// The reaper, which is the helper process that starts and kills the nodes, was terminated
+    /// externally, which also terminated the nodes.
     ReaperExited {
         /// The reaper's exit status.
         exit: Exit,
@@ -140,7 +141,7 @@ pub struct Milestones {
         skip_serializing_if = "Option::is_none"
     )]
     pub operations_until: Option<Time>,
-    /// The time of the final heal.
+    /// The time of the final heal, which ends the faults.
     #[serde(rename = "healed_ns")]
     pub healed: Option<Time>,
     /// The time at which the last operation had completed and the last node was up again.

@@ -12,7 +12,8 @@ use super::pace::LapTimes;
 use super::{Circulation, LONG_PAUSE, MIN_DELIVERIES, SHORT_PAUSE};
 use crate::messaging::Packet;
 
-/// The recent activity of one node, which shows what prompted it to send a message.
+/// The recent activity of one node, which shows what prompted it to send a message. A pause in its
+/// output suggests that it waited for a timer.
 #[derive(Clone, Default)]
 pub(super) struct Activity {
     last_output: Time,
@@ -63,9 +64,9 @@ pub(super) struct TrackedMessage {
 
 /// The copies of a message that one node has received.
 struct Receipt {
-    /// The time at which the first copy arrived since the node last sent a copy itself. The latest
-    /// arrival would not show a pause, because a node that gets many heartbeats has always just
-    /// received one.
+    /// The arrival time of the first copy since the node last sent a copy itself. If none has
+    /// arrived since, the earlier time stays. The time of the latest arrival would hide a pause,
+    /// because a node that gets many heartbeats has always just received one.
     time: Time,
     /// `true` if the node has sent a copy since the last one arrived.
     is_forwarded: bool,

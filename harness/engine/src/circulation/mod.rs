@@ -45,7 +45,8 @@ use crate::messaging::{Directory, Packet};
 use crate::storm::fingerprint::fingerprint;
 use message::{Activity, TrackedMessage};
 
-/// The number of consecutive laps without a pause that timers are unlikely to produce by chance.
+/// The required number of consecutive laps without a pause. Timers are unlikely to produce this
+/// many by chance.
 const MIN_LAPS: u64 = 10;
 /// The number of deliveries on one link that are worth a warning.
 const MIN_DELIVERIES: u64 = 100;
@@ -54,7 +55,7 @@ const MIN_DELIVERIES: u64 = 100;
 const SHORT_PAUSE: Duration = Duration::from_micros(500);
 /// A pause that even a busy machine or a throttled simulation rarely causes.
 const LONG_PAUSE: Duration = Duration::from_millis(25);
-/// The maximum number of tracked messages. Beyond it, the less frequent half is forgotten.
+/// The maximum number of tracked messages. When it is reached, the less frequent half is forgotten.
 const MAX_TRACKED: usize = 1024;
 
 /// A message that the nodes were still passing around when the run ended.

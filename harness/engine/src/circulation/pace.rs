@@ -1,5 +1,5 @@
 //! Distinguishes a circulating message from messages that timers send, by how evenly it makes its
-//! laps around the nodes.
+//! laps around the nodes. A lap ends when the message crosses the same link again.
 //!
 //! Nodes with independent timers appear to take turns only while all of them keep a steady rate. If
 //! a busy machine slows them down, one of them soon sends twice in a row. Nodes that really wait

@@ -32,7 +32,8 @@ use crate::lifecycle::Fleet;
 /// The number of keys that are read through each member at the end of a run.
 const SURVEYED_KEYS: usize = 8;
 
-/// Probes that are attempted through some nodes, one at a time. Neither list is empty.
+/// A list of probes, and the nodes through which they are attempted, one attempt at a time. Neither
+/// list is empty.
 #[derive(Clone, Debug)]
 pub(super) struct Trial {
     pub goal: Goal,
@@ -51,7 +52,8 @@ impl Trial {
 }
 
 /// Returns the trials that precede `main`, which is the [`Goal::ClusterWorks`] trial. They read
-/// keys through each member that joined during the run and is not silent.
+/// keys through each member that joined during the run and is not silent. A node is *silent* if it
+/// left its last request unanswered.
 pub(super) fn joiner_read_trials(
     main: &Trial,
     is_silent: &[bool],
@@ -187,7 +189,8 @@ fn roll_call(
                 (deserves_recheck.then_some(Goal::SilentMemberReplies), last)
             }
         } else if fleet.exits().iter().any(|exit| exit.node == node) {
-            // A node that is restarted after its exits looks healthy while nobody asks it.
+            // Send each kind of request to a node that has exited and been restarted. One kind may
+            // be what makes it exit, and it looks healthy until it gets that request.
             (Some(Goal::MemberReplies), &each_kind[..])
         } else {
             (
@@ -200,8 +203,9 @@ fn roll_call(
     trials
 }
 
-/// Returns a trial for each member that has not served, since the last fault, all operations that
-/// every member must serve.
+/// Returns the `MemberServes` trials. They cover each kind of operation that all members served
+/// before the faults, and each member that has not shown since the last fault that it still serves
+/// that kind.
 fn service_trials(
     now: Time,
     main: &Trial,
@@ -327,7 +331,8 @@ pub(super) fn answer_trials(
                 continue;
             }
             let recent = answers.recent(&probe, node);
-            // Do not start a trial just to test a follow-up request. The final reads have already
+            // Do not start a trial just to test a follow-up request, which is the second request of
+            // an operation, and depends on the reply to the first. The final reads have already
             // sent every follow-up request that the member's replies called for.
             let is_untested = recent.working_at < last_fault && probe.kind != ProbeKind::FollowUp;
             if is_untested || !recent.ignored.is_empty() {

@@ -35,7 +35,8 @@ pub struct StuckMember {
     pub probe: Probe,
     /// The last such request that the member answered.
     pub last_answer: LastAnswer,
-    /// The later ones, which it never answered. There are enough to prove a hang.
+    /// The later requests of that kind, which the member never answered. There are enough to prove
+    /// a hang.
     pub ignored: Vec<usize>,
     /// The last request of another kind that it answered, if that came after the first of `ignored`.
     pub other_answer: Option<usize>,
@@ -52,14 +53,15 @@ pub struct LastAnswer {
     pub time: Time,
 }
 
-/// The evidence that no node replied to any attempt of a stalled progress phase.
+/// The evidence that no node replied to any attempt at the requests on which the progress phase
+/// gave up. That phase checks that the cluster works again after the faults.
 #[derive(Clone, Debug)]
 pub struct Hang {
     /// The nodes that were asked. Those that used to serve such requests come first, in the order in
     /// which they stopped answering.
     pub nodes: Vec<usize>,
-    /// The index of the operation from which the first of `nodes` answered no such request, if that
-    /// node used to serve them.
+    /// The index of the operation at which the first of `nodes` began to ignore such requests, if
+    /// that node used to serve them.
     pub first_ignored: Option<usize>,
 }
 
@@ -152,7 +154,8 @@ impl Answers<'_> {
     /// Returns `true` if the operation has sent a request like `probe`, and got a reply in time.
     fn is_answered(&self, op: usize, probe: &Probe) -> bool {
         let operation = &self.history.operations[op];
-        // An operation is `ok` even if its follow-up request has failed.
+        // An operation may send a follow-up request after its main request, and is `ok` even if the
+        // follow-up fails. So `ok` proves only that the main request was answered.
         let has_result = operation.outcome == Outcome::Ok && probe.kind != ProbeKind::FollowUp;
         probe.is_like(operation, self.workload)
             && operation.completed.is_some()
@@ -184,13 +187,14 @@ impl Answers<'_> {
         if members.len() < 2 {
             return false;
         }
-        // The first search is usually the shorter one, because it ends at its first match.
+        // Try `answered_in_rounds` first. It is usually faster, because it ends at its first match.
         self.answered_in_rounds(probe, members)
             || (self.answered_from_the_start(probe, members) && !self.has_resumed(probe, outages))
     }
 
-    /// Returns `true` if some node has ignored a request without a fault, and has later answered
-    /// requests like `probe`. The nodes may then take turns, so that a few answers prove nothing.
+    /// Returns `true` if some node has ignored a request although no fault affected it, and has
+    /// later answered requests like `probe`. The nodes may then take turns, so that a few answers
+    /// prove nothing.
     fn has_resumed(&self, probe: &Probe, outages: &[(Time, Time)]) -> bool {
         // The time at which a client first gave up on each node.
         let mut gave_up = BTreeMap::new();
@@ -218,8 +222,9 @@ impl Answers<'_> {
 
     /// Looks for [`MIN_ROUNDS`] rounds in a row in which every member answered.
     ///
-    /// A missed request of any kind starts the search anew. A follower may not have been asked for a
-    /// `write` only because its client was waiting in vain for a `cas`.
+    /// A missed request of any kind starts the search anew. For example, a follower that would
+    /// ignore a `write` may not be sent one, because its client is still waiting in vain for a
+    /// `cas`.
     fn answered_in_rounds(&self, probe: &Probe, members: &BTreeSet<usize>) -> bool {
         let mut rounds = 0;
         let mut round_start = 0;
@@ -262,10 +267,12 @@ impl Answers<'_> {
         false
     }
 
-    /// Looks for a period at the start of the run, which may be as brief as one request.
+    /// Looks for a period at the start of the run in which all `members` were answering. The period
+    /// may be as brief as one request.
     ///
     /// Each member must have answered before it missed any request. A single leader could have been
-    /// replaced before the others were first asked, so two members must also have answered at once.
+    /// replaced before the others were first asked, so the periods in which two of the members
+    /// answered must also overlap.
     fn answered_from_the_start(&self, probe: &Probe, members: &BTreeSet<usize>) -> bool {
         // The times of the first and the last answer of each member, until it missed a request.
         let mut spans: BTreeMap<usize, (Nanos, Nanos)> = BTreeMap::new();

@@ -8,7 +8,8 @@ use std::time::Duration;
 use swelkie_network::Role;
 use swelkie_protocol::Time;
 
-/// The time after the final heal at which Maelstrom makes its final reads.
+/// The time that Maelstrom waits between the end of all faults (the *final heal*) and its final
+/// reads.
 const MAELSTROM_WAIT: Duration = Duration::from_secs(10);
 /// The time after a delivery within which a send counts as a reaction to the delivery. It is
 /// shorter than the pause between two rounds of reads.
@@ -17,7 +18,8 @@ const REACTION_TIME: Duration = Duration::from_millis(4);
 /// A reason why a single final read after Maelstrom's wait might have been wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LateConvergence {
-    /// The first final reads were wrong, and the nodes fetched data only when they were read.
+    /// An earlier round of final reads was wrong, and the nodes fetched data only when they were
+    /// read.
     NeededReads,
     /// The final reads were still wrong this long after the final heal.
     NeededTime(Duration),

@@ -1,4 +1,6 @@
-//! The goals of the progress phase, and the rules of each.
+//! The goals of the progress phase, and the rules of each. That phase checks that the cluster works
+//! again after the faults. It consists of *trials*, each of which retries some requests, called
+//! *probes*, for one goal.
 //!
 //! [`Goal::rules`] says for each goal what it asks, how long it tries, and what happens when it
 //! succeeds or gives up. The [`agenda`](super::agenda) decides which goals a run needs, and
@@ -17,7 +19,7 @@ pub(super) enum Goal {
     ClusterWorks,
     /// Does an operation that has never worked succeed now, through some node?
     FirstSuccess,
-    /// Does a member reply at all, without exiting over the requests again and again?
+    /// Does a member reply at all, without the requests making it exit again and again?
     MemberReplies,
     /// Does a member that was silent throughout recovery reply, now that the cluster works?
     SilentMemberReplies,
@@ -27,7 +29,8 @@ pub(super) enum Goal {
     MemberAnswers,
     /// Does the request that a member has ignored succeed through another member?
     OthersServe,
-    /// Does that member answer now? The whole cluster may have been out until the others served.
+    /// Does that member answer now? The whole cluster may have been unavailable until the request
+    /// succeeded through another member.
     MemberAnswersAfterOthers,
 }
 
@@ -81,7 +84,7 @@ pub(super) enum Timeout {
 pub(super) enum OnSuccess {
     /// The next trial starts.
     Continue,
-    /// The trials of the single members are planned.
+    /// The trials that test the individual members are planned.
     AskMembers,
 }
 
@@ -137,7 +140,8 @@ impl Patience {
         }
     }
 
-    /// Returns this patience for a live run. A simulation tries much harder, because its time is cheap.
+    /// Returns `self` in a live run, and a more thorough patience in a simulation, where waiting is
+    /// cheap.
     fn or_thorough(self, conditions: Conditions) -> Patience {
         if !conditions.is_simulated {
             return self;

@@ -8,14 +8,15 @@ use swelkie_protocol::{Rng, Time};
 use crate::config::Rate;
 
 /// The delay before an unthrottled generator tries again when it could not send a request.
+/// Unthrottled means `Rate::Max`.
 const IDLE_WAIT: Duration = Duration::from_millis(1);
 /// If a live driver is late, the following operations are invoked sooner to catch up, but by no
 /// more than this in total. The limit keeps that burst small.
 const MAX_CATCH_UP: Duration = Duration::from_millis(200);
 
-/// The share of requests that sticky clients send to nodes that did not refuse their last request.
-/// The remaining requests go to any node, in order to find a new leader and to test whether a
-/// deposed leader still answers.
+/// The share of requests that go to nodes that did not refuse their last request, if the run has
+/// such *sticky* clients. The remaining requests go to any node, in order to find a new leader and
+/// to test whether a deposed leader still answers.
 const STICKINESS: f64 = 0.8;
 
 /// The schedule of invocations.

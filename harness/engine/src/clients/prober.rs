@@ -18,7 +18,8 @@ use swelkie_checkers::MAX_EXAMPLES;
 use swelkie_protocol::Time;
 use swelkie_workloads::progress::{Probe, ProbeKind};
 
-/// The shortest pause after a failed sweep.
+/// The shortest pause after a failed sweep, until the timeout expires. There are no pauses after
+/// that.
 const MIN_BACKOFF: Duration = Duration::from_millis(5);
 /// The pause after a failed sweep is the time since the latest success, divided by this number.
 const BACKOFF_DIVISOR: u32 = 4;
@@ -188,9 +189,9 @@ impl Prober {
 
     /// Moves the current probe to the back of the queue.
     ///
-    /// Some systems serve reads only after a write, such as a Raft leader that has yet to commit an
-    /// entry of its term. After any other probe has failed, a pending write therefore moves to the
-    /// front of the queue.
+    /// If the probe is not a write, a pending write also moves to the front of the queue. Some
+    /// systems serve reads only after a write, such as a Raft leader that has yet to commit an
+    /// entry of its term.
     fn requeue_current_probe(&mut self) {
         let failed = self.probe();
         self.pending.rotate_left(1);

@@ -11,15 +11,16 @@
 //! to send, and when.
 //!
 //! Some nodes make progress only while they are busy. If the probes keep failing, a simulation
-//! therefore applies a steady [`Load`] before it gives up. It skips that wait for a node that
+//! therefore applies a steady [`Load`] before it gives up. The phase gives up early on a node that
 //! [has hung](Operations::hung_nodes).
 //!
 //! The probes must not change what the run has measured, so the network statistics are taken at the
 //! start of the phase.
 //!
-//! With `--availability majority`, the same code also runs before the faults are finally healed, to
-//! check that the cluster works without a minority of its nodes. Those probes stay in the history
-//! that is checked, because they can affect the final reads.
+//! With `--availability majority`, the same code also runs before the faults are finally healed, in
+//! the *majority phase*. Each *round* of that phase checks that the cluster works without one
+//! minority of its nodes. Those probes stay in the history that is checked, because they can affect
+//! the final reads.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -43,8 +44,9 @@ use crate::context::{Context, Effect};
 use crate::messaging::Directory;
 use crate::violations::ViolationKind;
 
-/// A simulation waits for at least this many mean link latencies. On a network that is slow
-/// for its timers, a consensus protocol elects a leader only by luck, but does so eventually.
+/// A simulation waits for at least this many mean link latencies. If the network is slow compared
+/// to its election timeout, a consensus protocol elects a leader only by luck, but does so
+/// eventually.
 const LINK_LATENCIES: u32 = 1000;
 /// The time by which the phase is extended for a member that is still exiting and restarting.
 const EXTENSION: Duration = Duration::from_secs(5);
@@ -69,7 +71,8 @@ pub struct ProgressRecord {
     pub operations: Vec<Operation>,
     /// Some probes that failed to the end. Empty if the phase succeeded or was cut short.
     pub stalled: Vec<Probe>,
-    /// Like `stalled`, but with the probes that were not tried to the end.
+    /// All probes of the failed trial that had not succeeded: those in `stalled`, and also those
+    /// that were not tried to the end.
     pub unfinished: Vec<Probe>,
     /// The evidence of a hang, if no attempt at the `stalled` probes got any reply.
     pub hang: Option<Hang>,
@@ -144,7 +147,7 @@ fn catch_up(cluster: &Cluster) -> Duration {
 /// The occasion of a [`ProgressPhase`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Occasion {
-    /// A round of the majority phase, which asks nothing of single members.
+    /// A round of the majority phase, which does not test individual members.
     Round,
     /// The pause between two rounds. A failure ends the majority phase, but is not reported.
     BetweenRounds,
@@ -206,8 +209,9 @@ impl ProgressPhase {
     ) -> Option<ProgressPhase> {
         let mut nodes: Vec<usize> = cluster.fleet.up_nodes().collect();
 
-        // A node is silent if it left its last request unanswered. If that proves that all have
-        // hung, more timeouts would only keep the user of a live run waiting.
+        // A node is silent if it left its last request unanswered. Skip the phase in a live run if
+        // the history already proves that all nodes have hung, because more timeouts would only
+        // keep the user waiting.
         let is_silent = liveness::suspects(operations.history());
         if !config.conditions.is_simulated
             && nodes.iter().all(|&node| is_silent[node])
@@ -251,7 +255,8 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) -> Option<ProgressPhase> {
-        // An operation that has not worked yet may do so after the final heal, and then counts.
+        // Also try the operations that have never worked so far. If one of them works after the
+        // final heal, its failure in this round counts.
         let workload = operations.workload();
         let mut probes = progress::required_probes(workload, operations.history());
         for probe in workload.probes(operations.history()) {
@@ -321,7 +326,8 @@ impl ProgressPhase {
         })
     }
 
-    /// Returns `true` if the phase has given up on a member, or on an operation that has worked.
+    /// Returns `true` if the phase has given up on a member, or on an operation that has worked at
+    /// some other time.
     pub(crate) fn has_failed(&self, operations: &Operations) -> bool {
         let has_worked =
             |probe| progress::has_worked(probe, operations.workload(), operations.history());
@@ -390,8 +396,8 @@ impl ProgressPhase {
         let node = self.prober.node();
         let probe = self.prober.probe();
 
-        // A member that ignores requests may be blocked on a single key, so every other attempt
-        // avoids the keys of the run. A trial without retries keeps to the usual key.
+        // A member that ignores requests may be blocked on a single key, so every second attempt
+        // uses a key that the run has not used. A trial without retries keeps to the usual key.
         let rules = self.rules();
         let is_ignoring = rules.demand == Demand::Answer
             && rules.patience.timeout != Timeout::Zero
@@ -558,8 +564,9 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &Context,
     ) -> Vec<usize> {
-        // No reply makes up for a final read. Without final reads, a node that has only been blocked
-        // for long can still make the run valid, so it gets the whole wait.
+        // Give up early only if the workload checks a final state, because no later reply makes up
+        // for a missed final read. In other workloads, a node that has merely been blocked for a
+        // long time can still make the run valid, so it gets the whole wait.
         if operations.workload().properties().final_state.is_none() {
             return Vec::new();
         }
@@ -640,8 +647,8 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) -> Next {
-        // Repeat the trial for a member that is still exiting and restarting. The supervisor has a
-        // deadline, by which the member stays up or has crashed.
+        // Repeat the trial for a member that is still exiting and restarting. This cannot go on
+        // forever, because a node that keeps exiting eventually counts as crashed.
         if !cluster.fleet.is_stable(self.member()) {
             self.shared_deadline = now + EXTENSION;
             self.agenda.push_front(self.trial.clone());
@@ -752,15 +759,16 @@ impl ProgressPhase {
         true
     }
 
-    /// Writes off the member of the current trial if a fault has damaged its files, which entitles it
-    /// to fail. Returns `true` if so.
+    /// Writes off the member of the current trial if a fault has damaged its files, which entitles
+    /// it to fail. The member then counts as down for good. Returns `true` if it was written off.
     fn write_off_if_damaged(&mut self, cluster: &Cluster, cx: &mut Context) -> bool {
         let node = self.member();
         if !cluster.fleet.is_damaged(node) {
             return false;
         }
 
-        // Ask no member for answers, because the others may need this one in order to answer.
+        // Also drop all `MemberAnswers` trials, because the other members may need this one in
+        // order to answer.
         self.agenda
             .retain(|trial| trial.nodes != [node] && trial.goal != Goal::MemberAnswers);
         self.has_answer_trials = true;
@@ -809,7 +817,8 @@ fn is_met(
     let attempt = &history[op];
     match demand {
         Demand::Success | Demand::Service => probe.is_served_by(attempt, operations.workload()),
-        // An adapter replies even if the request has ended its server.
+        // Also require that the node stays up. If its server runs behind an adapter process, the
+        // adapter replies even when the request has made the server exit.
         Demand::Reply => {
             agenda::has_reply(attempt, operations) && cluster.fleet.is_stable(attempt.node)
         }

@@ -61,7 +61,8 @@ pub(crate) struct RecoveryPhase {
     /// The time for which the final reads must stay correct.
     agreement: Duration,
     start: Time,
-    /// The latest time at which a new round can start.
+    /// The end of the recovery time. A new round starts after it only in special cases, such as
+    /// after a restart.
     deadline: Time,
     /// The client slot of each node.
     readers: Vec<usize>,
@@ -124,8 +125,9 @@ impl RecoveryPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) -> Option<RecoveryPhase> {
-        // With a fixed recovery and no built-in checker, wait even if there is nothing to read. The
-        // user's own checker may expect the nodes to have had time to converge.
+        // A *fixed* recovery waits for the whole recovery time, and then reads once. If there is no
+        // built-in checker, it waits even if there is nothing to read. The user's own checker may
+        // expect the nodes to have had time to converge.
         let must_wait = config.fixed && !operations.workload().schema().is_checked();
         if nodes_to_read(operations, cluster).is_empty() && !must_wait {
             return None;
@@ -314,8 +316,9 @@ impl RecoveryPhase {
 
     /// Returns the ongoing message storm, if any.
     ///
-    /// There is no storm if any read of the round succeeded: a healthy node may consult its peers
-    /// before it replies, and receive a lot of gossip in the meantime.
+    /// A storm is a message that multiplies without bound. None is reported if any read of the
+    /// round succeeded: a healthy node may consult its peers before it replies, and receive a lot
+    /// of gossip in the meantime.
     pub(crate) fn ongoing_storm<'a>(
         &self,
         detector: Option<&'a StormDetector>,
@@ -408,8 +411,8 @@ impl RecoveryPhase {
             self.next_reads = Some(now);
         }
 
-        // A node with damaged files is allowed to fail its reads. Write it off, and read the other
-        // nodes once more, so that they are judged without it.
+        // A node with damaged files is allowed to fail its reads. Write it off, so that it counts
+        // as down for good, and read the other nodes once more, so that they are judged without it.
         if self.next_reads.is_none() && has_final_reads(operations.workload()) {
             for node in cluster.fleet.up_nodes() {
                 if cluster.fleet.is_damaged(node) && is_failing(operations.history(), node) {
@@ -559,7 +562,7 @@ fn report_lagging_nodes(operations: &Operations, cx: &mut Context) {
     }
 }
 
-/// Returns the latest time at which a round can start, for a phase that starts at `now`.
+/// Returns the end of the recovery time, for a phase that starts at `now`.
 fn deadline(now: Time, timeout: Duration, operations: &Operations, cluster: &Cluster) -> Time {
     // If messages sent before recovery will arrive late, leave time to propagate them.
     let start = match cluster.network.last_deadline() {
@@ -579,7 +582,7 @@ fn deadline(now: Time, timeout: Duration, operations: &Operations, cluster: &Clu
     start + timeout + catch_up
 }
 
-/// Returns the nodes to read in the next round, which are normally all that are up.
+/// Returns the nodes to read in the next round. With final reads, those are all nodes that are up.
 ///
 /// Without final reads, only nodes that left a request unanswered are read. They may have been
 /// paused or partitioned, or they may have hung.

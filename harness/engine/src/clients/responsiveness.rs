@@ -1,10 +1,10 @@
 //! Detects whether a node that lets its clients time out still responds to its peers.
 //!
-//! A message is a response if its `in_reply_to` names a request that its destination sent.
-//! Many protocols omit that field, so responses are also inferred: type B responds to type A if
-//! most B's promptly follow an A from their destination, and either do so immediately or cover
-//! most A's.
-//! Messages that are sent on a timer do not show that pattern.
+//! A message is a response if its `in_reply_to` names a request that its destination sent. Many
+//! protocols omit that field, so responses are also inferred: messages of type B count as responses
+//! to type A if most B's are sent to a peer soon after an A has arrived from it. In addition, the
+//! B's must either follow immediately, or answer most A's. Messages that are sent on a timer do not
+//! show that pattern.
 //!
 //! A node that wraps a consensus library may use one type for requests and responses alike. Gossip
 //! on synchronized timers looks the same, so such a message counts only if it is both immediate
@@ -54,8 +54,9 @@ impl Exchanges {
         is_most(self.immediate, sent) || is_most(self.prompt, sent.max(requests))
     }
 
-    /// Returns `true` if a quarter of the `sent` messages immediately followed a request of their
-    /// own type. They need not be the majority, because `sent` includes the node's own requests.
+    /// Returns `true` if at least a quarter of the `sent` messages immediately followed a request
+    /// of their own type. They need not be the majority, because `sent` includes the node's own
+    /// requests.
     fn are_same_type_responses(&self, sent: u64) -> bool {
         self.immediate >= MIN_EXCHANGES.max(sent / 4)
     }
@@ -101,7 +102,8 @@ impl PeerMonitors {
 
     /// Records that a message was sent.
     pub(crate) fn on_send(&mut self, now: Time, packet: &Packet, directory: &Directory) {
-        // After a partition, TCP can keep a correct user of sockets waiting for minutes.
+        // A node that uses sockets never counts as quiet, because after a partition, TCP can keep a
+        // correct node waiting for minutes.
         let is_segment = packet.payload.segment().is_some();
         let last_send = self.last_sends.entry(packet.src.index()).or_default();
         *last_send = if is_segment {
@@ -272,7 +274,8 @@ impl PeerMonitor {
 fn follows_promptly(now: Time, arrived: Time, previously_sent: Option<Time>) -> bool {
     let delay = now - arrived;
 
-    // A "request" that is closer to the previous message may be the acknowledgment of a heartbeat.
+    // If the "request" arrived closer to the node's previous message than to this one, it may
+    // really be the peer's acknowledgment of that message, such as a heartbeat.
     let may_be_acknowledgment = previously_sent.is_some_and(|sent| sent + delay >= arrived);
     delay <= MAX_DELAY && !may_be_acknowledgment
 }

@@ -102,7 +102,7 @@ pub(crate) struct Slots {
     slots: Vec<Slot>,
     /// The slot of each client number, or `None` if the client is not in use.
     slot_of: Vec<Option<usize>>,
-    /// The idle slots available to the generator.
+    /// The idle slots available to the generator, which invokes the operations of the main phase.
     free: Vec<usize>,
     /// Sorted by deadline, because all operations have the same timeout. The entries of operations
     /// that have completed are stale.
@@ -217,11 +217,11 @@ impl Slots {
 
     /// Allocates the `msg_id` for a request that is about to be sent.
     ///
-    /// Some nodes treat a `msg_id` as unique. That works in Maelstrom if a node has a single client,
-    /// because the client counts from 1 and is not replaced after a timeout. So each slot of the
-    /// generator counts from 1, and keeps counting when it gets a new client id. The clients that we
-    /// add later, such as those of the final reads, continue after the highest `msg_id` that their
-    /// node has been sent.
+    /// Some nodes treat a `msg_id` as unique. That works in Maelstrom if a node has a single
+    /// client, because the client counts from 1 and is not replaced after a timeout. So each slot
+    /// of the generator counts from 1, and keeps counting when it gets a new client id. Once more
+    /// clients have been added, such as those of the final reads, every request continues after the
+    /// highest `msg_id` that its node has been sent.
     pub(super) fn next_msg_id(&mut self, slot: usize) -> u64 {
         let has_added_clients = self.slots.len() > self.concurrency;
         let slot = &mut self.slots[slot];

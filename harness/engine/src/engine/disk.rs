@@ -1,4 +1,5 @@
-//! Passes the events of simulated disks to the nemesis and the fleet.
+//! Passes the events of simulated disks to the nemesis, and to the fleet, which tracks the nodes'
+//! processes. A *crash point* is a point in a disk call at which a fault can be triggered.
 
 use swelkie_checkers::liveness;
 use swelkie_protocol::{CallPhase, Damage, FallibleCall, Intact, Time};
@@ -69,7 +70,8 @@ impl Engine {
         self.cluster.nemesis.note_corruption(fault, node, result);
     }
 
-    /// Writes off the damaged nodes that have left their last request unanswered.
+    /// Writes off each node that has damaged files and has left its last request unanswered, so
+    /// that it counts as down for good.
     pub(super) fn write_off_silent_nodes(&mut self, now: Time) {
         let fleet = &self.cluster.fleet;
         for node in fleet.up_nodes().filter(|&node| fleet.is_damaged(node)) {

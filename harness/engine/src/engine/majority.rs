@@ -1,5 +1,5 @@
 //! The majority phase, which checks that the cluster keeps working while a minority of its members
-//! is impaired. It starts at the time limit, and covers each member that the cluster's
+//! is *impaired* by a fault. It starts at the time limit, and covers each member that the cluster's
 //! [`Quorum`](crate::Quorum) can spare.
 //!
 //! ```text
@@ -37,7 +37,7 @@ pub struct MajorityRecord {
 pub struct MajorityRound {
     /// The indices of the impaired nodes.
     pub minority: Vec<usize>,
-    /// The probes of the other members.
+    /// The requests that tested whether the other members still work.
     pub progress: ProgressRecord,
 }
 
@@ -68,7 +68,7 @@ pub(super) struct MajorityPhase {
 }
 
 enum Step {
-    /// The operator is completing its changes of membership.
+    /// The changes of membership that are under way are completing.
     Settling,
     /// The fault is about to start, and the operations in flight are completing.
     Impairing,

@@ -126,8 +126,9 @@ impl Engine {
 
     /// Processes an event that occurred at `now`, and everything else that is due by then.
     ///
-    /// `now` must not decrease until the run has ended. Later events are ignored, except that
-    /// assertions, data races and [`ProcessInput::DataStored`] still count.
+    /// `now` must not decrease until the run has ended. Later events no longer advance the run, but
+    /// what a process reports about itself is still recorded, such as logs, assertions, data races
+    /// and [`ProcessInput::DataStored`].
     pub fn handle(&mut self, now: Time, input: Input) {
         let mut is_only_observation = false;
         if let Input::Process(id, event) = &input {
@@ -138,13 +139,15 @@ impl Engine {
             return;
         }
 
-        // The pacer must not make up for time in which no client could invoke an operation.
+        // The pacer speeds up operations after a delay, to keep their rate. Tell it when no client
+        // can invoke an operation, because it must not make up for that time.
         let are_all_clients_busy = self.invocation_deadline() == Time::MAX;
         if are_all_clients_busy {
             self.pacer.note_busy(now);
         }
 
-        // Logs and assertions must not change the order of events, so they do not advance the run.
+        // Observations, such as assertions and most logs, do not advance the run, because they must
+        // not change the order of events.
         if is_only_observation {
             return;
         }
@@ -282,7 +285,8 @@ impl Engine {
                 self.cluster.fleet.note_disk_error(now, node, fault);
                 self.cluster.nemesis.note_failed_call(fault, node, &call);
 
-                // A node may retry in a tight loop, so these records are limited like log lines.
+                // A node may retry in a tight loop, so these records count toward the size limit of
+                // its log.
                 let origin = self.origin(now, id);
                 self.cx
                     .journal
@@ -465,8 +469,9 @@ impl Engine {
         }
     }
 
-    /// Processes everything that is due by `now`, in deadline order. Ties are broken in the order
-    /// faults, timeouts, socket timers, operations, messages.
+    /// Processes everything that is due by `now`, in deadline order. Ties are broken in this order:
+    /// faults, deadlines of processes, timeouts of requests, socket timers, the stage's next step
+    /// (such as an operation), and messages.
     fn advance(&mut self, now: Time) {
         while !self.is_finished() {
             let cluster = &mut self.cluster;

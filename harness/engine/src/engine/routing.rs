@@ -231,9 +231,10 @@ impl Engine {
     /// Returns `true` if `client` is one whose messages to and from `peer` arrive at once, regardless
     /// of faults.
     ///
-    /// The control client and the operator bypass the network, because their requests are not part
-    /// of the test. So do the clients of a node that has an adapter. The client links of such a
-    /// node carry the socket traffic between the adapter and the server instead.
+    /// The control client, which sends `init`, bypasses the network. So does the operator, which
+    /// sends administrative requests. Their requests are not part of the test. The clients of a
+    /// node that has an adapter bypass the network too, because the client links of such a node
+    /// carry the socket traffic between the adapter and the server instead.
     fn bypasses_network(&self, client: Endpoint, peer: Endpoint) -> bool {
         let directory = &self.cx.directory;
         directory.role(client) == Role::Client
@@ -302,7 +303,8 @@ impl Engine {
         cx.traffic.record_drop(reason);
     }
 
-    /// Scans the messages in flight for a storm each time their number has doubled.
+    /// Scans the messages in flight for a storm each time their number has doubled. A storm is a
+    /// message that the nodes multiply without bound.
     fn scan_for_storm_if_due(&mut self, now: Time) {
         let count = self.cluster.network.in_flight().messages + self.outputs.len() as u64;
         let detector = self.router.storm_detector();
@@ -410,7 +412,8 @@ impl Engine {
         let sender = sender.expect("only processes write to the control client");
         match self.cluster.fleet.on_control_reply(now, sender, packet, cx) {
             ControlReply::Awaited => self.settle(now),
-            // A client program's reply to `final` has been checked, and is sent only to be recorded.
+            // This is a client program's reply to `final`. It was checked before it was sent, and
+            // only needs to be recorded.
             _ if !cx.directory.is_node(author(packet)) => cx.record_client_delivery(now, packet),
             ControlReply::DuplicateInitOk => Operations::drop_duplicate_init_ok(now, packet, cx),
             ControlReply::Late => self.operations.drop_late_reply(now, packet, cx),
@@ -438,8 +441,9 @@ impl Engine {
                 )
             });
 
-            // The service would answer with an error. Drop a reply instead, because a node that
-            // replies to every message would otherwise start an endless loop.
+            // The service would answer with an error. If the message is itself a reply, drop it
+            // instead, because a node that replies to every message would otherwise start an
+            // endless loop.
             let has_in_reply_to = header
                 .as_ref()
                 .is_some_and(|each| each.in_reply_to.is_some());
@@ -483,14 +487,16 @@ impl Engine {
                 continue;
             }
 
-            // After a restart, a delay is an expected part of the fault.
+            // Report a long wait only during the first startup. After a restart, a delay is an
+            // expected part of the fault.
             if let Some(since) = message.held_since
                 && is_first_startup
                 && now - since >= NOTABLE_HOLD
             {
                 self.cx.record_held(since..=now, &message.packet);
             }
-            // Time spent in the queue does not count as harness lateness.
+            // Pass `now` as the due time, so that the time in the queue does not count as a delay
+            // by the harness.
             self.deliver(now, message.packet, now);
         }
     }
@@ -511,7 +517,8 @@ impl Engine {
             held_since,
         ) {
             (None, _) => {}
-            // The node may have failed for lack of this very message.
+            // Report that the message was held back, because the node may have failed for lack of
+            // it.
             (Some(_), Some(since)) => self.cx.record_held(since..=now, packet),
             (Some(reason), None) => self.cx.record_undelivered(now, reason, packet),
         }

@@ -9,8 +9,8 @@
 //!   because the final reads distinguish a lost write from a stale read.
 //! - A run that [ends at a violation](crate::EngineOptions::ends_at_violation) is checked while it
 //!   waits for its nodes to recover: once when a repeated round of final reads has failed, and
-//!   whenever the length of the run has doubled. If a write seems lost, the run keeps waiting,
-//!   because the reads may only be stale.
+//!   whenever the length of the run has doubled. If a write seems lost, the run keeps waiting for
+//!   up to `max_loss_wait`, because the reads may only be stale.
 //!
 //! A check runs at the first event after it is due, and sets no timer of its own. The checks
 //! therefore change nothing about a run, except for when it ends.
@@ -72,7 +72,8 @@ impl SafetyChecks {
 }
 
 /// Returns `true` if `verdict` reports a lost write. A lost element of a set does not count if it
-/// is also reported as `vanished`, because that is already proved.
+/// is also reported as `vanished`, because that anomaly already proves the violation, and more
+/// waiting would add nothing.
 fn has_separate_loss(verdict: &Verdict) -> bool {
     let has_vanished = |lost: &Anomaly| {
         let mut anomalies = verdict.anomalies.iter();
@@ -111,7 +112,7 @@ impl Engine {
 
     /// Checks the history of a run that stops early. Returns `true` if it has violated safety.
     ///
-    /// Pending operations do no harm, because every checker treats them as indeterminate.
+    /// The history may have pending operations, because every checker treats them as indeterminate.
     pub(super) fn should_stop_early(&mut self, now: Time) -> bool {
         let checks = &mut self.safety_checks;
         let history = self.operations.history();

@@ -16,7 +16,7 @@ use crate::sockets::{Action, Segment};
 impl Engine {
     /// Executes a socket command of a process.
     pub(super) fn on_socket_command(&mut self, now: Time, id: IncarnationId, command: Command) {
-        // The number of a host in the transport is that of its process.
+        // The transport identifies each host by the id of its process.
         let ProcessId(host) = id.process;
         let name = self.cx.directory.process_name(id.process);
         self.socket_usage.record(host, name, &command);
@@ -82,8 +82,9 @@ impl Engine {
         }
     }
 
-    /// Executes an activation of a `reset` fault. Its resets bypass the network, so that both ends
-    /// learn of them at once, whatever other faults are active.
+    /// Executes an activation of a `reset` fault, which is one start of that fault. Its resets
+    /// bypass the network, so that both ends learn of them at once, whatever other faults are
+    /// active.
     pub(super) fn reset_connections(&mut self, now: Time, activation: usize) {
         for resets in self.cluster.transport.forge_resets() {
             let nemesis = &mut self.cluster.nemesis;

@@ -58,7 +58,7 @@ pub(super) struct Stages {
     progress: Option<ProgressPhase>,
     has_skipped_progress: bool,
     /// The network statistics at the start of the progress phase. The results report these, so that
-    /// the probes do not count.
+    /// the requests of that phase, called *probes*, do not count.
     measured: Option<NetworkSnapshot>,
 }
 
@@ -105,7 +105,7 @@ impl Stages {
         }
     }
 
-    /// Returns the progress phase, or that of the majority phase, while it is in progress.
+    /// Returns the `ProgressPhase` that is running, if any. The majority phase uses one too.
     fn active_progress(&mut self) -> Option<&mut ProgressPhase> {
         match self.current {
             Stage::Majority => self.majority.as_mut()?.active_progress(),
@@ -563,7 +563,7 @@ impl Engine {
             return Vec::new();
         }
 
-        // Drivers show the stacks of the first few nodes only.
+        // List the stuck nodes first, because drivers show the stacks of only the first few nodes.
         let progress = self.stages.progress.as_ref();
         let mut nodes = progress.map(ProgressPhase::stuck_nodes).unwrap_or_default();
         for node in liveness::unresponsive_nodes(self.operations.history()) {
@@ -687,7 +687,8 @@ impl Stages {
             };
         };
 
-        // A fixed recovery reads only at its end, so it cannot tell when the nodes converged.
+        // A fixed recovery waits for the whole recovery time and reads only at its end, so it
+        // cannot tell when the nodes converged.
         let late_convergence = if self.recovery_config.fixed {
             None
         } else {

@@ -30,7 +30,7 @@ pub struct OperationEvent<'a> {
     pub kind: EventType,
     /// The operation's name, such as `broadcast` or `read`.
     pub f: Cow<'a, str>,
-    /// The result of an `ok` event, and otherwise the argument, as JSON text.
+    /// The result of an `ok` event that has one, and otherwise the argument, as JSON text.
     pub value: &'a str,
     /// The operation's index, shared by its invocation and completion.
     pub op: usize,
@@ -40,13 +40,14 @@ pub struct OperationEvent<'a> {
     pub client: Cow<'a, str>,
     /// The incarnation of the node. Only invocations have one.
     pub incarnation: Option<u32>,
-    /// The kind and description of the error, if the operation did not succeed.
+    /// The kind and description of the error, if a request failed. An `ok` event has an error if
+    /// only its follow-up request failed.
     pub error: Option<(Cow<'a, str>, Cow<'a, str>)>,
     /// The body of the reply with which a client program's operation failed, as JSON text.
     pub reply: Option<&'a str>,
-    /// `true` for operations of the recovery phase.
+    /// `true` for operations of the recovery phase, which takes the final reads.
     pub recovery: bool,
-    /// `true` for operations of the progress phase.
+    /// `true` for operations that check whether the cluster works again after the faults.
     pub progress: bool,
     /// `true` if the value is null, and the reply missing, because of the journal's size limit.
     pub value_omitted: bool,

@@ -32,14 +32,16 @@ pub enum MessageEvent<'a> {
     Deliver(Option<SentMessage<'a>>),
     /// The message was duplicated, so one more copy is in flight.
     Duplicate {
-        /// The name of the fault that duplicated the message, unless the network's baseline did.
+        /// The name of the fault that duplicated the message, or `None` if it was the duplication
+        /// that the network has throughout the run.
         fault: Option<Cow<'a, str>>,
     },
     /// The message was dropped.
     Drop {
         /// The reason for the drop.
         reason: DropReason,
-        /// The name of the fault that dropped the message. The baseline loss has none.
+        /// The name of the fault that dropped the message. `None` if no scheduled fault did, as
+        /// with the loss that the network has throughout the run.
         fault: Option<Cow<'a, str>>,
         /// The sender and the recipient, if the journal omits the `send` record.
         endpoints: Option<[Cow<'a, str>; 2]>,

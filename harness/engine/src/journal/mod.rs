@@ -1,7 +1,8 @@
 //! The journal: every operation, message and log line of a run, as JSON lines.
 //!
-//! The journal performs no I/O. It formats lines into three buffers, which the driver writes to files
-//! at least every 100 ms. Only `send` records carry a body; deliveries and drops refer to it by id.
+//! The journal performs no I/O. It formats lines into three buffers, which the driver writes to
+//! files at least every 100 ms. Normally only `send` records carry a body, and deliveries and drops
+//! refer to it by id.
 //!
 //! ```text
 //! history.jsonl
@@ -367,7 +368,7 @@ impl Journal {
     /// recipient something new then includes the message, so that values can still be traced.
     ///
     /// `receiver` is the recipient's endpoint number, and `value_count` is the number of values
-    /// interned so far.
+    /// that the history has so far. Only integers below that number can be values.
     pub(crate) fn record_arrival(
         &mut self,
         time: Time,

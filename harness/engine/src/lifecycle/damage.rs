@@ -90,14 +90,16 @@ impl Fleet {
             let end = Time(now.nanos().saturating_sub(1)).max(since);
             circumstances::note_damage(since..=end, node, self, cx);
 
-            // Close the violations since the damage. Only the first occurrence of each kind is
-            // judged, so an excused one would otherwise hide those of the new incarnation.
+            // Close the violations since the damage, so that later ones are recorded separately.
+            // Only the first occurrence of each kind is judged, so an excused one would otherwise
+            // hide those of the restarted node.
             cx.violations.close(node, since);
             self.forget_dead_thread_since(since, node);
         }
     }
 
-    /// Returns the members on which the cluster cannot count, because they are lost or damaged.
+    /// Returns the members on which the cluster cannot count, because they are down for good or
+    /// damaged.
     pub(crate) fn unreliable_members(&self) -> BTreeSet<usize> {
         let members = self.membership.members();
         members

@@ -25,7 +25,7 @@ const SHUTDOWN_PERIOD: Duration = Duration::from_secs(5);
 /// The latest disk error of a node's current process.
 #[derive(Clone, Copy)]
 pub(super) struct LatestDiskError {
-    /// The index of the activation that caused the error.
+    /// The index of the *activation*, or start of a fault, that caused the error.
     fault: usize,
     time: Time,
     /// The start of the [`SHUTDOWN_PERIOD`], once the process has used its disk again.
@@ -85,7 +85,7 @@ impl Fleet {
         }
     }
 
-    /// Holds down a node that has exited on a disk error.
+    /// Keeps a node down that has exited on a disk error, until the nemesis releases it.
     pub(super) fn on_exit_on_disk_error(&mut self, node: usize, exit: Exit, cx: &mut Context) {
         self.process_mut(node).kills += 1;
         self.mark_exited(node, cx);

@@ -1,12 +1,14 @@
 //! The exits and failures of processes, and the restarts of nodes that exit by themselves.
 //!
 //! If a node fails during the first startup, the run ends. If it fails later, it stays down and the
-//! run continues. The failure of an adapter or a client program ends the run at any time.
+//! run continues with the other nodes. The failure of an adapter or a client program ends the run
+//! at any time.
 //!
 //! A *supervised* node is started again when it exits by itself. With
-//! [`restart`](crate::EngineOptions::restart), all nodes are supervised. A server is also
-//! supervised while it joins the cluster, because it may give up if it cannot reach the members. A
-//! supervised node may exit on purpose, but must stay up once the faults are over.
+//! [`restart`](crate::EngineOptions::restart), all nodes are supervised. A *server*, which is a
+//! node that does not speak Swelkie's protocol, is also supervised while it joins the cluster,
+//! because it may give up if it cannot reach the members. A supervised node may exit on purpose,
+//! but must stay up once the faults are over.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -52,8 +54,8 @@ pub(super) struct FatalFailure {
     process: ProcessId,
     kind: Option<ViolationKind>,
     description: String,
-    /// The processes that have yet to exit. The report of each exit brings the stderr that explains
-    /// the failure.
+    /// The processes that have yet to exit. The run waits for them, because the report of each exit
+    /// contains the stderr that explains the failure.
     exiting: BTreeSet<ProcessId>,
     /// If an adapter failed during its initialization, the server that it was waiting for.
     unready_server: Option<ProcessId>,
@@ -364,7 +366,8 @@ impl Fleet {
             });
         }
         if node.is_some() && !self.is_first_startup {
-            // The run continues, and the node may have freed a spawn slot.
+            // The run continues. If the node was starting, the limit on concurrent starts may now
+            // allow another process to start.
             return self.spawn_queued(cx);
         }
 
@@ -406,7 +409,8 @@ impl Fleet {
             });
         };
 
-        // A node that is `Initialized` has no deadline, and would wait forever for the failed node.
+        // Do not wait for a node that is `Initialized`. It has no deadline, and would wait forever
+        // for the failed node.
         let awaits_others = self.processes.iter().any(|other| {
             matches!(other.kind, ProcessKind::Node(_))
                 && other.status.is_starting()

@@ -38,7 +38,7 @@ impl Fleet {
         self.process(node).is_paused
     }
 
-    /// Records that a process fault has affected `nodes` at `now`.
+    /// Records that a process fault or a change of membership has affected `nodes` at `now`.
     pub(crate) fn mark_disturbed(&mut self, now: Time, nodes: &[usize]) {
         for &node in nodes {
             self.nodes[node].last_affected = Some(now);

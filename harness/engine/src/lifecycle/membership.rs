@@ -1,4 +1,5 @@
-//! Tracks which nodes are members of the cluster, while an operator adds and removes nodes.
+//! Tracks which nodes are members of the cluster, while an operator adds and removes nodes. A
+//! *spare* is a node that is not a member at the start.
 //!
 //! ```text
 //!   Spare ─ add-node ─► Joining ─ ok ─► Member ─ remove-node ─► Leaving ─ ok ─► Removed
@@ -21,7 +22,8 @@ use crate::nemesis::Answer;
 use crate::process::{ProcessId, ProcessKind};
 use crate::violations::ViolationKind;
 
-/// The number of members below which no node is removed at random.
+/// The size below which random removals do not shrink the cluster. If the cluster started with
+/// fewer members, that number is the limit instead.
 const MIN_MEMBERS: usize = 3;
 /// The maximum number of actions in one `init_ok`.
 const MAX_ACTIONS: usize = 64;
@@ -183,7 +185,8 @@ impl Membership {
     }
 }
 
-/// Returns the actions that the body of an `init_ok` lists, or `None` if the list is malformed.
+/// Returns the actions, or administrative requests, that the body of an `init_ok` lists as
+/// supported, or `None` if the list is malformed.
 #[must_use]
 pub fn listed_actions(init_ok: &[u8]) -> Option<Vec<Request>> {
     #[derive(Deserialize)]
@@ -230,7 +233,8 @@ impl Fleet {
     }
 
     /// Returns the node to which the client in `slot` sends its requests. If the client's usual
-    /// node [has no clients](Fleet::has_clients) at the moment, it is one of the nodes that do.
+    /// node [cannot have clients](Fleet::has_clients) at the moment, another node is chosen, if
+    /// there is one that can.
     pub(crate) fn node_of_client(&self, slot: usize) -> usize {
         let usual = self.frontends[slot % self.frontends.len()];
         if self.has_clients(usual) {

@@ -1,5 +1,6 @@
 //! Tracks every process of a run from its start to its exit, in the [`Fleet`]. A process is a node,
-//! a server, an adapter or a client program.
+//! a server, an adapter or a client program. A *server* is a node that does not speak Swelkie's
+//! protocol, and its *adapter* speaks the protocol for it.
 //!
 //! One state machine serves them all. [`ProcessKind`] says how they differ.
 //!
@@ -88,7 +89,8 @@ pub(crate) struct Fleet {
 
     /// The processes in [`Status::Waiting`], in order.
     spawn_queue: VecDeque<ProcessId>,
-    /// The number of processes that [hold a spawn slot](ProcessState::holds_spawn_slot).
+    /// The number of processes that [hold a spawn slot](ProcessState::holds_spawn_slot). The slots
+    /// limit how many processes start at once.
     starting: usize,
     /// The maximum of `starting`.
     spawn_limit: usize,
@@ -347,7 +349,8 @@ impl Fleet {
         !Quorum::new(&self.configs, members, self.redundancy).can_spare(&lost)
     }
 
-    /// Iterates over the [lost](Fleet::is_lost) nodes on which the members may depend.
+    /// Iterates over the nodes that may be members, and that are [lost](Fleet::is_lost) or are kept
+    /// down until their membership is known. The other members may depend on them.
     pub(crate) fn lost_members(&self) -> impl Iterator<Item = usize> {
         let possible = self.membership.members().chain(self.membership.uncertain());
         possible.filter(|&node| {
@@ -450,12 +453,12 @@ impl Fleet {
         })
     }
 
-    /// Returns `true` if some node has crashed.
+    /// Returns `true` if some node has crashed or failed to start.
     pub(crate) fn any_crashed(&self) -> bool {
         (0..self.len()).any(|node| self.process(node).has_failed())
     }
 
-    /// Returns `true` if every node has crashed.
+    /// Returns `true` if every node has crashed or failed to start.
     pub(crate) fn all_crashed(&self) -> bool {
         (0..self.len()).all(|node| self.process(node).has_failed())
     }
@@ -466,8 +469,9 @@ impl Fleet {
         state.status == Status::Dying && !state.is_stopping
     }
 
-    /// Returns `true` if a process fault has affected the node since `since`, which excuses
-    /// requests that failed in that period.
+    /// Returns `true` if a process fault has affected the node since `since`, or if the node has
+    /// been down or starting for a reason other than a crash. Either excuses requests that failed
+    /// in that period.
     pub(crate) fn was_affected_since(&self, node: usize, since: Time) -> bool {
         let is_down = !matches!(self.process(node).status, Status::Up | Status::Failed);
         let state = &self.nodes[node];

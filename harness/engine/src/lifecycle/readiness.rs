@@ -23,7 +23,7 @@ use crate::process::ProcessId;
 pub(super) struct ClientPorts {
     /// The ports on which the server has listened before it was ready.
     opened: BTreeSet<u16>,
-    /// Those of `opened` that the adapter has contacted.
+    /// The ports in `opened` that the adapter has contacted.
     pub used: BTreeSet<u16>,
     /// The time since which the current process has listened on one of `used`.
     pub open_since: Option<Time>,
@@ -50,7 +50,7 @@ impl Fleet {
         self.set_deadline(ProcessId::of_node(node), now + self.boot_time);
     }
 
-    /// Brings a server up whose adapter has just come up, unless the server is down.
+    /// Marks a server as up because its adapter has just come up, unless the server is down.
     pub(super) fn on_adapter_up(&mut self, now: Time, node: usize, cx: &mut Context) {
         let server = ProcessId::of_node(node);
         if self.processes[server].status == Status::Init {

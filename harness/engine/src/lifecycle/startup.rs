@@ -51,11 +51,12 @@ const PAUSE_AFTER_INIT: Duration = Duration::from_millis(10);
 /// more time for a slow program thereby also protects that program for longer.
 const HOLD_DIVISOR: u32 = 10;
 
-/// The remainder of that hold once a node has written to a node itself. It is long enough for an
-/// `init_ok` that follows at once, and shorter than the usual timeouts of requests and elections.
+/// The longest time for which a node's messages are still held back, once the node has itself sent
+/// a message to a node. It is long enough for an `init_ok` that follows at once, and shorter than
+/// the usual timeouts of requests and elections.
 const HOLD_AFTER_SENDING: Duration = Duration::from_millis(50);
 
-/// The classification of a message to the control client.
+/// The classification of a message to the *control client*, which sends `init` and `topology`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ControlReply {
     /// The control client was waiting for the message, and has handled it.
@@ -172,7 +173,8 @@ impl Fleet {
             return ControlReply::Awaited;
         }
 
-        // This was the node's reply, so there is no point in waiting for the timeout.
+        // An `init_ok` without `in_reply_to` was meant as the reply, so fail at once instead of
+        // waiting for the timeout.
         if msg_id.is_none() && state.status == Status::Init && header.kind == "init_ok" {
             cx.record_client_delivery(now, packet);
             let problem = format!(
@@ -333,8 +335,9 @@ impl Fleet {
             return self.set_deadline(process, deadline);
         }
 
-        // The process may be waiting in silence for one that the spawn limit keeps from starting. Free
-        // all spawn slots, and start the timeouts again.
+        // The process may be waiting silently for a peer that cannot start, because only a limited
+        // number of processes start at once. Stop counting the current ones toward that limit, and
+        // start the timeouts again.
         let has_stdin = self.processes[process].stdin == Stdin::Open;
         if has_stdin && !self.spawn_queue.is_empty() && self.fatal_failure.is_none() {
             self.last_spawn_backlog = now;
@@ -389,7 +392,8 @@ impl Fleet {
                     Time::ZERO
                 }
             }
-            // An adapter waits for its server, which is to blame if it keeps exiting.
+            // An adapter waits for its server, so its timeout restarts whenever the server does. If
+            // the server keeps exiting, the server is to blame.
             ProcessKind::Adapter(node) if self.is_due_to_work(node) && self.is_alive(node) => {
                 last_fault.max(self.process(node).waiting_since)
             }
@@ -402,7 +406,8 @@ impl Fleet {
             .max(self.last_spawn_backlog)
     }
 
-    /// Keeps a node down for good that has failed to come up, and may need a peer that is gone.
+    /// Keeps a node down for good, after it has failed to come up while a peer that it may need is
+    /// gone.
     fn strand(&mut self, now: Time, node: usize, cx: &mut Context) {
         let name = cx.directory.node_name(node);
         cx.violations

@@ -38,7 +38,7 @@ pub(super) enum Status {
     Topology,
     /// Initialized.
     Up,
-    /// Killed by the engine, but the exit has not been reported yet.
+    /// Killed or asked to stop by the engine, but the exit has not been reported yet.
     Dying,
     /// Not running, and not because of a failure.
     Down,
@@ -95,7 +95,7 @@ pub(crate) struct QueuedMessage {
 pub(super) struct ProcessState {
     pub kind: ProcessKind,
     pub status: Status,
-    /// The number of incarnations so far.
+    /// The number of *incarnations* so far. Each start of the process begins one.
     pub starts: u32,
     /// The time at which the current stage next needs attention. A change of status cancels it.
     ///
@@ -128,7 +128,7 @@ pub(super) struct ProcessState {
     pub paused_since: Time,
     /// `true` if the data directory must be emptied before the next start.
     pub needs_wipe: bool,
-    /// `true` if the current incarnation was started with an empty data directory.
+    /// `true` if the data directory was emptied before the current incarnation started.
     pub is_fresh: bool,
     /// `true` if the process has ever restarted with its data deleted.
     pub was_wiped: bool,
@@ -207,7 +207,8 @@ pub(super) struct NodeState {
     pub was_killed: bool,
     /// Number of active process faults on the node. Link faults are not counted.
     pub active_faults: u32,
-    /// The last time that a process fault started or ended, or the node restarted.
+    /// The last time that a process fault started or ended, the node restarted, or a request to
+    /// change its membership ended.
     pub last_affected: Option<Time>,
 
     /// `true` if the driver has reported that the node stores data.
@@ -218,7 +219,8 @@ pub(super) struct NodeState {
     pub damaged_since: Option<Time>,
     /// The latest line that the node has logged since its files were damaged.
     pub last_line: Option<String>,
-    /// `true` if the node stays down only because it was written off.
+    /// `true` if the node stays down only because it was written off, after it stopped working with
+    /// damaged files.
     pub is_replaceable: bool,
 
     /// `true` if the node has ever listened on a port that peers can reach, or opened a connection.

@@ -40,8 +40,9 @@ impl Fleet {
         }
         state.has_written = true;
 
-        // The spawn limit only keeps too many programs from loading at once. This one has loaded, and
-        // may now wait for a node that has not been spawned.
+        // Stop counting the process toward the spawn limit, which only keeps too many programs from
+        // loading at once. This one has loaded, and may now wait for a node that has not been
+        // spawned.
         if state.holds_spawn_slot {
             self.free_spawn_slot(process);
             self.spawn_queued(cx);

@@ -1,8 +1,9 @@
 //! The mapping between names, network endpoints and processes.
 //!
-//! Nodes, services, adapters and clients share one range of [`Endpoint`] numbers, in that order. The
-//! network treats adapters as clients. Clients are numbered in order of creation, and their names are
-//! never reused.
+//! Nodes, services, adapters and clients share one range of [`Endpoint`] numbers, in that order. An
+//! *adapter* speaks the protocol for a *server*, which is a node that does not. The network treats
+//! adapters as clients. Clients are numbered in order of creation, and their names are never
+//! reused.
 
 use rustc_hash::FxHashMap;
 use swelkie_network::{Endpoint, Layout, Role};
@@ -84,7 +85,7 @@ impl Directory {
         directory
     }
 
-    /// Returns the number of nodes and services.
+    /// Returns the number of nodes and the number of services.
     #[must_use]
     pub fn layout(&self) -> Layout {
         self.layout

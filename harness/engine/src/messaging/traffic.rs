@@ -73,20 +73,20 @@ pub struct Traffic {
     layout: Layout,
     /// Messages sent to or from a client.
     pub clients: Volume,
-    /// Messages sent between nodes and services.
+    /// Messages without a client at either end.
     pub servers: Volume,
-    /// The time of the latest message between nodes and services.
+    /// The time of the latest message without a client at either end.
     pub last_server_send: Option<Time>,
     /// Number of deliveries to or from a client, including duplicates.
     pub clients_delivered: u64,
-    /// Number of deliveries between nodes and services, including duplicates.
+    /// Number of deliveries without a client at either end, including duplicates.
     pub servers_delivered: u64,
     /// Number of copies created by duplication faults.
     pub duplicates: u64,
     /// Number of dropped messages, by reason.
     pub dropped: BTreeMap<DropReason, u64>,
-    /// The volume of each link between nodes and services, indexed by `src * width + dest`. Empty
-    /// for large clusters, which use `sparse` instead.
+    /// The volume of each link without a client at either end, indexed by `src * width + dest`.
+    /// Empty for large clusters, which use `sparse` instead.
     dense: Vec<Volume>,
     sparse: BTreeMap<(u32, u32), Volume>,
     width: usize,
@@ -186,7 +186,8 @@ impl Traffic {
         format!("busiest links: {}", descriptions.join("; "))
     }
 
-    /// Returns the source, destination and volume of each used link between nodes and services.
+    /// Returns the source, destination and volume of each used link that has no client at either
+    /// end.
     pub fn links(&self) -> impl Iterator<Item = (Endpoint, Endpoint, Volume)> {
         let dense = self.dense.iter().enumerate().map(|(index, &volume)| {
             let src = Endpoint((index / self.width) as u32);

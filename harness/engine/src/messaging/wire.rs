@@ -174,7 +174,8 @@ fn parse_leniently(line: &[u8]) -> Result<Parsed<'static>, InvalidLine> {
             defects.push(Defect::MissingBody);
             "{}"
         }
-        // If other fields take the place of the body, an empty body would hide the mistake.
+        // Reject a body that is not an object. Also reject a line that has other fields instead of
+        // a body, because substituting an empty body would hide that mistake.
         _ => return Err(diagnose(line)),
     };
     if let Some((name, _)) = fields.pop_first() {

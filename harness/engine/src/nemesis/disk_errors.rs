@@ -1,6 +1,6 @@
 //! Decides which disk calls fail, and records the consequences.
 //!
-//! In this module, `index` is the index of an activation.
+//! In this module, `index` is the index of an *activation*, which is one start of a fault.
 
 use swelkie_faults::DiskErrors;
 use swelkie_protocol::{DiskError, FailedCall, FallibleCall, Rng, Time};
@@ -18,8 +18,9 @@ pub(super) struct FailingDisks {
     nodes: Vec<usize>,
     errors: DiskErrors,
     rng: Rng,
-    /// The nodes that have given up. They stay down until the fault ends, because a restart would
-    /// most likely fail in the same way.
+    /// The nodes that have *given up*: they have exited or refused to initialize because of an
+    /// error. They stay down until the fault ends, because a restart would most likely fail in the
+    /// same way.
     held_down: Vec<usize>,
 }
 

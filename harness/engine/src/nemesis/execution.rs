@@ -1,4 +1,6 @@
-//! Executes the steps of the schedule: arms faults, and starts and ends their activations.
+//! Executes the steps of the schedule: arms faults, and starts and ends their activations. A fault
+//! is *armed* at its scheduled time. It then starts at once, or waits for its trigger. Each start
+//! is an *activation*.
 //!
 //! A fault on links, such as a partition, is started in the network, which then applies it to each
 //! message on those links.
@@ -64,7 +66,8 @@ impl Nemesis {
         }
     }
 
-    /// Ends all activations, except for permanent kills, and discards the rest of the schedule.
+    /// Ends all activations, except for permanent kills and the operator's unanswered requests, and
+    /// discards the rest of the schedule.
     pub(crate) fn heal(&mut self, now: Time, target: &mut Target, cx: &mut Context) {
         for activation in 0..self.activations.len() {
             self.end(now, now, activation, target, cx);
@@ -242,8 +245,8 @@ impl Nemesis {
         match activation.action.clone() {
             // A request of the operator ends only with its answer or its timeout.
             Action::Operator { .. } => return,
-            // A permanent kill never ends. The final heal only kills the nodes that are still
-            // shutting down after SIGTERM.
+            // A permanent kill never ends. When the run heals all faults, it only kills the nodes
+            // that are still shutting down after SIGTERM.
             Action::Process {
                 nodes,
                 forever: true,

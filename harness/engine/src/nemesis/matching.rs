@@ -120,7 +120,8 @@ pub(crate) struct Selections {
     exhausted: Vec<FaultId>,
 }
 
-/// The messages to which one activation of a link fault applies.
+/// The messages to which one activation, or start, of a link fault applies. Its filter passes over
+/// the first `skip` messages that match, and selects the next `count`.
 #[derive(Default)]
 struct Selection {
     filter: Option<MessageFilter>,
@@ -199,8 +200,8 @@ impl Filter<Payload> for Selections {
             self.exhausted.push(fault);
         }
 
-        // Remember the decision in case the network asks again. That is unnecessary for a fault
-        // without a `count`, which applies to all messages after the skipped ones.
+        // Remember the decision in case the network asks again. If the fault has no `count`, only
+        // the skipped messages need to be remembered, because it applies to all others that match.
         let is_skipped = selection.matched <= filter.skip;
         if is_skipped || filter.count.is_some() {
             selection.decided.insert(packet.id, !is_skipped);

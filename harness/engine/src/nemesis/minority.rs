@@ -1,4 +1,5 @@
-//! Impairs one minority of the members after another, for the majority phase.
+//! Impairs one minority of the members after another, for the majority phase, which checks that the
+//! cluster works without that minority.
 //!
 //! These faults are created during the run, and not in the schedule, because each minority must
 //! include the nodes that are by then down for good or damaged.
@@ -16,7 +17,8 @@ use crate::quorum::Quorum;
 
 impl Nemesis {
     /// Chooses random minorities so that each node that `reliable` can spare is in at least one of
-    /// them. `reliable` is the quorum of the members that are neither lost nor damaged.
+    /// them. `reliable` is the quorum of the members that are neither damaged nor *lost* (down for
+    /// good).
     ///
     /// Each minority contains every lost or damaged member, and as many nodes of one group of the
     /// quorum as can be spared. Returns an empty list if there is no minority at all.
@@ -74,8 +76,8 @@ impl Nemesis {
     ) {
         // Kill the minority only if each of its nodes has been killed and restarted before, and
         // keeps its state somewhere. Every member gets its turn, so kills would erase all state
-        // that is kept only in memory. Writing files is not enough to show that a node is meant to
-        // survive a kill.
+        // that is kept only in memory. The earlier kill is required because writing files does not
+        // by itself show that a node is meant to survive a kill.
         let mut alive = minority.iter().filter(|&&node| !fleet.is_lost(node));
         let may_kill =
             alive.all(|&node| fleet.has_restarted_after_kill(node) && fleet.keeps_state(node, cx));

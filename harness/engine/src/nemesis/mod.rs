@@ -95,7 +95,8 @@ enum Step {
 /// One start of a fault.
 struct Activation {
     record: FaultRecord,
-    /// The effect. Dynamic targets are filled in at the start.
+    /// The effect. Targets that depend on the run, which are called *dynamic*, are filled in at the
+    /// start.
     action: Action,
     /// The event that fired the fault's trigger.
     cause: Option<Occurrence>,
@@ -283,7 +284,8 @@ impl Nemesis {
         self.trigger_limit = time;
     }
 
-    /// Queues the arming of the faults whose `after` is `predecessor`, counting from `origin`.
+    /// Schedules the faults whose `after` names `predecessor` to be armed, with times that count
+    /// from `origin`. A `predecessor` of `None` selects the faults without an `after`.
     fn queue_successors(&mut self, origin: Time, predecessor: Option<usize>) {
         let name = predecessor.map(|index| &self.schedule.faults[index].name);
         for (index, fault) in self.schedule.faults.iter().enumerate() {
@@ -335,7 +337,8 @@ impl Nemesis {
             self.bind_targets(now, activation, &fault)?;
         }
 
-        // The request depends on the targets, and the description of the activation on both.
+        // Bind the targets again once the request is chosen. The choice depends on the targets, and
+        // the description of the activation depends on both.
         if let Some(request) = self.choose_request(activation, fleet)? {
             fault.set_request(request, &self.cluster);
             self.bind_targets(now, activation, &fault)?;

@@ -1,8 +1,9 @@
 //! Executes `operator` faults, which send administrative requests such as `add-node`, and records
 //! their outcomes.
 //!
-//! An activation lasts until its request is answered or times out, even beyond the final heal. Each
-//! message comes from a new client and bypasses the network, as if the operator had logged in.
+//! An *activation*, which is one start of a fault, lasts until its request is answered or times
+//! out. That holds even at the *final heal*, which ends the other faults. Each message comes from a
+//! new client and bypasses the network, as if the operator had logged in.
 //!
 //! The actions that the nodes support and the members of the cluster are known only during the run.
 //! If the schedule does not specify the request, it is therefore chosen here at random. The random
@@ -55,7 +56,7 @@ struct Call {
     awaited: BTreeMap<Endpoint, usize>,
     /// The nodes to ask after a refusal, from last to first.
     alternatives: Vec<usize>,
-    /// The greatest answer so far, in the order refused, unknown, accepted.
+    /// The strongest answer so far: accepted outranks unknown, which outranks refused.
     answer: Answer,
     /// `true` while every answer has been that the action is not supported.
     is_unsupported: bool,
@@ -250,7 +251,7 @@ impl Nemesis {
         let call = self.call_mut(index);
         let silent = std::mem::take(&mut call.awaited);
 
-        // A call that waits for nobody has paused before a retry.
+        // If no answer was awaited, the deadline was the end of the pause before a retry.
         if silent.is_empty() {
             if call.alternatives.is_empty() {
                 call.alternatives = recipients(&[], fleet);
@@ -392,7 +393,8 @@ fn recipients(targets: &[usize], fleet: &Fleet) -> Vec<usize> {
         .collect()
 }
 
-/// Draws one of the actions that `recipients` list, and that the membership allows.
+/// Chooses at random one of the actions that `recipients` list, and that the current membership
+/// allows.
 fn draw_action<'a>(
     recipients: &[usize],
     fleet: &'a Fleet,

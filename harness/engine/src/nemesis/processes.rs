@@ -1,6 +1,6 @@
 //! Applies faults to node processes, and records those that had no effect.
 //!
-//! In this module, `index` is the index of an activation.
+//! In this module, `index` is the index of an *activation*, which is one start of a fault.
 
 use std::time::Duration;
 
@@ -68,8 +68,8 @@ impl Nemesis {
                 ProcessFault::DiskError(_) => {}
             }
 
-            // A wipe brings back a node that was written off. That counts as an effect, even though
-            // the node was already down.
+            // A wipe brings back a node that had stopped for good because of damaged files. That
+            // counts as an effect, even though the node was already down.
             if fleet.bring_back_if_wiped(now, node, cx) {
                 let name = self.cluster.nodes[node].as_str();
                 let notes = &mut self.activations[index].record.notes;

@@ -10,7 +10,8 @@ use swelkie_protocol::{Damage, FailedCall, Intact, Time};
 
 use crate::io::Exit;
 
-/// The outcome of one activation of a scheduled fault, or of a fault that never started.
+/// The outcome of one *activation*, which is one start of a scheduled fault, or of a fault that
+/// never started.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FaultRecord {
     /// The fault's name in the schedule. If its trigger can fire several times, the number of the
@@ -36,8 +37,9 @@ pub struct FaultRecord {
     /// The end time, or `None` if the fault never ended.
     #[serde(rename = "end_ns")]
     pub end: Option<Time>,
-    /// Number of connections (for a reset), messages (for another link fault)
-    /// or nodes (for a process fault) that were affected. A request affects the nodes that do not refuse it.
+    /// Number of connections (for a reset), messages (for another link fault) or nodes (for a
+    /// process fault) that were affected. For an operator's request, such as `add-node`, it is the
+    /// number of nodes that were asked and did not refuse.
     pub affected: u64,
     /// The indices of the nodes that a process fault affected.
     #[serde(skip)]
@@ -47,7 +49,8 @@ pub struct FaultRecord {
     /// `true` if the schedule allows the fault to have no effect.
     #[serde(skip)]
     pub optional: bool,
-    /// The events that started and ended the fault, and explanations for a lack of effect.
+    /// The events that started and ended the fault, details of its effects, and explanations for a
+    /// lack of effect.
     pub notes: Vec<FaultNote>,
 }
 
@@ -248,8 +251,8 @@ pub enum FaultNote {
     },
 }
 
-/// The outcome of an operator's request. If several nodes were asked, the greatest answer counts,
-/// in the order of the variants.
+/// The outcome of an operator's request. If several nodes were asked, `Accepted` outranks
+/// `Unknown`, which outranks `Refused`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
@@ -326,7 +329,7 @@ pub enum NoEffectReason {
     AlreadyDown,
     /// Another fault had paused the node.
     AlreadyPaused,
-    /// The node's process had exited on its own.
+    /// The node had crashed or had failed to start.
     Crashed,
     /// The node's process did not run at any time during a pause.
     DownThroughout,

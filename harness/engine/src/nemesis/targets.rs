@@ -16,7 +16,8 @@ use super::triggers::Occurrence;
 /// The period over which `busiest` counts messages.
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// The state behind the dynamic names that a schedule uses.
+/// The state from which a schedule's *dynamic names* are resolved. Such a name, like `busiest`,
+/// stands for different nodes at different times.
 pub(super) struct Senders {
     /// The `last-sent` groups, by name.
     groups: BTreeMap<String, Group>,

@@ -1,5 +1,5 @@
 //! Evaluates the triggers with which a fault starts (`on`) or ends (`until`) at a message, a log
-//! line or a crash point. Also explains why a trigger never fired.
+//! line or a *crash point*, such as a disk call. Also explains why a trigger never fired.
 //!
 //! A trigger that fires only queues a step for the current instant. The engine executes the step
 //! when it has finished with the event, and before it delivers another message.
@@ -141,7 +141,7 @@ fn noun(fields: &Fields) -> String {
 pub(super) struct Watch {
     /// The fault's index in the schedule.
     pub(super) fault: usize,
-    /// The activation that an `until` ends. `None` for `on`.
+    /// The *activation*, or start of the fault, that an `until` ends. `None` for `on`.
     pub(super) ends: Option<usize>,
     /// The number of matching events so far.
     matched: u64,
@@ -279,9 +279,10 @@ impl Nemesis {
         }
 
         let is_between_nodes = directory.is_node(packet.src) && directory.is_node(packet.dest);
-        // Messages to adapters count too, so that `busiest` finds the leader. A follower that
-        // relays the log may send more to other nodes, but client libraries prefer to talk to the
-        // leader.
+        // `busiest` is the node that sends the most messages, and is meant to find the leader.
+        // Between nodes alone, a follower that relays the log may send more than the leader. So
+        // also count the messages to adapters, which connect clients to servers: their client
+        // libraries prefer the leader, so the leader sends most of those replies.
         if let Some(activity) = &mut self.senders.activity
             && directory.is_node(packet.src)
             && packet.src != packet.dest
@@ -450,7 +451,7 @@ impl Nemesis {
                 .any(|name| self.lookup(now, name, cause).contains(endpoint))
     }
 
-    /// Returns the reactive faults that did not fire. Call this after the final heal.
+    /// Returns the faults that did not run as the schedule asked. Call this after the final heal.
     pub(super) fn unfired(&self) -> Vec<UnfiredFault> {
         let faults = self.schedule.faults.iter().enumerate();
         faults

@@ -14,7 +14,8 @@ use crate::io::Output;
 use crate::lifecycle::Fleet;
 
 impl Nemesis {
-    /// Returns the command whose answer the activation with this `index` needs before it can start.
+    /// Returns the command that inspects the nodes, if the fault's activation with this `index`
+    /// needs a victim before it can start.
     pub(super) fn inspection(&self, index: usize, fleet: &Fleet) -> Option<Output> {
         let fault = &self.schedule.faults[self.activations[index].record.index];
         let Action::Process {

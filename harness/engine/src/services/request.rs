@@ -35,7 +35,8 @@ pub(super) fn respond(
 ) -> Body {
     match body.parse::<Request>() {
         Ok(request) => serve(&request).unwrap_or_else(|error| request.reply(&error)),
-        // A compact body can repeat a field only by spelling its name with escapes.
+        // Parsing fails if a field is repeated. The engine has removed repeated fields, unless they
+        // spell their name with different escapes.
         Err(error) => malformed(error.to_string()).body(None),
     }
 }

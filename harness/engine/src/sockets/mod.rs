@@ -194,8 +194,8 @@ impl Transport {
         self.hosts[node].is_powered_off = false;
     }
 
-    /// Returns a reset in each direction for every connection that a node has open. Receiving both
-    /// ends the connection, as a firewall would.
+    /// Returns a reset in each direction for every connection that a node has open. Delivering both
+    /// resets ends the connection, as a firewall would.
     pub(crate) fn forge_resets(&self) -> Vec<[Segment; 2]> {
         let open: BTreeSet<u64> = self
             .live_ends()
@@ -224,7 +224,8 @@ impl Transport {
     /// Handles a segment that has reached its destination.
     ///
     /// # Errors
-    /// Returns the reason if no socket took the segment. It needs no [`Transport::on_loss`].
+    /// Returns the reason if no socket took the segment. The caller need not pass such a segment to
+    /// [`Transport::on_loss`].
     pub(crate) fn receive(&mut self, now: Time, segment: Segment) -> Result<(), DropReason> {
         if self.hosts[segment.to.node].is_powered_off {
             self.on_loss(now, &segment);

@@ -36,8 +36,8 @@ struct Unacked {
 }
 
 /// The state of a sender's retransmissions. After a loss, the sender retries a single frame until
-/// that frame gets through. A long partition therefore costs two segments per second, however much
-/// data is waiting.
+/// that frame gets through. A long partition therefore costs each sender about two segments per
+/// second, however much data is waiting.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Flow {
     Open,

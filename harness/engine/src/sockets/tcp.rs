@@ -16,7 +16,8 @@ use super::stream::{RETRY_INTERVAL, Receiver, Sender};
 /// The maximum size of the data in one segment, in bytes. A smaller write is sent as a single
 /// segment, so that the pattern of a fault can match it.
 const MAX_SEGMENT_LEN: usize = 64 * 1024;
-/// The amount of consumed data at which credit is returned to the sender.
+/// The amount of consumed data at which *credit* is returned to the sender. Credit is the
+/// permission to send that many more bytes.
 const CREDIT_BATCH: usize = WINDOW / 4;
 
 /// The time after which Linux gives up on a connect, with the default `tcp_syn_retries`.

@@ -51,7 +51,7 @@ pub struct SocketUsage {
     attempts: BTreeSet<FailedAttempt>,
     /// The ports on which each process has ever listened.
     listened: BTreeSet<(usize, Protocol, u16)>,
-    /// Those of `listened` that peers could reach.
+    /// The ports in `listened` that peers could reach.
     public: BTreeSet<(usize, Protocol, u16)>,
     /// The nodes and client programs whose own server has failed.
     failed_servers: BTreeSet<usize>,

@@ -18,15 +18,16 @@ use swelkie_protocol::{Body, Time};
 use super::StormEvidence;
 use super::fingerprint::fingerprint;
 
-/// Number of messages that can arrive while a client waits before fingerprinting starts.
+/// Number of messages that can arrive while a client waits, before the detector starts to count
+/// copies. It recognizes copies by a hash, their *fingerprint*.
 const MIN_BACKLOG: u64 = 8;
 /// The maximum number of distinct messages tracked per node. Beyond it, every count is decremented,
 /// as in the Misra-Gries heavy hitters algorithm.
 const MAX_TRACKED: usize = 10_000;
 /// Number of copies that must arrive during one request for the node to count as busy.
 const BUSY_COPIES: u64 = 3;
-/// Number of links that may each carry the full limit. With more links, the allowance per link
-/// shrinks, down to `limit / FULL_LIMIT_LINKS`.
+/// Number of links that may each carry as many copies of a message as the detector's limit. With
+/// more links, the allowance per link shrinks, down to `limit / FULL_LIMIT_LINKS`.
 const FULL_LIMIT_LINKS: u64 = 20;
 
 /// The message storm detector. See the [module documentation](super).
@@ -50,7 +51,8 @@ struct Backlog {
     /// Number of copies, by sender and fingerprint.
     copies: BTreeMap<(Endpoint, u64), u64>,
     peak: Option<StormEvidence>,
-    /// The peak of the last answered request. `earlier_peak` is the highest count before that.
+    /// The most copies that arrived while the last answered request was waiting. `earlier_peak` is
+    /// the highest count before that.
     last_peak: Option<StormEvidence>,
     earlier_peak: u64,
 }
@@ -163,8 +165,9 @@ impl StormDetector {
         for_few_links.max(self.limit / FULL_LIMIT_LINKS * links)
     }
 
-    /// Returns the ongoing storm, if any. There is a storm if one node has more unread copies than
-    /// ever before, and some node has replied to a client after reading a backlog of copies.
+    /// Returns the ongoing storm, if any. There is a storm if one node has over a quarter more
+    /// unread copies than ever before and more than 1% of the limit, and some node has replied to a
+    /// client after reading a backlog of copies.
     pub(crate) fn ongoing_storm(&self) -> Option<&StormEvidence> {
         let mut backlogs = self.backlogs.iter();
         if !backlogs.any(|backlog| backlog.answered_peak() >= BUSY_COPIES) {
@@ -179,7 +182,8 @@ impl StormDetector {
 }
 
 impl Backlog {
-    /// Returns the most copies that were ever ahead of a request that has since been answered.
+    /// Returns the most copies that ever arrived while a request was waiting that has since been
+    /// answered.
     fn answered_peak(&self) -> u64 {
         self.earlier_peak.max(copy_count(self.last_peak.as_ref()))
     }

@@ -12,7 +12,7 @@
 //! A read-only operation has no effect in any case, so it is recorded as `fail` instead of `info`.
 //!
 //! Clients are identified by their *slot*, which is an index that stays the same when a client is
-//! replaced after a timeout.
+//! replaced, as it is after an `info` operation.
 
 mod replies;
 
@@ -52,7 +52,8 @@ pub(crate) struct Operations {
     has_programs: bool,
     /// The indices of the nodes that receive operations.
     frontends: Vec<usize>,
-    /// The nodes that refused their latest request, or `None` unless clients are sticky.
+    /// The nodes that refused their latest request, or `None` unless clients are *sticky*, which
+    /// means that they avoid such nodes.
     refusing: Option<BTreeSet<usize>>,
     /// The timeout of a request.
     timeout: Duration,
@@ -123,8 +124,8 @@ impl Operations {
         &self.slots
     }
 
-    /// Returns the free slots whose nodes did not refuse their latest request. Returns none unless
-    /// clients are sticky.
+    /// Returns the free slots whose nodes did not refuse their latest request. The list is empty
+    /// unless clients are sticky.
     pub(crate) fn preferred_slots(&self) -> Vec<usize> {
         let Some(refusing) = &self.refusing else {
             return Vec::new();
@@ -150,7 +151,8 @@ impl Operations {
         (self.workload, self.history, self.timeouts.requests)
     }
 
-    /// Adds one client per node that the generator does not use. Returns their slots, by node.
+    /// Adds one client for each node. The generator does not use these clients. Returns their
+    /// slots, by node.
     pub(super) fn add_clients(&mut self, cx: &mut Context) -> Vec<usize> {
         self.slots.add_one_per_node(&mut cx.directory)
     }
@@ -194,8 +196,9 @@ impl Operations {
         })
     }
 
-    /// Has the idle client in `slot` invoke a probe of this `kind`. Returns the operation's index
-    /// in the history.
+    /// Makes the idle client in `slot` invoke a *probe* of this `kind`, which is an operation that
+    /// tests whether the cluster works again after the faults. Returns the operation's index in the
+    /// history.
     pub(super) fn invoke_probe(
         &mut self,
         now: Time,
@@ -435,8 +438,9 @@ impl Operations {
         cluster: &Cluster,
         cx: &mut Context,
     ) {
-        // Leave the operations pending if the node has an adapter. The adapter outlives its server,
-        // and still replies with whatever its client library reports.
+        // Leave the operations pending if the node has an adapter. An adapter is a separate process
+        // that passes requests on to the node's server. It outlives the server, and still replies
+        // with whatever its client library reports.
         if cluster.fleet.has_adapter(node) {
             return;
         }
@@ -487,8 +491,8 @@ impl Operations {
 
     /// Completes the slot's pending operation, if any, after a request that did not succeed.
     ///
-    /// If that request was only a follow-up, the operation is still `ok`, with the result of its
-    /// main request.
+    /// If that request was only a follow-up, which some operations send after their main request,
+    /// the operation is still `ok`, with the result of its main request.
     fn fail(
         &mut self,
         now: Time,

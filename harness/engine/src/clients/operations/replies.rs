@@ -1,8 +1,9 @@
 //! Handles the messages that nodes send to clients.
 //!
 //! If a message answers the request that its client is waiting for, the workload parses it, and the
-//! result completes the operation. Any other message, such as a reply that arrives after the
-//! timeout, is dropped.
+//! result completes the operation. Some operations first send a second request, called a
+//! *follow-up*. A message that the client is not waiting for, such as a reply that arrives after
+//! the timeout, is dropped.
 
 use serde::Deserialize;
 use swelkie_checkers::{CauseKind, Operation, Outcome, Value};
@@ -48,7 +49,8 @@ struct ErrorBody {
 }
 
 impl Operations {
-    /// Handles a message from a node to a client other than the control client.
+    /// Handles a message from a node to a client other than the control client, which sends `init`
+    /// and `topology`.
     pub(crate) fn on_reply(
         &mut self,
         now: Time,
@@ -246,7 +248,7 @@ impl Operations {
         };
         match self.slots.find(packet.dest, &cx.directory) {
             Some(slot) => in_reply_to <= self.slots.get(slot).last_msg_id,
-            // The client has been replaced after a timeout.
+            // The client has been replaced, for example after a timeout.
             None => true,
         }
     }
@@ -256,7 +258,8 @@ impl Operations {
         cx.record_drop(now, packet.id, DropReason::ClientGone);
         cx.record_undelivered(now, UndeliveredReason::NotAwaited, packet);
 
-        // A late reply cannot answer a request that is invoked at this same instant.
+        // Subtract 1 ns, so that the late reply does not count as an answer to a request that is
+        // invoked at this same instant.
         self.mark_served(author(packet), now.nanos().saturating_sub(1));
 
         let header = packet.payload.body.header();
@@ -264,8 +267,8 @@ impl Operations {
             self.timeouts.on_late_reply(now, packet.dest, in_reply_to);
         }
 
-        // A late error from an adapter is not a violation. The adapter is only passing on a timeout
-        // of its client library.
+        // A late error from an adapter, which passes requests on to a server, is not a violation.
+        // The adapter is only passing on a timeout of its client library.
         let is_error = header.is_ok_and(|header| header.kind == "error");
         let node = author(packet).index();
         if is_error && cx.directory.adapter(node).is_some() {

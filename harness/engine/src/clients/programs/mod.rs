@@ -117,7 +117,8 @@ impl ClientPrograms {
             .position(|program| program.status != Status::Done)
     }
 
-    /// Handles a line from a client. An error describes the problem, following the client's name.
+    /// Handles a line from a client. An error describes the problem in a phrase that is meant to
+    /// follow the client's name.
     pub(crate) fn on_line(
         &mut self,
         slot: usize,
@@ -248,7 +249,8 @@ impl ClientPrograms {
         self.ready.retain(|&ready| ready != slot);
     }
 
-    /// Schedules `final`. A fixed recovery first gives the nodes time to converge.
+    /// Schedules `final`. If the recovery time is fixed, it is sent only after that time, so that
+    /// the nodes can converge first.
     pub(crate) fn schedule_final_phase(&mut self, now: Time) {
         let recovery = self.recovery;
         let start = if recovery.fixed {
