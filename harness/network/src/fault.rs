@@ -53,9 +53,9 @@ pub enum LinkFault {
 pub trait Filter<P> {
     /// Returns `true` if `fault` applies to `packet`, which is on one of the fault's links.
     ///
-    /// The network calls this when the message is due for a partition or a hold, and when it is
-    /// sent for any other fault. It calls this again for a duplicated or held message, and must get
-    /// the same answer.
+    /// For a partition or a hold, the network calls this when the message is due. For any other
+    /// fault, it calls this when the message is sent. It calls this again for a duplicated or held
+    /// message, and must get the same answer.
     fn applies(&mut self, fault: FaultId, packet: &Packet<P>) -> bool;
 }
 

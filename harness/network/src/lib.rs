@@ -105,7 +105,8 @@ pub enum Arrival<P> {
     Delivered {
         /// The message.
         packet: Packet<P>,
-        /// The scheduled delivery time. Any difference from the poll time is harness lag.
+        /// The scheduled delivery time. If it is earlier than the poll time, the caller has polled
+        /// late.
         due: Time,
     },
     /// A partition dropped the message.

@@ -1,8 +1,8 @@
 //! A stable priority queue ordered by due time.
 //!
 //! Items are popped in order of due time, and ties in insertion order. Items inserted with
-//! [`Queue::push_first`] precede all other items with the same due time. Time is monotonic: an
-//! item that is due before the most recently popped item is treated as due at the same time.
+//! [`Queue::push_first`] precede all other items with the same due time. An item should not be due
+//! before the most recently popped item. If it is, its due time may be raised to that time.
 //!
 //! An item that is due no earlier than the tail of `fifo` is appended to it. With a constant
 //! latency, this is true of every item. Other items go to `wheel`, a radix heap with slots of 1,

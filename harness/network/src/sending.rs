@@ -1,10 +1,10 @@
 //! Faults that apply when a message is sent: loss, duplication, bandwidth limits, replaced latency
 //! and added delay.
 //!
-//! Each fault has its own random stream and draws from it once per message on its links, regardless
-//! of what other faults do to that message. A duplicate draws only from the stream of the fault
-//! that created it. Starting or ending a fault therefore changes neither the draws of other faults
-//! nor the base latencies.
+//! Each fault has its own random stream and draws from it for every message that it covers,
+//! regardless of what other faults do to that message. A duplicate draws only from the stream of
+//! the fault that created it. Starting or ending a fault therefore changes neither the draws of
+//! other faults nor the base latencies.
 
 use rand::distr::{Bernoulli, Distribution};
 use rustc_hash::FxHashMap;
