@@ -1,8 +1,9 @@
 //! Rewrites JSON text in the compact form in which Maelstrom passes messages on.
 //!
 //! Maelstrom parses each message and serializes it again, so a recipient never sees whitespace or a
-//! repeated field. Hand-written parsers rely on the former, and serde rejects the latter. This module
-//! edits the text instead of parsing it, which is faster and keeps every number as it was written.
+//! repeated field. Some hand-written parsers cannot handle whitespace, and serde rejects repeated
+//! fields. This module edits the text instead of parsing it, which is faster and keeps every number
+//! as it was written.
 //!
 //! ```text
 //!   {"type": "a", "n": 1.50, "type": "b"}   ─►   {"n":1.50,"type":"b"}
@@ -61,8 +62,8 @@ fn without_whitespace(json: &[u8]) -> Vec<u8> {
 /// A field of an object.
 struct Field<'a> {
     name: &'a [u8],
-    /// The position of the field's opening quote, up to that of the next field of the same object.
-    /// The range is empty for the last field.
+    /// The range from the field's opening quote to that of the next field of the same object. The
+    /// range is empty for the last field.
     range: Range<usize>,
 }
 

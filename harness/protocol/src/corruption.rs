@@ -16,9 +16,11 @@ const MAX_PATH: usize = 120;
 pub struct Corruption {
     /// The kind of damage.
     pub mode: DamageMode,
-    /// The files of which one is damaged, or `None` for all.
+    /// The pattern that selects the candidate files, of which one is damaged. With `None`, every
+    /// file is a candidate.
     pub file: Option<FileGlob>,
-    /// The position in bytes. A negative one counts from the last byte that is not zero, which is -1.
+    /// The position in bytes. A negative position counts backward from the end of the file,
+    /// ignoring trailing zero bytes. For example, position -1 is the last nonzero byte.
     pub offset: Option<i64>,
     /// The bits that [`DamageMode::Flip`] inverts.
     pub bits: Option<NonZeroU8>,
@@ -43,7 +45,7 @@ pub enum Synced {
 /// How well the files of a node suit a [`Corruption`]. The variants are ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Suitability {
-    /// A position meets all of its conditions.
+    /// Some position in a file meets all conditions of the corruption.
     Full,
     /// Only the fallback of [`Synced::Preferred`] qualifies.
     NeverSynced,
@@ -153,7 +155,8 @@ pub enum Intact {
 }
 
 impl Corruption {
-    /// Returns the corruption that repeats `damage`, within the limits of this one.
+    /// Returns a copy of this corruption that repeats `damage`: the file, the offset and the bits
+    /// are taken from `damage`, and `mode` and `synced` stay the same.
     #[must_use]
     pub fn pinned_to(&self, damage: &Damage) -> Corruption {
         Corruption {

@@ -15,7 +15,8 @@
 //! The leader of a unit is its first live member, so it also leads the lower units that contain it.
 //!
 //! The audience of a value is the unit that contains the value's origin, at the level given by the
-//! value's [`Sensitivity`]. Every member of the audience can compute it without knowing the origin.
+//! value's [`Sensitivity`]. Every member of the audience can compute the audience without knowing
+//! the origin, because it is also the member's own unit at that level.
 
 use std::ops::Range;
 

@@ -16,7 +16,8 @@ use serde_json::value::RawValue;
 #[serde(transparent)]
 pub struct NodeId(CompactString);
 
-/// The end of the id of every adapter. No node may have such an id.
+/// The end of the id of every *adapter*, which speaks this protocol for a server that does not. No
+/// node may have such an id.
 const ADAPTER_SUFFIX: &str = "-adapter";
 
 impl NodeId {

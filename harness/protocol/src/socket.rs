@@ -5,13 +5,15 @@
 //!                                  ◄── Event ───
 //! ```
 //!
-//! The tracer owns everything that a system call must answer at once: descriptors, the table of
-//! bound ports, ephemeral ports, accept queues and socket options. It also carries the traffic from
-//! a node to itself, which no fault affects. The engine owns everything that takes virtual time.
+//! The *tracer*, which intercepts the node's system calls, owns everything that a system call must
+//! answer at once: descriptors, the table of bound ports, ephemeral ports, accept queues and socket
+//! options. It also carries the traffic from a node to itself, which no fault affects. The engine
+//! owns everything that takes virtual time.
 //!
 //! # Contract
 //! - The commands of a node are reported in order, and before its exit. The engine then closes the
-//!   connections and ports that are still open, so it needs only the data that was written.
+//!   connections and ports that are still open, so at an exit the tracer only has to pass on the
+//!   remaining data that the node wrote.
 //! - After a power failure, the engine ignores the node's commands until it starts again.
 //! - A paused node still receives events, as its kernel would.
 //! - Commands and events can cross, so both sides ignore those for an unknown connection.

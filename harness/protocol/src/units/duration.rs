@@ -227,7 +227,8 @@ pub fn exact_duration(duration: Duration) -> String {
     format!("{integer}.{}{symbol}", fraction.trim_end_matches('0'))
 }
 
-/// Returns the largest unit that is no longer than `nanos`. Hours and minutes must divide it.
+/// Returns the largest unit that is no longer than `nanos`. Hours and minutes qualify only if
+/// `nanos` is a whole number of them.
 fn exact_unit(nanos: u128) -> Unit {
     for unit in Unit::ALL {
         let scale = u128::from(unit.nanos());
