@@ -24,7 +24,7 @@ use crate::supervisor::{ProcessEvent, Spawn, Supervisor};
 
 /// The number of bytes of a checker's stdout that are kept.
 const MAX_STDOUT_LEN: usize = 64 << 10;
-/// The maximum length of a line of a model, in bytes.
+/// The maximum length of a line that a model writes, in bytes.
 const MAX_LINE_LEN: usize = 16 << 20;
 /// The number of reads that empty a pipe of the maximum capacity, 1 MiB.
 const MAX_FINAL_READS: usize = 16;
@@ -152,7 +152,7 @@ struct Process<'a> {
     stdin: Option<OwnedFd>,
     stdout_pipe: OutputPipe,
     stderr_pipe: OutputPipe,
-    /// The output that has not been consumed. Any beyond `stdout_limit` bytes is discarded.
+    /// The output that has not been consumed. Output beyond `stdout_limit` bytes is discarded.
     stdout: Vec<u8>,
     stdout_limit: usize,
     stderr: StderrLog,

@@ -28,7 +28,7 @@ pub(crate) const UPTIME_CLOCK: ClockId = ClockId::Boottime;
 #[cfg(not(target_os = "linux"))]
 pub(crate) const UPTIME_CLOCK: ClockId = ClockId::Monotonic;
 
-/// Returns `true` on Linux, unless [`PORTABLE`] is set.
+/// Returns `true` on Linux, unless [`PORTABLE`] is `1`.
 pub(crate) fn is_enabled() -> bool {
     static IS_PORTABLE: LazyLock<bool> =
         LazyLock::new(|| std::env::var_os(PORTABLE).is_some_and(|value| value == "1"));

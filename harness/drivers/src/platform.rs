@@ -1,7 +1,8 @@
 //! Safe wrappers for the POSIX calls that the drivers and the supervisor use: pipes, signals and
 //! resource limits. See [`linux`] for the calls that only Linux has.
 //!
-//! Only [`poll`] blocks. A read that would block returns `None`.
+//! Only [`poll`] waits for I/O. Reads are meant for nonblocking descriptors, and return `None` if
+//! they would block.
 
 use std::io;
 use std::os::fd::{AsFd, OwnedFd, RawFd};

@@ -8,9 +8,10 @@
 //!          no outputs    ─► now := min(engine's deadline, earliest timer)
 //! ```
 //!
-//! A node's store survives a kill, but its timers do not. Timers that expire while a node is paused
-//! fire in order when it resumes. Each node's clock has its own offset, as with real processes, so
-//! the periodic timers of different nodes are not synchronized.
+//! Each node runs inside a `Host`, which collects the *effects* that the node requests: sending a
+//! message, setting a timer or storing data. Stored data survives a kill, but timers do not. Timers
+//! that expire while a node is paused fire in order when it resumes. Each node's clock has its own
+//! offset, as with real processes, so the periodic timers of different nodes are not synchronized.
 //!
 //! A panic in a node is a crash of that node. As in a process, the effects that the handler has
 //! queued are lost.
@@ -253,7 +254,8 @@ impl<'a> Simulation<'a> {
                 return;
             }
 
-            // An output of the engine is an input to a node, and counts toward the limit per instant.
+            // An output of the engine is an input to a node, so it counts toward the limit on
+            // inputs at one instant.
             self.inputs += 1;
             // This driver runs no adapters or client programs, so process IDs are node indices.
             match output {

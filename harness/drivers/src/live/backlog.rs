@@ -1,4 +1,5 @@
-//! Tracks the bytes queued for each node and their senders, in order to apply backpressure.
+//! Tracks the bytes queued for each node and their senders, in order to apply backpressure. The
+//! bytes that wait to be written to a node's stdin are its *backlog*.
 //!
 //! ```text
 //!   bytes queued   0 ──── limit/4 ──────────── limit/2 ──────────── limit ────►
@@ -17,8 +18,8 @@ use rustc_hash::FxHashMap;
 use swelkie_protocol::NodeId;
 use swelkie_protocol::units::short_size;
 
-/// The maximum number of slow nodes that the description of an overload names, and of senders that
-/// it names for each.
+/// The description of an overload names at most this many slow nodes, and at most this many senders
+/// for each of them.
 const MAX_LISTED: usize = 3;
 
 /// The number of bytes queued for the stdin of each node.

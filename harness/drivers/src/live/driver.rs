@@ -26,8 +26,9 @@ use crate::programs::stacks::Runtime;
 use crate::programs::{Error, Hooks, ProgramSettings, antithesis, create_node_files};
 use crate::supervisor::{ProcessEvent, Signal, Supervisor};
 
-/// The time spent polling once an event has been handled and its messages written. The next event
-/// is often only microseconds away, and sleeping and waking up would take longer.
+/// The time for which the loop keeps polling after it has handled an event and written the
+/// resulting messages. The next event is often only microseconds away, and sleeping and waking up
+/// would take longer.
 const SPIN_DURATION: Duration = Duration::from_micros(20);
 /// The time by which a tokio timer can be late, because it rounds to milliseconds twice.
 const TIMER_ERROR: Duration = Duration::from_millis(2);
@@ -37,10 +38,11 @@ const SLEEP_ERROR: Duration = Duration::from_micros(50);
 /// The maximum interval between *ticks*, at which the driver calls the caller's hook and does its
 /// other periodic work.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
-/// The interval between ticks if a node writes an Antithesis file, which is read at each tick.
+/// The interval between ticks if a node reports assertions with an Antithesis SDK. The SDK writes
+/// them to a file, which is read at each tick.
 const ANTITHESIS_INTERVAL: Duration = Duration::from_millis(10);
-/// The interval at which a long turn flushes the outboxes, so that a flood from one node does not
-/// delay delivery to the others.
+/// The interval at which queued messages are written to the nodes while events keep arriving, so
+/// that a flood from one node does not delay delivery to the others.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(1);
 
 pub(super) struct Driver<'a, C> {
@@ -55,7 +57,7 @@ pub(super) struct Driver<'a, C> {
     /// The directory shared by all nodes.
     shared_dir: PathBuf,
     pub(super) backlog: Backlog,
-    /// The nodes whose outbox is not empty.
+    /// The nodes whose *outbox*, the queue of messages for their stdin, is not empty.
     pub(super) unflushed: Vec<ProcessId>,
     /// `true` if all nodes are throttled because too many bytes are in flight.
     pub(super) network_full: bool,
@@ -194,7 +196,8 @@ impl<'a, C: Core> Driver<'a, C> {
         Ok(now)
     }
 
-    /// Lets the tasks run, and sleeps if nothing is imminent. Returns any event that woke it.
+    /// Lets the tasks run, and sleeps if nothing is imminent. Returns the event that ended the
+    /// sleep, if there was one.
     async fn wait(&mut self, deadline: Time, timeout: Time) -> Option<Event> {
         let now = self.clock.now();
         let spin_until = *self.spin_until.get_or_insert(now + SPIN_DURATION);

@@ -20,7 +20,8 @@ pub(super) struct ExitWatch {
     pub(super) id: IncarnationId,
     /// The ID of the node's process group.
     group: i32,
-    /// The members of the group before the shutdown. Empty without the Linux hardening.
+    /// The members of the group before the shutdown. Empty if processes cannot be listed, which
+    /// only works on Linux.
     initial_members: BTreeSet<i32>,
     /// The size of the data directory in bytes, when it was last observed.
     data_size: u64,

@@ -65,8 +65,8 @@ pub trait Core {
     fn next_deadline(&mut self) -> Option<Time>;
     /// Returns the total size in bytes of the message bodies in the network. Must be cheap.
     fn in_flight_bytes(&self) -> u64;
-    /// Returns `true` if every line of a node's stderr must be reported, and not just possible
-    /// assertions.
+    /// Returns `true` if every line of a node's stderr must be reported, and not just the lines
+    /// that may be assertions.
     fn needs_all_logs(&self, _process: ProcessId) -> bool {
         false
     }

@@ -17,8 +17,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::platform;
 
-/// The time to wait for an exit after a pipe is closed, for a descendant to close a pipe after an
-/// exit, and for the rest of an incomplete line.
+/// The time to wait in three situations: for a process to exit after it has closed a pipe, for its
+/// descendants to close a pipe after it has exited, and for the rest of an incomplete line.
 pub(super) const GRACE_PERIOD: Duration = Duration::from_millis(100);
 /// The interval at which throttled nodes are read and the set of throttled nodes is updated.
 pub(super) const THROTTLE_INTERVAL: Duration = Duration::from_millis(10);
@@ -40,7 +40,7 @@ pub(super) enum Event {
     SpawnFailed(IncarnationId, String),
     /// The supervisor's socket has become readable or writable.
     Supervisor,
-    /// A deadline of the core is imminent.
+    /// A deadline of the engine is imminent.
     Alarm,
 }
 
@@ -55,7 +55,7 @@ pub(super) enum Stream {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Flow {
     Normal,
-    /// Stdout is read only once per [`THROTTLE_INTERVAL`].
+    /// Stdout is read only once per [`THROTTLE_INTERVAL`], to slow down a node that sends too much.
     Throttled,
     Exited,
 }
@@ -128,7 +128,8 @@ impl PipeReader {
         let is_stdout = self.stream == Stream::Stdout;
         let mut is_mid_line = false;
         loop {
-            // An incomplete line on stdout that stalls is reported once, until more output arrives.
+            // Report it if the node stops writing to stdout in the middle of a line. Do not report
+            // the line again until more output has arrived.
             if is_mid_line && self.is_line_stalled().await {
                 self.send(Event::Idle(self.id)).await?;
                 is_mid_line = false;

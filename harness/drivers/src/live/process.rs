@@ -14,11 +14,12 @@ use crate::platform;
 use crate::programs::stacks::StackDump;
 use crate::programs::{LineReader, NodeFiles};
 
-/// The state of a node across all of its incarnations.
+/// The state of a node across all of its incarnations. Each restart begins a new incarnation.
 pub(super) struct LiveNode {
     pub(super) files: NodeFiles,
     pub(super) process: Option<LiveProcess>,
-    /// Outputs that are deferred until the previous incarnation's exit has been reported.
+    /// The engine's outputs that are deferred until the previous incarnation's exit has been
+    /// reported.
     pub(super) deferred: Vec<Output>,
     /// The time at which output was last read from stdout.
     pub(super) last_output: Time,

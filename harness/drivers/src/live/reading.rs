@@ -20,9 +20,10 @@ use crate::platform;
 use crate::programs::{Error, LogBatch, line_input};
 use crate::supervisor::Signal;
 
-/// The outboxes are flushed after the first `FIRST_BURST` lines of a chunk, and then every `BURST`
-/// lines. A node on another CPU can then start working while the rest of the chunk is processed.
-/// The early flush helps workloads with a few clients in lockstep.
+/// Queued messages are written to the nodes after the first `FIRST_BURST` lines of a chunk, and
+/// then every `BURST` lines. A node on another CPU can then start working while the rest of the
+/// chunk is processed. The first write comes early for the sake of workloads with a few clients,
+/// each of which waits for a reply before it sends again.
 const FIRST_BURST: usize = 4;
 const BURST: usize = 64;
 

@@ -21,9 +21,11 @@ use crate::programs::Error;
 use crate::supervisor::{FAILURE, Signal};
 use crate::{linux, platform};
 
-/// The maximum length of one wait, in shutdown timeouts.
+/// The maximum length of one wait with all of its repetitions, as a multiple of the shutdown
+/// timeout.
 const MAX_TIMEOUTS: u32 = 5;
-/// The maximum length of one wait after an interrupt, which leaves the time to report the results.
+/// The maximum length of one wait after an interrupt. It is short, so that there is time left to
+/// report the results.
 const INTERRUPTED_TIMEOUT: Duration = Duration::from_millis(400);
 /// The interval at which process groups are checked for remaining members. Polling is needed
 /// because only the exit of a main process causes an event.
@@ -76,8 +78,8 @@ impl<C: Core> Driver<'_, C> {
     fn close_inputs(&mut self) {
         for process_id in ProcessId::all(self.nodes.len()) {
             self.close_stdin(process_id);
-            // Stop throttling. A throttled node would block on stdout, and not see EOF on stdin in
-            // time.
+            // Read the node's stdout at full speed again. Otherwise the node could block on stdout,
+            // and not see EOF on stdin in time.
             self.set_throttled(process_id, false);
         }
     }

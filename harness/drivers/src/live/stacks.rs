@@ -54,7 +54,7 @@ impl<C: Core> Driver<'_, C> {
         Ok(dumps)
     }
 
-    /// Reads the output of `node` until its dump is complete or the time is up.
+    /// Reads the output of a node until its dump is complete or the time is up.
     async fn wait_for_dump(&mut self, process_id: ProcessId) -> Result<(), Error> {
         let deadline = self.clock.now() + TIMEOUT;
         while self.clock.now() < deadline {

@@ -1,4 +1,4 @@
-//! Writes messages to the stdin of the nodes.
+//! Writes messages to the stdin of the nodes. Until then, they wait in each node's *outbox*.
 //!
 //! If a node does not read its messages fast enough, the driver slows down the nodes that send to
 //! it. It *throttles* such a sender by reading its stdout only once every 10 ms, instead of
@@ -74,7 +74,8 @@ impl<C: Core> Driver<'_, C> {
             Ok(()) => false,
             Err(error) if error.kind() == ErrorKind::WouldBlock => true,
             Err(_broken_pipe) => {
-                // An exit also closes stdin, so the report waits for the grace period.
+                // An exit also closes stdin, so wait to see whether the process is still running
+                // before reporting the closed pipe.
                 let id = process.incarnation_id;
                 let input = Input::Process(id, ProcessInput::StdinClosed);
                 self.close_stdin(process_id);
@@ -95,8 +96,8 @@ impl<C: Core> Driver<'_, C> {
     }
 
     /// Updates the set of throttled nodes, and ends the run if the queue limit is exceeded. Acts
-    /// every 10 ms, and as soon as a backlog crosses its limit, because a fast writer can produce
-    /// more than 10 MiB in one interval.
+    /// every 10 ms. It also acts as soon as the bytes in an outbox or in the network exceed the
+    /// backlog limit, because a fast writer can produce more than 10 MiB in one interval.
     pub(super) fn apply_backpressure(&mut self, now: Time) -> Result<(), Error> {
         let in_flight = self.core.in_flight_bytes();
         let network_overflowed = !self.network_full && in_flight > self.settings.backlog_limit;
@@ -109,7 +110,8 @@ impl<C: Core> Driver<'_, C> {
         self.next_throttle_update = now + THROTTLE_INTERVAL;
         self.check_queue_limit(in_flight, now)?;
 
-        // As for a backlog, throttling starts at the limit and stops at half of it.
+        // All nodes are throttled once the bytes in the network exceed the limit, and until they
+        // have fallen to half of it.
         let threshold = if self.network_full {
             self.settings.backlog_limit / 2
         } else {

@@ -2,7 +2,7 @@
 //!
 //! The file is a regular file, because the Go SDK silently gives up on anything that it cannot
 //! truncate. It is outside the data directory, so that wipes and power failures do not affect it.
-//! Each incarnation starts without the file, since some SDKs append and others truncate.
+//! The file is removed each time the node starts, since some SDKs append and others truncate.
 
 use std::fs::{self, File};
 use std::io;
@@ -28,7 +28,8 @@ pub(crate) fn is_overridden(command: &NodeCommand) -> bool {
     command.env.iter().any(|(name, _)| name == VARIABLE)
 }
 
-/// Returns `true` if the user has set [`VARIABLE`] for the harness, and so for live nodes.
+/// Returns `true` if the user has set [`VARIABLE`] for the harness. The nodes of a live run then
+/// inherit it.
 pub(crate) fn is_inherited() -> bool {
     std::env::var_os(VARIABLE).is_some()
 }

@@ -8,13 +8,15 @@ use swelkie_engine::is_passing_assertion;
 use super::logs::has_marker;
 use super::traces::layout::{is_indented, trailing_lines};
 
-/// The maximum number of lines selected. Of a longer excerpt, the first and last lines are kept.
+/// The maximum number of lines that are selected for an excerpt. If there are more, those in the
+/// middle are omitted.
 const MAX_LINES: usize = 16;
 /// The number of lines kept at each end of a run of indented lines.
 const CONTEXT_FRAMES: usize = 2;
 /// The maximum number of characters kept of a line.
 const MAX_LINE_WIDTH: usize = 400;
-/// The number of bytes kept from the start of a long stack trace. Exceeds what an excerpt shows.
+/// The number of bytes kept from the start of a long stack trace. This is more than an excerpt
+/// normally shows.
 const TRACE_HEAD_BYTES: usize = 4 << 10;
 /// Marks removed output. It is indented so that it counts as part of the stack trace.
 const TRUNCATION_MARKER: &str = " … ";

@@ -118,8 +118,8 @@ pub(crate) fn copy_entries(source: &Path, target: &Path) -> io::Result<()> {
     copy_access(&source.metadata()?, target)
 }
 
-/// Gives `copy` the permissions of the `original`. Root also keeps the owner, which servers that drop
-/// their privileges need.
+/// Gives `copy` the permissions of the `original`. When running as root, this also copies the
+/// owner, so that a server which switches to another user can still access its files.
 fn copy_access(original: &Metadata, copy: &Path) -> io::Result<()> {
     if rustix::process::geteuid().is_root() {
         chown(copy, Some(original.uid()), Some(original.gid()))?;
@@ -155,7 +155,8 @@ pub(crate) fn create_node_files(
 /// Creates a node's data directory, emptied if `wipe`. An earlier incarnation may have deleted,
 /// replaced or write-protected the directory. Anything that cannot be deleted is moved aside.
 pub(crate) fn create_data_dir(data_dir: &Path, wipe: bool) -> io::Result<()> {
-    // Without namespaces, the parent is a link to the directory that the node sees.
+    // If a simulation cannot use namespaces, the node's directory is moved to `/tmp`, and the
+    // parent of `data_dir` is a link to it. Follow that link.
     let linked_parent = data_dir.parent().and_then(|parent| parent.read_link().ok());
     let data_dir = match (linked_parent, data_dir.file_name()) {
         (Some(parent), Some(name)) if parent.is_absolute() => &parent.join(name),

@@ -5,9 +5,9 @@
 //!   lines   a   bc     (de)     def …    bytes after the last newline are buffered
 //! ```
 //!
-//! The complete lines of a chunk are copied once, into one shared allocation. Of a line that
-//! exceeds the limit, only a prefix is kept and the rest is counted up to the newline. Memory use
-//! therefore stays bounded, and the next line is read normally.
+//! The complete lines of a chunk are copied once, into one shared allocation. If a line exceeds the
+//! length limit, only a prefix is kept, and the remaining bytes up to the newline are only counted.
+//! Memory use therefore stays bounded, and the next line is read normally.
 
 use bytes::Bytes;
 use memchr::{memchr, memrchr};
@@ -131,7 +131,7 @@ impl LineReader {
         (fragment, &[])
     }
 
-    /// Returns the incomplete line, if there is one.
+    /// Returns the incomplete line, if there is one and it is within the length limit.
     pub(crate) fn incomplete_line(&self) -> Option<Fragment> {
         (!self.partial.is_empty()).then(|| Fragment::new(&self.partial, false))
     }

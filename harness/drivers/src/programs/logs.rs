@@ -1,4 +1,5 @@
-//! Turns a node's stderr and its Antithesis file into inputs for the engine.
+//! Turns a node's logs into inputs for the engine. The logs are its stderr, and the file to which
+//! an Antithesis SDK writes the node's assertions.
 
 use std::sync::LazyLock;
 

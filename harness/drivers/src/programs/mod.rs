@@ -150,8 +150,8 @@ impl ProgramSettings {
 
 /// Callbacks that the driver invokes during a run.
 pub struct Hooks<'a, C> {
-    /// Called at least every 100 ms, and once at the end of the run. Use it to flush the journal,
-    /// show progress or interrupt the core. Returning an error aborts the run.
+    /// Called about every 100 ms or more often, and once at the end of the run. Use it to flush the
+    /// journal, show progress or interrupt the core. Returning an error aborts the run.
     pub tick: &'a mut (dyn FnMut(&mut C, Time) -> io::Result<()> + Send),
 }
 

@@ -68,7 +68,7 @@ pub(super) struct DeathFinder {
 impl DeathFinder {
     /// Consumes complete `lines` of stderr. Returns the report so far if they have extended it.
     pub(super) fn feed(&mut self, lines: &[u8]) -> Option<LoggedPanic> {
-        /// The number of unindented lines that shows that a trace is over.
+        /// A trace is considered to be over after this many consecutive unindented lines.
         const MAX_UNINDENTED: usize = 6;
 
         let previous_len = self.report.len();

@@ -28,7 +28,7 @@ use super::{crash, regex, stacks};
 
 static HEADING: LazyLock<Finder> = LazyLock::new(|| Finder::new("WARNING: DATA RACE"));
 
-/// The number of lines that are kept of each stack. A call takes two.
+/// The number of lines that are kept of each stack. Each call takes two lines.
 const MAX_STACK_LINES: usize = 256;
 /// The length in bytes above which a line is not part of a stack.
 const MAX_LINE_LEN: usize = 4 << 10;
@@ -92,7 +92,8 @@ impl RaceFinder {
         races
     }
 
-    /// Ends the current report, which counts even if the death of its process has cut it short.
+    /// Ends the current report, and returns its race. A report counts even if it is incomplete
+    /// because the process has died.
     pub(super) fn finish(&mut self) -> Option<DataRace> {
         let stacks = self.report.take()?;
         // A node may log the heading for another reason.

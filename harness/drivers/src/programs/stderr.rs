@@ -93,8 +93,8 @@ impl StderrLog {
         self.lines.feed(chunk)
     }
 
-    /// Records that the node has sent something. This shows that nothing it has logged so far was
-    /// fatal.
+    /// Records that the node has sent something. This suggests that it has carried on after the
+    /// errors that it has logged, so that they do not explain a later exit.
     pub(crate) fn record_send(&mut self, now: Time) {
         self.activity.record_send(now);
     }

@@ -3,7 +3,7 @@
 //!
 //! The guard is the parent of the [reaper](super::reaper), and only waits for it. If the reaper is
 //! stopped, the guard sends it SIGCONT. If the reaper is killed on Linux, its descendants are
-//! reparented to the guard, which is the next subreaper, and the guard kills them.
+//! reparented to the guard, which adopts orphans (it is a *subreaper*), and the guard kills them.
 
 use std::io;
 use std::os::fd::OwnedFd;

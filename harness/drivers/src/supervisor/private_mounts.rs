@@ -1,7 +1,8 @@
 //! Gives each node its own `/run` and `/dev/shm`, where servers keep their locks and PID files.
 //!
-//! `/dev/shm` starts empty. `/run` is an overlay, so the host's files stay visible: NixOS keeps its
-//! programs there. Where an overlay cannot be mounted, the directory stays shared.
+//! `/dev/shm` starts empty. `/run` is an overlay, so that the host's files stay visible. NixOS, for
+//! example, keeps its programs there. Where an overlay cannot be mounted, the directory stays
+//! shared.
 
 use std::fs::{self, File, Permissions};
 use std::io;

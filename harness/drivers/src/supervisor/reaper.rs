@@ -47,8 +47,8 @@ pub(super) struct Reaper {
     main_processes: FxHashMap<i32, IncarnationId>,
     /// Main processes that have not been reaped, so their PIDs cannot have been reused.
     running: Vec<i32>,
-    /// Process groups that have outlived their main process. They are probed at every sweep
-    /// interval, and removed once they are empty, because their IDs can then be reused.
+    /// Process groups that have outlived their main process. They are probed every
+    /// `SWEEP_INTERVAL`, and removed once they are empty, because their IDs can then be reused.
     leaderless: Vec<i32>,
     /// The node id of each incarnation, by which its descendants can be recognized.
     names: Vec<(IncarnationId, String)>,
@@ -157,7 +157,8 @@ impl Reaper {
         self.channel.send(&event, Vec::new())
     }
 
-    /// Signals an incarnation's process group, and notes what its other descendants must receive.
+    /// Signals an incarnation's process group. Unless the signal is SIGTERM, it is also queued for
+    /// the descendants that have left the group.
     fn handle_signal(&mut self, incarnation_id: IncarnationId, signal: Signal) {
         self.signal_group(incarnation_id, signal);
         match signal {
@@ -272,8 +273,8 @@ impl Reaper {
             }
         }
 
-        // SIGKILL is repeated in every sweep until nothing is left, since a process may have forked
-        // after the scan.
+        // SIGKILL is repeated after every scan until nothing is left, since a process may have
+        // forked after the scan.
         for incarnation_id in self.being_killed.clone() {
             let alive = live_members(&tree, incarnation_id);
             if alive.is_empty() && self.group(incarnation_id).is_none() {

@@ -2,8 +2,8 @@
 //!
 //! Programs run in their own PID namespace. The run directory is mounted at a fixed path, and each
 //! node has a mount namespace with its [own `/run` and `/dev/shm`](super::private_mounts). If the
-//! system does not allow these namespaces, programs run without them, in a [stand-in](super::stand_in)
-//! for the run directory.
+//! system does not allow these namespaces, programs run without them. A directory in `/tmp`, the
+//! [stand-in](super::stand_in), then takes the place of the run directory.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -25,8 +25,8 @@ use crate::platform;
 
 /// The path at which programs see the run directory.
 const RUN_DIR: &str = "/dev/shm/swelkie";
-/// The name of a fresh `TMPDIR` in the programs' run directory. Otherwise, a compiler's cache would make
-/// a second run differ from the first.
+/// The name of a fresh `TMPDIR` in the programs' run directory. With the host's `TMPDIR`, leftover
+/// files such as a compiler's cache would make a second run differ from the first.
 const TEMP_DIR: &str = "tmp";
 
 pub(super) struct Sandbox {
@@ -57,8 +57,8 @@ impl Sandbox {
             && namespaces::mount_proc().is_ok()
             && mount_run_dir(&settings.run_dir).is_ok();
 
-        // Accept the earlier path only if Swelkie could have chosen it, because it comes from a
-        // stored file that we do not trust.
+        // A repeated run should see the same path as the earlier run. Accept that path only if
+        // Swelkie could have chosen it, because it comes from a stored file that we do not trust.
         let earlier = stand_in::paths(0).find(|path| Some(path) == settings.earlier_path.as_ref());
         let stand_in = if is_mounted {
             StandIn::claim(earlier.into_iter()).filter(|stand_in| {

@@ -19,7 +19,7 @@ use crate::programs::copy_entries;
 
 /// The number of paths to choose from.
 const PATH_COUNT: u64 = 0x1000;
-/// The directory that has the stand-ins.
+/// The directory in which stand-ins are created.
 const PARENT: &str = "/tmp";
 /// The free space that is enough for any run.
 const AMPLE_BYTES: u64 = 4 << 30;

@@ -22,7 +22,8 @@ use swelkie_engine::IncarnationId;
 use crate::linux::{self, ProcessEntry};
 use crate::platform;
 
-/// The interval at which SIGKILL is repeated while any process survives.
+/// The interval at which SIGKILL is repeated while any process survives. Each repetition is called
+/// a *sweep*.
 pub(super) const SWEEP_INTERVAL: Duration = Duration::from_millis(5);
 /// The number of sweeps (about 10 s) after which the remaining processes are considered unkillable.
 /// They may belong to another user, or be in uninterruptible sleep.

@@ -1,4 +1,4 @@
-//! Merges the nodes' folded stacks into one flame graph.
+//! Merges the stacks of `tracing` spans that the nodes have recorded into one flame graph.
 //!
 //! `tracing-flame` writes a line whenever a thread enters or leaves a span, with the thread, its
 //! spans and the nanoseconds since its previous line. Whether a span has a module and a location

@@ -30,7 +30,8 @@ pub(super) struct Driver<'a> {
     pub(super) steps: u64,
     pub(super) tcp_watch: TcpWatch,
     pub(super) has_reported_busy_wait: bool,
-    /// The warning about the first file that a power failure could not affect.
+    /// The warning about the first file that a power failure could not affect, because it is
+    /// outside the node's data directory.
     pub(super) outside_file_warning: Option<String>,
     /// The first error that occurred while writing a log.
     pub(super) log_error: Option<Error>,
@@ -97,8 +98,9 @@ impl<'a> Driver<'a> {
             while let Some(output) = self.engine.poll_output() {
                 self.execute(output)?;
             }
-            // While debugging, tick before every step. gdb may stop the run during that step, and
-            // its user should then see all records up to this point.
+            // While debugging, call the tick hook, which flushes the journal, before every step.
+            // gdb may stop the run during that step, and its user should then see all records up to
+            // this point.
             let is_debugging = self.settings.debugged.is_some();
             if self.tracer.poll_tick() || self.engine.journal().should_flush() || is_debugging {
                 self.tick()?;
@@ -162,8 +164,8 @@ impl<'a> Driver<'a> {
         self.report(Input::Process(id, event));
     }
 
-    /// Returns `true` if the process is a real server, which does not speak the protocol. Its
-    /// stdout is then logged like its stderr.
+    /// Returns `true` if the process is a real server, such as a database, which does not exchange
+    /// JSON messages on stdin and stdout. Its stdout is then logged like its stderr.
     pub(super) fn is_server(&self, process: ProcessId) -> bool {
         !self.engine.directory().kind(process).speaks_protocol()
     }

@@ -10,7 +10,8 @@ use swelkie_protocol::{NodeId, Time};
 
 use super::driver::Driver;
 
-/// The shortest virtual time between two samples, each of which costs a system call.
+/// The shortest virtual time between two *samples*. A sample asks how many bytes of stdin are
+/// unread, which costs a system call.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// The number of bytes that are kept of each line.
 const MAX_PREFIX_LEN: usize = 160;
@@ -25,7 +26,7 @@ pub(super) struct InputLog {
     /// The lines that had not been read in full at the latest sample, and all later ones.
     unread: VecDeque<Line>,
     last_read: Option<Line>,
-    /// The total number of bytes.
+    /// The total number of bytes that have been written.
     written: u64,
     /// The number of bytes that had been read at the latest sample.
     read: u64,

@@ -15,9 +15,11 @@ use super::node::TracedProcess;
 use crate::programs::Error;
 use crate::sim::describe_full_network;
 
-/// The maximum number of steps at one instant of virtual time. More indicates an endless storm.
+/// The maximum number of steps at one instant of virtual time. More steps indicate an endless storm
+/// of messages.
 const MAX_STEPS_PER_INSTANT: u64 = 1_000_000;
-/// The virtual time for which a loopback TCP connection may wait for real time.
+/// The virtual time for which a loopback TCP connection may be stalled, which means that it waits
+/// for something that happens in real time, such as a timer of the kernel.
 const MAX_TCP_STALL: Duration = Duration::from_millis(100);
 /// The virtual time for which a process may busy-wait without being reported. Some programs
 /// busy-wait while they start.
@@ -111,8 +113,8 @@ impl Driver<'_> {
     pub(super) fn check_refusals(&mut self, process: &TracedProcess, exit: Option<Exit>) {
         let node = &mut self.nodes[process.id.process];
         let refusals = self.tracer.refusals(process.tracer_index);
-        // If an earlier incarnation coped with at least this many refusals, the program has a
-        // fallback for them.
+        // If the node has coped with at least this many refused calls before, even in an earlier
+        // incarnation, assume that the program has a fallback for them.
         let has_fallback = refusals.count <= node.tolerated_refusals;
         node.tolerated_refusals = node.tolerated_refusals.max(refusals.tolerated);
 

@@ -19,7 +19,8 @@ pub(super) struct TracedNode {
     pub(super) power_failures: u32,
     /// The random number generator that decides what survives a power failure.
     pub(super) power_rng: Rng,
-    /// The random number generator that decides whether writes with a failed sync are lost.
+    /// The random number generator that decides whether the writes that a failed sync should have
+    /// made durable are lost.
     pub(super) failed_sync_rng: Rng,
     /// The largest number of refused system calls that an incarnation has coped with.
     pub(super) tolerated_refusals: u64,
@@ -70,7 +71,8 @@ pub(super) struct TracedProcess {
     pub(super) reported_closed: ClosedStreams,
     /// `true` if the process has received input or a signal since it last ran.
     pub(super) woken: bool,
-    /// `true` if the harness has sent SIGTERM or SIGKILL. An incomplete line is then no anomaly.
+    /// `true` if the harness has sent SIGTERM or SIGKILL. An incomplete line is then not an
+    /// anomaly.
     pub(super) signaled: bool,
     /// `true` if the harness has closed stdin, which asks the process to exit.
     pub(super) is_dismissed: bool,

@@ -150,7 +150,8 @@ impl Driver<'_> {
         process.reported_closed = closed;
     }
 
-    /// Reports a crash point if a node that has just sent a line or data has unsynced changes.
+    /// Reports a crash point, which is a moment at which the engine may crash the node, if the node
+    /// has unsynced changes. Call this after the node has sent a line, or data on a socket.
     pub(super) fn report_unsynced_send(&mut self, process_id: ProcessId) {
         if self
             .tracer
@@ -194,7 +195,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Appends those `chunks` that are from stderr to the log of `node`.
+    /// Appends those `chunks` that are from stderr to the node's log.
     fn write_stderr_log(&mut self, process_id: ProcessId, chunks: &[OutputChunk]) {
         // Each write opens the file, so the chunks are joined first.
         let mut text = Vec::new();

@@ -133,7 +133,8 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Reports how well the files of each of `nodes` suit the `corruption` of a `fault`.
+    /// Reports for each of `nodes` whether its files contain something that `corruption` could
+    /// damage, and how good a target that is. Nothing is damaged yet.
     fn inspect(
         &mut self,
         nodes: &[usize],
@@ -397,8 +398,8 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Decides at random whether the writes with a failed sync are lost, after the node's process
-    /// has ended.
+    /// Decides at random whether to undo the writes that a failed sync should have made durable.
+    /// Call this after the node's process has ended.
     pub(super) fn discard_failed_writes(&mut self, process_id: ProcessId) -> Result<(), Error> {
         let state = &mut self.nodes[process_id];
         let data_dir = &state.files.data_dir;
@@ -427,7 +428,8 @@ impl Driver<'_> {
         state.power_failures += 1;
 
         let data_dir = &state.files.data_dir;
-        // The model could undo changes that a real disk would keep, so the run ends instead.
+        // If the node stores data in a way that the disk model cannot follow, end the run. The
+        // model could otherwise undo changes that a real disk would keep.
         if let Some(storage) = self.tracer.unmodeled_storage(data_dir) {
             let reason = format!("the effect of a power failure is unknown, because {storage}");
             self.report_limit(process_id, reason);

@@ -12,7 +12,8 @@ use super::driver::Driver;
 use super::node::TracedProcess;
 use crate::programs::Error;
 
-/// The real time that all nodes together may compute during shutdown, in the tracer's ticks.
+/// The real time that all nodes together may compute during shutdown. It is counted in ticks of the
+/// tracer's watchdog, a timer that fires periodically in real time.
 const SHUTDOWN_TICKS: u32 = 50;
 
 impl Driver<'_> {

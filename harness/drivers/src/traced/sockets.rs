@@ -10,8 +10,8 @@ use super::driver::Driver;
 use super::node::TracedProcess;
 
 impl Driver<'_> {
-    /// Returns the place on the network of the incarnation of `node` that has this `seed`, or
-    /// `None` if nodes use the host's network.
+    /// Returns the settings with which a process joins the simulated network, or `None` if nodes
+    /// use the host's network. `seed` is the seed of the incarnation.
     pub(super) fn network_settings(
         &self,
         process_id: ProcessId,
@@ -37,7 +37,8 @@ impl Driver<'_> {
         self.tracer.handle_socket_event(process.tracer_index, event);
         process.woken = true;
 
-        // The node's kernel answers some events by itself.
+        // The simulated TCP stack answers some events without the node running, so report those
+        // answers now.
         self.report_socket_commands(&process);
         self.nodes[process_id].process = Some(process);
     }

@@ -13,7 +13,8 @@ use crate::programs::stacks::{self, MAX_NODES, MAX_PROCESSES, Runtime, StackDump
 
 /// The virtual time that a process has to print its stacks.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The real time that a process may compute meanwhile, in the tracer's ticks.
+/// The real time that a process may compute while it prints its stacks, in ticks of the tracer's
+/// watchdog timer.
 const MAX_TICKS: u32 = 500;
 
 impl Driver<'_> {

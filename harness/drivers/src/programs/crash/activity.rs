@@ -10,8 +10,9 @@ use crate::programs::excerpt::without_passing_assertions;
 /// The longest time between a fatal message and the exit of its process. A runtime may wait for its
 /// threads in between.
 const MAX_EXIT_DELAY: Duration = Duration::from_secs(1);
-/// The longest time after a fatal message in which output on stdout does not show that the process
-/// carried on. An exit flushes stdout, and the two pipes of a live node are not read in order.
+/// Output on stdout shows that the process carried on only if it comes more than this long after
+/// the last line on stderr. Some delay is allowed because an exit flushes stdout, and because the
+/// two pipes of a live node are not read in the order of the writes.
 const MAX_SEND_DELAY: Duration = Duration::from_millis(50);
 
 /// The relation between the last line on stderr and the exit of a process.

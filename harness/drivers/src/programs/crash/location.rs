@@ -57,7 +57,8 @@ pub(in crate::programs) fn of_trace(trace: &StackTrace) -> Option<Crash> {
 
 /// Returns the crash for an `error` with these `frames`, innermost first.
 fn locate(error: &str, frames: &[Frame]) -> Option<Crash> {
-    // Do not locate an exhausted stack or heap, because any call can be the one that fails.
+    // If the stack or the heap is exhausted, identify the crash without a location, because any
+    // call can be the one that fails.
     let exhaustion = regex!(r"RecursionError|StackOverflow|SystemStackError|MemoryError");
     let mut located = frames.iter().filter(|frame| frame.line.is_some());
     let own_frame = located.clone().find(|frame| !is_shared(frame));

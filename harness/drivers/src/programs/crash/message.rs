@@ -5,7 +5,8 @@ use swelkie_engine::Crash;
 use super::at_location;
 use crate::programs::regex;
 
-/// The number of words that identify a message. Variable data becomes likelier further on.
+/// The number of words that identify a message. Later words are more likely to be data that varies
+/// between runs.
 const MAX_WORDS: usize = 8;
 /// The maximum length of a word, a type or a file name, in characters.
 const MAX_IDENTIFIER_LENGTH: usize = 60;

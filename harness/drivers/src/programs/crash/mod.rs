@@ -8,7 +8,8 @@
 //! 3. the words of that message, and
 //! 4. the signal or the exit status.
 //!
-//! A message explains an exit only if the process [did not carry on](activity) after writing it.
+//! If the process exits with a status, a message counts only if the process [did not carry
+//! on](activity) after writing it.
 
 mod activity;
 mod location;

@@ -113,15 +113,17 @@ impl Group<'_> {
     }
 }
 
-/// Returns the most telling stacks in `dumps`: first those that wait for a lock, and then the most
-/// common ones. Returns `None` if no thread is executing the node's own code.
+/// Returns the most telling stacks in `dumps`. Those that wait for a lock are listed first, and
+/// otherwise the more common ones come first. Returns `None` if no thread is executing the node's
+/// own code.
 pub(super) fn excerpt<'a>(dumps: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let display_order = |group: &Group| Reverse((group.mentions_lock(), group.count));
     let mut groups = group(dumps);
     groups.sort_by_key(display_order);
 
-    // Keep the first group, which shows where requests pile up. Those requests usually all wait for
-    // a single thread, so fill the other places with the rarest stacks.
+    // Keep the first group, which shows where requests pile up. Fill the other places with the
+    // rarest stacks, because those requests usually all wait for a single thread, and its stack
+    // shows the cause.
     let (_, others) = groups.split_first_mut()?;
     others.sort_by_key(|group| (group.is_bystander(), group.count));
     let omitted = groups.split_off(groups.len().min(MAX_STACKS));

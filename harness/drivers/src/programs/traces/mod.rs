@@ -73,7 +73,8 @@ pub(super) struct Frame<'a> {
 ///
 /// This is a fast filter. All of a node's stderr is searched, and `regex_lite` is far slower than a
 /// substring search. Each pattern in [`starts_trace`] therefore has a marker here, which all of its
-/// matches contain. The heading of a goroutine has a marker only if the goroutine is running.
+/// matches contain. The exception is the heading of a goroutine, which contains a marker only if
+/// the goroutine is running.
 pub(super) fn has_marker(output: &[u8]) -> bool {
     const MARKERS: &str = "(most recent call |Exception in thread |panicked at |panic: |\
         fatal error: |runtime error: |[running]|terminated with exception|:in |\
@@ -135,10 +136,11 @@ fn starts_goroutine(line: &str) -> bool {
     line.starts_with("goroutine ") && line.ends_with("]:")
 }
 
-/// Reads a thread of a dump, or a traceback. The exception below the frames extends the span.
+/// Reads a Python traceback, or the stack of one thread in a dump. Extends the span of `trace` to
+/// include the exception below the frames.
 fn python<'a>(lines: &[&'a str], trace: &mut StackTrace<'a>) -> Option<Language> {
-    // Use the last heading, and strip the `| ` margin below. In an exception group, each member has
-    // its own heading and that margin.
+    // In an exception group, each member has its own heading, and its lines start with `| `. Use
+    // the last heading, and strip that prefix from the lines after it.
     let format = regex!(PYTHON_HEADING);
     let heading = trace.span.clone().rfind(|&i| format.is_match(lines[i]))?;
     let frame = regex!(r#"^\s+File "(?<path>.*)", line (?<line>\d+)(?:,? in (?<function>.*))?"#);
