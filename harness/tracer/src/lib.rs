@@ -110,7 +110,7 @@ pub struct Tracee {
     pub explore: Option<RandomSource>,
     /// `true` to log intercepted system calls for [`Tracer::take_syscall_log`].
     pub log_syscalls: bool,
-    /// The node's disk. Without one, no call on a file takes time.
+    /// The node's disk. Without one, changes and syncs of files have no disk latency.
     pub disk: Option<DiskSettings>,
     /// The node's place on the simulated network. Without one, the node uses the host's network.
     pub network: Option<NetworkSettings>,
@@ -118,7 +118,7 @@ pub struct Tracee {
     /// [send](is_send) to another node, before the program executes another instruction. The caller
     /// should then take the output.
     pub halt_after_output: bool,
-    /// The output, other than stdout, for which the caller needs to know when it was written.
+    /// Output outside stdout that the caller wants to see as soon as it is written.
     pub watch: Option<Watch>,
 }
 
@@ -502,7 +502,8 @@ pub enum Nondeterminism {
     CountingSpinLoop,
     /// A thread was preempted after a period of real time.
     LongComputation,
-    /// A thread used up its real time while the explorer stalled another, so the explorer gave up.
+    /// A thread ran for too long in real time while another was suspended in the search for races,
+    /// so the tracer gave up that search.
     ExplorationStopped,
     /// The watchdog halted a node, at a point that depends on real time.
     Watchdog,

@@ -69,7 +69,8 @@ pub fn cpu_limits() -> Vec<CpuLimit> {
 /// A traced process.
 struct Process {
     pidfd: Rc<OwnedFd>,
-    /// The process that created this process, or `None` once that parent has exited.
+    /// The process that created this process, or `None` for a node's main process and once the
+    /// parent has exited.
     parent: Option<Tid>,
     /// The POSIX timers by id.
     timers: FxHashMap<i32, PosixTimer>,
@@ -112,7 +113,8 @@ pub struct Tracer {
     early_children: FxHashSet<Tid>,
     next_id: u64,
     nondeterminism: BTreeMap<Nondeterminism, u64>,
-    /// The number of preemptions of loops that have turned out to be busy-waits.
+    /// The number of times that the watchdog has preempted a loop which then turned out to be a
+    /// busy-wait.
     busy_waits: u32,
     /// The number of times that the running thread was found asleep in the kernel.
     native_waits: u32,
@@ -439,7 +441,7 @@ impl Tracer {
         deadline
     }
 
-    /// Returns the run time of a node's earliest timeout or timer.
+    /// Returns the time of a node's earliest timeout or timer, on the clock of the run.
     fn find_deadline(&self, node: usize) -> Option<u64> {
         let host = &self.nodes[node];
         let is_spinning = self.has_spinning_thread(node);

@@ -33,12 +33,13 @@ pub(crate) struct VirtualHost {
     /// The run queue.
     pub(crate) ready: VecDeque<ThreadId>,
     /// The cached run time of the earliest timeout or timer. A driver asks every node for this time
-    /// at every step. The cache is cleared when the node runs, its clock is set or one of its
-    /// threads exits.
+    /// at every step. The cache is cleared when the node runs or is killed, its start is postponed,
+    /// its clock is set or one of its threads exits.
     pub(crate) next_deadline: OnceCell<Option<u64>>,
     /// `true` if no thread may overtake the first one in the run queue.
     pub(crate) is_next_fixed: bool,
-    /// Threads that are parked in a spin loop.
+    /// Threads that are *parked*: they were found in a spin loop, and are not run until the memory
+    /// that they poll may have changed.
     pub(crate) spinning: Vec<ThreadId>,
     /// The addresses of the spin loops that have been checked for changes to memory.
     pub(crate) checked_loops: BTreeSet<u64>,
@@ -81,7 +82,7 @@ pub(crate) struct VirtualHost {
     pub(crate) watch: Option<Watch>,
     /// `true` if the node has opened the file named by [`Watch::file_name`].
     pub(crate) opened_watched_file: bool,
-    /// `true` if the node has opened `/dev/random` or `/dev/urandom`.
+    /// `true` if the node may have opened `/dev/random` or `/dev/urandom`.
     pub(crate) opened_random_device: bool,
     /// `true` if the node has connected to a loopback address, other than to look up a name.
     pub(crate) has_connected_locally: bool,
@@ -150,7 +151,8 @@ impl VirtualHost {
         }
     }
 
-    /// Charges time for a nonblocking poll or a yield, which takes a microsecond at first.
+    /// Advances the clock for a nonblocking poll or a yield. Such a call takes about a microsecond,
+    /// and longer if the node keeps polling.
     pub(crate) fn charge_poll(&mut self) {
         if self.ready.is_empty() {
             self.clock.advance(MICROSECOND);

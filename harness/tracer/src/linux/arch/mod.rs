@@ -7,8 +7,9 @@
 //! | [`vdso`] | the machine code and the addresses of the virtual clock |
 //! | [`debug`] | gdb's registers, breakpoints and watchpoints |
 //!
-//! Both architectures are little-endian and 64-bit. The layouts of structs and the values of flags
-//! come from the `libc` crate.
+//! The *explorer* is the part of the scheduler that preempts threads at random to find races. Both
+//! architectures are little-endian and 64-bit. The layouts of structs and the values of flags come
+//! from the `libc` crate.
 
 #[cfg(target_arch = "aarch64")]
 #[path = "aarch64/mod.rs"]

@@ -134,7 +134,8 @@ fn write_output(tracer: &mut Tracer, call: &Call, stream: Stream, buffers: &Buff
 
     let node = &mut tracer.nodes[call.node];
     if stream == Stream::Stdout {
-        // Only output on stdout counts as progress for the watchdog.
+        // Tell the watchdog, which detects nodes that are stuck, that the node has made progress.
+        // Output on stderr does not count.
         tracer.stagnation.reset();
         // The node's replies show whether it has coped with the system calls that were refused.
         if node.refusals.has_unresolved() {

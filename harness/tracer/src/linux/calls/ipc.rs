@@ -1,5 +1,6 @@
-//! The System V calls that can block. The kernel executes a nonblocking variant, which the thread
-//! repeats whenever the node has changed a semaphore or a message queue.
+//! The System V calls that can block. The kernel executes a nonblocking variant of the call. If the
+//! call has to wait, the thread repeats that variant whenever the node has changed a semaphore or a
+//! message queue.
 
 use std::mem::offset_of;
 

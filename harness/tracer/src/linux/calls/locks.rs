@@ -1,5 +1,5 @@
-//! Detects deadlocks of POSIX record locks. The kernel cannot, because the tracer replaces each wait
-//! with repeated attempts.
+//! Detects deadlocks of POSIX record locks. The kernel cannot detect them, because the tracer
+//! replaces each wait with repeated attempts.
 
 use std::mem::offset_of;
 

@@ -1,5 +1,5 @@
-//! Handles reads, writes and splices that can block on a pipe, a terminal or a real socket. These
-//! calls have no flag such as `MSG_DONTWAIT` that would keep them from blocking.
+//! Handles reads, writes and splices that can block on a pipe, a terminal or a real socket. Most of
+//! these calls have no flag such as `MSG_DONTWAIT` that would keep them from blocking.
 //!
 //! The tracer makes the files nonblocking for the duration of one attempt, which no other thread can
 //! notice. Between attempts, the thread waits in virtual time.
@@ -19,7 +19,7 @@ use crate::system::kernel::sys;
 use crate::system::scheduler::thread::{CallAction, Interest, ReadinessBuffers, Wait};
 use crate::system::stdio::pipes::StandardPipe;
 
-/// Returns `true` if a file can be full or empty.
+/// Returns `true` for a pipe, a socket or a character device, on which a transfer may have to wait.
 fn is_channel(file: &Metadata) -> bool {
     let kind = file.file_type();
     kind.is_fifo() || kind.is_socket() || kind.is_char_device()
@@ -158,8 +158,9 @@ fn wait_for_any(tracer: &mut Tracer, call: &Call, interests: &[Interest]) -> Opt
     None
 }
 
-/// Executes a call that is about to wait for `fd` without blocking, so that the kernel checks its
-/// `arguments`. Returns the result, or `None` if the call has to wait.
+/// Tries a call once with these `arguments`, while `fd` is nonblocking. Use this before making the
+/// thread wait for `fd`: a call with invalid arguments must fail at once, and only the kernel can
+/// tell whether they are valid. Returns the result, or `None` if the call has to wait.
 pub(super) fn try_now(call: &Call, fd: i32, arguments: [u64; 6]) -> Option<CallAction> {
     let mut injector = Injector::new(call);
     let result = while_nonblocking(&mut injector, fd, |injector| {

@@ -105,8 +105,8 @@ fn poll_with_timeout(tracer: &mut Tracer, call: &Call, timeout: Option<u64>) -> 
 /// Answers a `poll` whose entries are all simulated sockets, and returns the number of ready ones.
 /// Returns `None` if no socket is ready, or if an entry is another kind of file.
 ///
-/// The kernel could poll the sockets' placeholders instead, but those cannot show every combination
-/// of events.
+/// The program's descriptor for a simulated socket refers to a real socket, its *placeholder*. The
+/// kernel could poll the placeholders instead, but they cannot show every combination of events.
 fn complete_socket_poll(tracer: &mut Tracer, call: &Call, interests: &[Interest]) -> Option<i64> {
     tracer.collect_closed_sockets(call.node);
     let network = tracer.nodes[call.node].network.as_ref()?;

@@ -42,7 +42,7 @@ struct Refusal {
     has_succeeded: bool,
     /// `true` if `thread` has slept since the refusal.
     has_slept: bool,
-    /// `true` if `thread` has exited, or keeps trying after each sleep.
+    /// `true` if `thread` has exited, or has repeated a refused call after a sleep.
     is_stuck: bool,
 }
 
@@ -97,7 +97,8 @@ impl RefusalLog {
             return;
         }
 
-        // Only the refused thread can show this. Other threads keep working even if it is failing.
+        // Only the thread whose call was refused can show that it has recovered. Other threads keep
+        // working even while that thread is failing.
         if resumes_work(call) {
             self.resolve(|refusal| refusal.thread == call.thread);
         }

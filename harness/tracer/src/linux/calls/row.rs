@@ -22,7 +22,8 @@ pub(crate) use syscalls::x86_64::Sysno as Syscall;
 #[derive(Clone, Copy)]
 pub(crate) struct Row {
     pub(crate) support: Support,
-    /// The arguments with which the call stops for the tracer. With any others, it runs natively.
+    /// The condition on the arguments under which the call stops for the tracer. Otherwise the call
+    /// runs natively.
     pub(crate) uses: Uses,
     /// The effect on disks and on the times of files.
     pub(crate) file: Option<FileAccess>,
@@ -45,7 +46,7 @@ pub(crate) enum Support {
     /// The kernel executes the call, and the scheduler does not see it. Only a change of the data
     /// directory takes time.
     Native,
-    /// The handler decides.
+    /// The handler decides how the call continues.
     Emulated(Handler),
     /// The call fails with this error. If the node fails right afterward, the verdict is UNKNOWN.
     Refused(Errno),

@@ -71,10 +71,11 @@ pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {
 
 /// A thread that was created while its node was starting, and has never read or written anything.
 ///
-/// If such a thread takes many short sleeps, it is usually polling memory, as the monitor threads of
-/// some language runtimes do after every message. Each sleep costs a ptrace stop, and these threads
-/// can cause most stops of a run. Linux allows a sleep to end late, so the sleeps of a series grow,
-/// and the thread needs fewer of them to pass the same time.
+/// If such a thread takes many short sleeps, it is usually polling memory, as the monitor threads
+/// of some language runtimes do after every message. Each sleep costs a ptrace stop, and these
+/// threads can cause most stops of a run. Linux allows a sleep to end late, so the tracer makes
+/// each of a series of short sleeps longer than the one before, and the thread needs fewer of them
+/// to pass the same time.
 pub(crate) struct Poller {
     /// The node time at which the thread was created.
     created_at: u64,
@@ -109,7 +110,8 @@ impl Poller {
         const GROWTH: u64 = 4;
         const MAX_DURATION: u64 = 4 * MILLISECOND;
         const GROWING_SLEEPS: u32 = 8;
-        /// A younger thread may be handling the node's first request.
+        /// The sleeps of a younger thread do not grow, because it may be handling the node's first
+        /// request.
         const MIN_AGE: u64 = 100 * MILLISECOND;
 
         if now >= self.created_at + MIN_AGE && self.short_sleeps < GROWING_SLEEPS {
@@ -137,7 +139,8 @@ fn check_can_sleep_on(id: libc::clockid_t, call: &Call) -> Result<()> {
     }
 }
 
-/// Yields to other threads. The vDSO replacement also calls this when the clock passes its limit.
+/// Yields to other threads. The tracer's replacement of the vDSO also makes this call, when reads
+/// of the clock have advanced it as far as the node may run.
 pub(super) fn sched_yield(tracer: &mut Tracer, call: &Call) -> CallAction {
     tracer.handle_empty_poll(call.node);
     CallAction::Yield

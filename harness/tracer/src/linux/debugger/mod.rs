@@ -6,13 +6,14 @@
 //!                                     └─ traps ─► gdb, until it continues
 //! ```
 //!
-//! The debugger sits between the scheduler and ptrace, and hides its stops from the scheduler. It
-//! serves gdb on the tracer's thread, so nothing else in the run happens meanwhile. gdb can neither
-//! choose which thread runs, nor write memory or registers, nor suppress a signal. The execution is
-//! therefore the same as without a debugger.
+//! The debugger sits between the scheduler and ptrace. The scheduler never sees the stops that the
+//! debugger causes, which are called *traps*. It serves gdb on the tracer's thread, so nothing else
+//! in the run happens meanwhile. gdb can neither choose which thread runs, nor write memory or
+//! registers, nor suppress a signal. The execution is therefore the same as without a debugger.
 //!
 //! gdb sees one process. Its threads are those of all processes of the node that run the selected
-//! [`program`], in any incarnation. Without ASLR, they all have the same addresses.
+//! [`program`], even after the node has been restarted. Without ASLR, they all have the same
+//! addresses.
 
 mod connection;
 mod files;
@@ -128,7 +129,8 @@ impl Debugger {
         }
     }
 
-    /// Records that some node is about to run at the time `now`. All threads must be stopped.
+    /// Records that a node, which need not be the debugged one, is about to run at the time `now`.
+    /// All threads must be stopped.
     pub(super) fn observe_time(&mut self, threads: &Threads, now: Time) {
         self.now = now;
         self.connect_if_due(threads);

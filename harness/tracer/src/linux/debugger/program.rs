@@ -2,7 +2,8 @@
 //!
 //! A node is often started through a wrapper script, which runs `sh`, `env` or `dirname` first.
 //! Distributions strip such tools, so the debugger selects the first executable that has a symbol
-//! table. If a process writes to the node's stdout before that, it selects the process's executable.
+//! table. If a process writes to the node's stdout before any such executable has run, the debugger
+//! selects the executable of that process.
 
 use std::fs::File;
 use std::io;

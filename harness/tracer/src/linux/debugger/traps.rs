@@ -90,7 +90,8 @@ pub(super) struct Traps {
 #[derive(PartialEq, Eq)]
 struct DebugRegisters {
     watchpoints: Vec<Watchpoint>,
-    /// The explorer's breakpoint. Changing it disables the watchpoints.
+    /// The hardware breakpoint of the *explorer*, which preempts threads at random to find races.
+    /// Changing it disables the watchpoints on x86-64.
     explorer_breakpoint: Option<u64>,
 }
 

@@ -6,8 +6,9 @@
 //!   │◄──────────────────── data ───────────────────►│
 //! ```
 //!
-//! A power failure can tear any of the writes that one sync covers, so they all count as the last
-//! synced write.
+//! A program cannot tell damage to its last write from a write that a power failure has torn, so a
+//! corruption can be limited to earlier data. A power failure can tear any of the writes that one
+//! sync covers, so they all count as the last synced write.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -84,7 +85,7 @@ impl RecentWrites {
 
     /// Returns the parts of `contents` that precede the last synced write.
     fn settled_data(&self, contents: &Contents) -> RangeSet<u64> {
-        // If the data of the last synced write has been removed again, offer nothing. An earlier
+        // If the data of the last synced write has been removed again, return no parts. An earlier
         // record is now the end of the log, and we do not know where that record starts.
         let mut last_write = self.last_synced.iter();
         if last_write.all(|range| data_in(contents, range).is_empty()) {
@@ -189,8 +190,8 @@ impl Disk {
         corruption: &Corruption,
         mut files: Vec<(FileId, PathBuf)>,
     ) -> io::Result<Result<Target, Intact>> {
-        // Try the files of the initial data that were never written last. A database may come with
-        // a thousand files that it never reads.
+        // Leave until last the files of the initial data that the node has never written. A
+        // database may come with a thousand files that it never reads.
         files.sort_by_key(|(id, path)| self.is_untouched(*id, path));
 
         let mut fallback = None;
@@ -306,8 +307,8 @@ fn block_of(offset: u64, contents: &Contents) -> Range<u64> {
 /// Chooses a random offset from `positions`, which must not be empty.
 ///
 /// A uniform choice would mostly hit records that nobody needs anymore, or syntax that any parser
-/// rejects. The choice is therefore limited to the last block of positions with probability 1/2.
-/// Independently, it favors digits with probability 1/2.
+/// rejects. Half of the time, the choice is therefore limited to the last 4,096 positions.
+/// Independently of that, it favors ASCII digits half of the time.
 fn draw_offset(positions: &RangeSet<u64>, contents: &Contents, rng: &mut Rng) -> u64 {
     let count: u64 = positions.iter().map(|range| range.end - range.start).sum();
     let window = if rng.random() {

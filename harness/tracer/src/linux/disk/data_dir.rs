@@ -37,9 +37,9 @@ impl DataDir {
             root: root.and_then(|root| Some((Inode::of(&root.metadata().ok()?), root))),
             paths: BTreeMap::new(),
             mounted_at: None,
-            // These flags exist only to skip lookups, so set them from the start if power failures
-            // are simulated. No write may be missed then, however the node obtained its file
-            // descriptor.
+            // While these flags are `false`, writes are not inspected, which saves time. Set them
+            // from the start if power failures are simulated, because no write may then be missed,
+            // no matter how the node obtained its file descriptor.
             has_writers: settings.tracks_unsynced,
             has_sync_writers: settings.tracks_unsynced,
             settings,

@@ -67,8 +67,8 @@ impl HostFiles {
         if self.files.len() > MAX_FILES {
             self.files
                 .retain(|known, _| *known == path || known.symlink_metadata().is_ok());
-            // Stop recording unless this has freed half of the room. Otherwise nearly every further
-            // file would repeat the search for removed ones.
+            // If forgetting the removed files has freed less than half of the room, stop recording.
+            // If we went on, nearly every further file would repeat that search.
             self.is_full = self.files.len() > MAX_FILES / 2;
         }
     }

@@ -28,7 +28,8 @@ pub(crate) struct FileRecord {
     file_type: u32,
     /// `None` if the file existed before the run.
     pub(crate) birth: Option<Birth>,
-    /// Reads do not advance this time, as on a file system that is mounted with `noatime`.
+    /// The access time. Reads do not advance it, as on a file system that is mounted with
+    /// `noatime`.
     pub(crate) accessed: u64,
     pub(crate) modified: u64,
 }

@@ -67,7 +67,8 @@ pub(crate) struct Disk {
     recent: BTreeMap<FileId, RecentWrites>,
     /// The files that the directory had before the node first used it.
     initial_files: BTreeSet<PathBuf>,
-    /// The errors that the descriptors of the current incarnation have yet to report.
+    /// The errors of failed syncs that each open descriptor has yet to report, at its own next
+    /// sync.
     unreported: BTreeMap<Descriptor, (Inode, DiskFailure)>,
     /// The first change that the model could not record.
     unmodeled: Option<UnmodeledStorage>,

@@ -39,7 +39,8 @@ impl OutsideFiles {
         self.record(path, OFlags::NOFOLLOW);
     }
 
-    /// Remembers a file, unless it cannot be a node's state.
+    /// Remembers a file, unless it cannot hold a node's state or `MAX_FILES` are remembered
+    /// already.
     fn record(&mut self, path: &Path, flags: OFlags) {
         let flags = flags | OFlags::PATH | OFlags::CLOEXEC;
         let Ok(handle) = rustix::fs::open(path, flags, Mode::empty()).map(File::from) else {

@@ -33,8 +33,9 @@ impl Disk {
         self.untracked.insert(Inode::of(file));
     }
 
-    /// Records a sync of a file in the directory. If `file` is `None`, this only commits the
-    /// journal.
+    /// Records a sync of a file in the directory. If `file` is `None`, this commits the journal,
+    /// which makes the directory operations durable, without syncing the contents of any particular
+    /// file.
     pub(crate) fn record_sync(&mut self, file: Option<&File>) -> io::Result<()> {
         // Read the tree again if the file is unknown. Another program may have created it.
         let metadata = file.map(File::metadata).transpose()?;
@@ -125,7 +126,8 @@ impl Disk {
         Ok(changed.into_iter().min())
     }
 
-    /// Records a failed sync of a file in the directory, or else of the whole file system.
+    /// Records a failed sync of a file in the directory, or of the whole file system if `file` is
+    /// `None`.
     pub(crate) fn record_failed_sync(&mut self, file: Option<&Metadata>, tag: usize) {
         for (inode, named) in &self.named {
             if file.is_none_or(|file| Inode::of(file) == *inode) {
@@ -134,8 +136,8 @@ impl Disk {
         }
     }
 
-    /// Decides at random for each file whether its writes with a failed sync are lost, and undoes
-    /// the lost writes.
+    /// Decides at random for each file whether the writes that a failed sync should have stored are
+    /// lost, and undoes the lost writes.
     pub(crate) fn discard_failed_writes(&mut self, rng: &mut Rng) -> io::Result<Vec<LostWrites>> {
         // The node is down, so its descriptors are closed.
         self.unreported.clear();

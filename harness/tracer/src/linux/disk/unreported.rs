@@ -30,8 +30,9 @@ impl Descriptor {
 }
 
 impl Disk {
-    /// Makes each descriptor that these `processes` have open for `file` report `failure` at its
-    /// next sync. If `file` is `None`, this applies to all files in the directory.
+    /// Records that the next sync must fail with `failure`, for each descriptor that these
+    /// `processes` have open for `file`. If `file` is `None`, this applies to all files in the
+    /// directory.
     pub(crate) fn spread_error(
         &mut self,
         file: Option<&Metadata>,

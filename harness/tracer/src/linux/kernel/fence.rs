@@ -33,9 +33,10 @@ const MARGIN: RawFd = 8;
 thread_local! {
     /// The read and write ends of the fence that has been open since the last [`wait_for_spawns`].
     static FENCE: Cell<Option<(PipeReader, OwnedFd)>> = const { Cell::new(None) };
-    /// The lowest number that the write end may have.
+    /// The lowest descriptor number that the fence's write end may have.
     static MIN_FD: Cell<RawFd> = const { Cell::new(0) };
-    /// `true` if a child may have outlasted a wait since the last [`take_failure`].
+    /// `true` if, since the last [`take_failure`], a wait has ended while a child may still have
+    /// had its copies.
     static HAS_FAILED: Cell<bool> = const { Cell::new(false) };
 }
 

@@ -13,8 +13,8 @@ use crate::system::time::vdso;
 /// The size of the memory at [`SCRATCH`] in bytes.
 pub(crate) const SCRATCH_LEN: u64 = 2_048;
 /// The address of the memory in every tracee that holds the arguments of injected calls. It is the
-/// unused end of the clock page. The stack would not be safe, because a goroutine's stack may end a
-/// few bytes below the stack pointer.
+/// unused end of the page from which the tracee reads the virtual clock. The stack would not be
+/// safe, because a goroutine's stack may end a few bytes below the stack pointer.
 pub(crate) const SCRATCH: u64 = vdso::DATA_ADDRESS + sys::MIN_PAGE_SIZE - SCRATCH_LEN;
 
 /// Injects system calls into a thread that is stopped at the entry of `call`. The injected calls

@@ -373,7 +373,8 @@ pub(crate) fn anonymous_fds(tid: Tid, kind: &str) -> impl Iterator<Item = i32> {
         .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
-/// Returns `true` if a file descriptor is known not to be an [anonymous one](anonymous_fds) of this `kind`.
+/// Returns `true` if a file descriptor refers to something other than an [anonymous
+/// file](anonymous_fds) of this `kind`. Returns `false` if it cannot be inspected.
 pub(crate) fn is_other_than(tid: Tid, fd: i32, kind: &str) -> bool {
     let name = PathBuf::from(format!("anon_inode:[{kind}]"));
     fs::read_link(fd_path(tid, fd)).is_ok_and(|link| link != name)

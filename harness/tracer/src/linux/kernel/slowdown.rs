@@ -20,7 +20,8 @@ const MIN_SLOWDOWN: u64 = 6;
 /// The number of measurements. Only the fastest counts, because the others may have been disturbed
 /// or have run with cold caches.
 const PROBE_COUNT: usize = 16;
-/// Bounds the time until a hang is detected, whatever the measurement says.
+/// The largest slowdown that is applied. It bounds the time until a hang is detected, whatever the
+/// measurement says.
 const MAX_SLOWDOWN: u64 = 30;
 
 /// Returns the factor by which this machine is slower than ordinary hardware, which is at least 1.

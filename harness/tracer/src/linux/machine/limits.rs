@@ -159,8 +159,8 @@ impl Limits {
     }
 }
 
-/// Returns the names of the resources for which the host's hard limit is below the limit that
-/// programs see. A program can run out of such a resource unexpectedly.
+/// Returns the names of the per-process resources for which the host's hard limit is below the
+/// limit that programs see. A program can run out of such a resource unexpectedly.
 #[must_use]
 pub fn lacking_resources() -> Vec<&'static str> {
     KINDS

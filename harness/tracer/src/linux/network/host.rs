@@ -55,8 +55,9 @@ impl TcpSocket {
 
 impl Tracer {
     /// Returns `true` if any node has bound a real socket or connected one to a network address.
-    /// From then on, [`Tracer::run`] does not advance the time, and the caller should use
-    /// [`Tracer::poll_files`] and [`Tracer::stalled_on_tcp`] before it does.
+    /// From then on, [`Tracer::run`] does not skip ahead to a node's next wakeup. The caller should
+    /// use [`Tracer::poll_files`] and [`Tracer::stalled_on_tcp`] before it advances the time
+    /// itself.
     #[must_use]
     pub fn uses_sockets(&self) -> bool {
         self.uses_sockets

@@ -7,7 +7,10 @@
 //! ```
 //!
 //! The [`Stack`] holds all state and data, and the tracer emulates every call on its sockets. The
-//! file descriptors that programs hold are [placeholders](placeholder), which mirror readiness.
+//! file descriptors that programs hold are [placeholders](placeholder): real Unix sockets that
+//! carry no data, but are ready whenever their simulated sockets are. To signal a hangup, the
+//! tracer closes its own end of a placeholder. The placeholder is then *detached*, and the tracer
+//! is no longer told when the program closes it.
 
 mod host;
 pub(crate) mod interfaces;
@@ -194,7 +197,8 @@ impl Network {
         }
     }
 
-    /// Makes room in the placeholders that are filling up, before the epoll wait `call`.
+    /// Makes room in the placeholders that are filling up, before `call` waits on an epoll
+    /// instance. A placeholder is sent one byte for each arrival, and can hold only so many.
     /// Edge-triggered `epoll` then still reports the next arrival at each socket, even if the
     /// program never reads from it.
     pub(crate) fn prepare_for_edges(&mut self, call: &Call) {

@@ -35,7 +35,8 @@ use crate::system::kernel::{fence, proc};
 use crate::system::time::vdso;
 
 /// The value of `SO_SNDBUF`, which the kernel doubles. A Unix socket is writable while its unread
-/// data takes up at most a quarter of the result, including about 1 KiB of overhead per send.
+/// data takes up at most a quarter of the doubled value, including about 1 KiB of overhead per
+/// send.
 const SEND_BUFFER: i32 = 8_192;
 const PLUG_LEN: usize = 4_096;
 const ANCHOR_LEN: usize = 1;
@@ -44,8 +45,8 @@ const MAX_MARKS: usize = 128;
 
 /// The tracer's side of all placeholders of a node.
 pub(super) struct Switchboard {
-    /// The socket to which new placeholders connect. Unlike `socketpair`, this needs no
-    /// `pidfd_getfd`.
+    /// The socket to which new placeholders connect. With `socketpair`, the tracer would need
+    /// `pidfd_getfd` to obtain its end, and some hosts deny that call.
     listener: OwnedFd,
     /// The `struct sockaddr_un` of `listener`.
     address: Vec<u8>,

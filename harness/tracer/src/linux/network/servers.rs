@@ -1,9 +1,10 @@
 //! Explains why a node cannot connect to a local port. Either a server that the node started itself
 //! has failed, or the node expects a server on the host.
 //!
-//! The first case is recognized by a process that fails in the background. Such a process was
-//! started before an attempt to connect, and its parent had not waited for it by then. A failing
-//! command that a script runs to completion, such as `grep`, does not count.
+//! The first case is recognized by a process that fails in the background. A process counts as
+//! running in the background if it was started before an attempt to connect, and its parent had not
+//! waited for it by the time of that attempt. A failing command that a script runs to completion,
+//! such as `grep`, does not count.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};

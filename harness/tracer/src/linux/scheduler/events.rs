@@ -61,8 +61,8 @@ impl Tracer {
     }
 
     /// Runs the handler of an intercepted call. If the thread has used up its time slice or the
-    /// node is too far ahead, the thread is descheduled instead, and the same stop is handled again
-    /// later.
+    /// node's clock is too far ahead of the run, the thread is descheduled instead, and the same
+    /// stop is handled again later.
     pub(super) fn handle_call(&mut self, call: Call, handler: calls::Handler) -> Flow {
         let id = call.thread;
         let thread = &mut self.threads[id];
@@ -85,7 +85,8 @@ impl Tracer {
         self.call_count += 1;
         self.throttle_if_cyclic(&call);
 
-        // Output is charged by the line.
+        // Count the call as one unit of work. A write to stdout or stderr is left out here, because
+        // its handler counts it by the line.
         let node = &mut self.nodes[call.node];
         if stream.is_none() {
             node.clock.charge_work(1);
@@ -107,8 +108,9 @@ impl Tracer {
         self.perform(id, action)
     }
 
-    /// Returns the delay in nanoseconds if the explorer stalls a thread before a write to stdout. That
-    /// is the only sync point of a program whose others are unknown.
+    /// Returns the delay in nanoseconds if the *explorer*, which suspends threads at random to find
+    /// races, stalls a thread before a write to stdout. It does that only if it could not find the
+    /// program's *sync points*, the instructions that use locks and atomic variables.
     fn delay_before_output(&mut self, call: &Call) -> Option<u64> {
         let thread = &self.threads[call.thread];
         if thread.sync_points.is_some() || !self.has_concurrency(call.node) {
@@ -509,7 +511,8 @@ impl Tracer {
             return self.suspend_stalled(id, Resume::Run, delay);
         }
 
-        // The hit is one to skip, or the trap has another cause, such as a pending single step.
+        // The explorer has chosen not to stall at this hit of its breakpoint, or the trap has
+        // another cause, such as a pending single step.
         if arch::BREAKPOINT_REPEATS && self.threads[id].breakpoint == Some(address) {
             let result = self.step_thread(id);
             self.sync_clock_reads(id);

@@ -32,7 +32,8 @@ pub(crate) struct Explorer {
     sync_stalls: SyncStalls,
     /// The node time after which the next stall occurs.
     next_stall: u64,
-    /// The number of resumptions that precede the stall, once its time has come.
+    /// Once the time of the next stall has come, threads are resumed this many more times before
+    /// the stall occurs.
     resumptions_left: u64,
     /// The recorded instruction addresses.
     addresses: BTreeSet<u64>,

@@ -1,4 +1,7 @@
-//! The thread scheduler. One thread of a node runs until it blocks, and then the next one runs.
+//! The thread scheduler. One thread of a node runs until it blocks, and then the next one runs. The
+//! watchdog interrupts a thread that does not stop by itself, and *parks* it if it is in a spin
+//! loop. If the node has an *explorer*, that also suspends (*stalls*) threads at random, in order
+//! to find races.
 //!
 //! ```text
 //!   run(node) ──► expire timeouts ──► pick a ready thread ──► handle its calls ──► it blocks ─┐
@@ -34,7 +37,8 @@ use crate::system::{Tracer, arch};
 use crate::{Exit, Halt, Nondeterminism, Stop};
 
 impl Tracer {
-    /// Runs a node from time `now` until all of its threads are blocked.
+    /// Runs a node from time `now` until all of its threads are blocked, or it halts for another
+    /// reason that the result states.
     ///
     /// As long as the node produces no output, the tracer skips ahead to its next wakeup, up to
     /// `until`. The caller must ensure that no other event is due before `until`. `keep_running` is
@@ -544,9 +548,11 @@ impl Tracer {
         }
     }
 
-    /// Single-steps a thread for the explorer if it can race, and then suspends it.
+    /// Suspends a thread for the explorer. If the thread can race with anything, it is
+    /// single-stepped first.
     fn stall(&mut self, id: ThreadId, stall: Stall) -> Flow {
-        // Stepping is slow, and without concurrency, nothing in the node can tell where it stalls.
+        // Skip the slow single steps if the node has no second thread and no timer. Nothing could
+        // then observe at which instruction the thread stalls.
         let other_stop = if self.has_concurrency(self.threads[id].node) {
             self.record_steps(id, stall.instructions).err()
         } else {
@@ -580,7 +586,8 @@ impl Tracer {
         let Thread { tid, node, .. } = self.threads[id];
         for _ in 0..count {
             match self.step_thread(id) {
-                // An ignored call must not end the stall early, so step over it.
+                // Step over a call that has no handler, so that it does not end the single steps
+                // early.
                 Err(StopReason::SyscallEntry) => {
                     let call = self.read_call(id);
                     if self.handler(&call).is_some() {
@@ -599,7 +606,8 @@ impl Tracer {
     }
 
     /// Like [`Tracer::step_thread`], for a thread that may be in a spin loop. Such a loop may poll
-    /// the status of a file, so a query counts as one instruction.
+    /// the status of a file, so a call that only reads metadata, such as `stat`, counts as one
+    /// instruction.
     fn step_in_loop(&mut self, id: ThreadId) -> Result<(), StopReason> {
         let result = self.step_thread(id);
         if result == Err(StopReason::SyscallEntry) {

@@ -5,10 +5,10 @@
 //!     ▲──────────────────────┘     until another thread writes to memory
 //! ```
 //!
-//! A spinning thread does not need to run again until another thread of its node has run. Parking
-//! it costs no virtual time, and it is parked in the same state wherever it was interrupted. The
-//! run therefore does not depend on when the loop was detected, unless the loop itself changes
-//! memory.
+//! A spinning thread does not need to run again until another thread of its node has run. The
+//! scheduler therefore *parks* it until then. That costs no virtual time, and the thread is first
+//! stepped to a fixed point of its loop, no matter where it was interrupted. The run therefore does
+//! not depend on when the loop was detected, unless the loop itself changes memory.
 
 use std::fs::File;
 use std::hash::{BuildHasher as _, Hasher as _};

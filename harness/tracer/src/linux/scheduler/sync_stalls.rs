@@ -8,9 +8,11 @@
 //!   stall                   └─────────┘            └───┘
 //! ```
 //!
-//! After a stall, the node rests for twice as long. It is thus slower than usual, but always catches
-//! up with its work. Handlers would use up all of that allowance, and a timer's code would hardly ever
-//! stall. So the first hits of each [`Site`] may borrow a bounded amount of rest.
+//! Each stall is followed by a *rest* of twice its length, in which the node normally does not
+//! stall. The node is thus slower than usual, but catches up with its work. With that rule alone,
+//! code that runs often, such as request handlers, would get nearly all stalls, and a timer's code
+//! hardly any. The first hits of each [`Site`] may therefore stall during a rest. The node then
+//! owes that rest, up to a limit.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +25,8 @@ use crate::system::scheduler::explore::Explorer;
 use crate::system::scheduler::thread::Thread;
 use crate::system::time::clock::MILLISECOND;
 
-/// The maximum time for which the breakpoint stays at a sync point, in nanoseconds.
+/// The maximum length of a *stay*, the time for which the breakpoint remains at one sync point, in
+/// nanoseconds.
 const MAX_STAY: u64 = 10 * MILLISECOND;
 /// The number of hits that end a stay. Each costs a ptrace stop, and a loop may have thousands.
 const MAX_HITS_PER_STAY: u32 = 8;
@@ -114,7 +117,8 @@ impl SyncStalls {
             _ => points[self.rng.random_range(0..points.len())],
         };
 
-        // A thread that has stalled before a lock may take it again at the same address.
+        // After a stall, put the breakpoint back at the same address, because the thread may take a
+        // lock there again.
         self.breakpoint = Some(self.stall_address.take().unwrap_or(candidate));
         self.hits_left = MAX_HITS_PER_STAY;
         self.next_move = now + self.rng.random_range(0..MAX_STAY);
@@ -152,8 +156,8 @@ impl SyncStalls {
             // There may be no second chance, so wait long enough for another request to arrive.
             self.rng.random_range(MAX_DELAY / 2..=MAX_DELAY)
         } else if owed_rest == 0 && self.rng.random_ratio(1, 3) {
-            // Some hits are passed over, or only the first lock of a handler would ever stall. Most
-            // of these stalls are short, so that there is time for many.
+            // Stall at only a third of the hits. Otherwise only the first lock of a handler would
+            // ever stall. Most of these stalls are short, so that there is time for many.
             let limit = MAX_DELAY >> self.rng.random_range(0..5);
             self.rng.random_range(1..=limit)
         } else {

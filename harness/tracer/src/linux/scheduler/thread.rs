@@ -65,7 +65,8 @@ pub(crate) struct Thread {
     pub(crate) lock_wait: Option<LockWait>,
     /// The number of system calls in the current time slice.
     pub(crate) slice_syscalls: u32,
-    /// `None` if the thread may be handling requests, so that its sleeps must end on time.
+    /// The state with which the tracer lengthens the short sleeps of a background thread. It is
+    /// `None` if the thread may be handling requests, because its sleeps must then end on time.
     pub(crate) poller: Option<Poller>,
 
     /// The number of times in a row that the watchdog has preempted the thread, without any other
@@ -77,9 +78,10 @@ pub(crate) struct Thread {
     pub(crate) cpu_time: u64,
     /// The spin loop in which the thread is parked.
     pub(crate) spin_loop: Option<SpinLoop>,
-    /// The number of spin loops that were detected so far.
+    /// The number of spin loops that were detected so far, except while the explorer was stalling
+    /// another thread.
     pub(crate) spin_count: u32,
-    /// The number of steps in the longest of those loops, or zero.
+    /// The number of steps in the longest spin loop that was detected, or zero.
     pub(crate) longest_spin: u32,
     /// `true` from a stall of the explorer until the thread runs again.
     pub(crate) is_stalled: bool,
@@ -475,7 +477,8 @@ pub(crate) struct PolledFiles {
 
 /// The means by which the tracer finds out whether the file descriptors of a thread are ready.
 pub(crate) enum Probe {
-    /// The tracer's end of the stdin of this node, which is the only interest.
+    /// The thread waits only for the stdin of this node, so the tracer inspects its own end of that
+    /// pipe.
     Stdin { node: usize },
     /// The tracer's duplicate for each interest.
     Duplicates(Duplicate<Vec<OwnedFd>>),

@@ -29,14 +29,15 @@ const MAX_THREAD_PREEMPTIONS: u32 = 2;
 const MAX_TOTAL_PREEMPTIONS: u32 = 4;
 /// Number of preemptions of busy-waits that a run tolerates. Each takes [`CPU_TIME_SLICE`].
 const MAX_BUSY_WAITS: u32 = 5;
-/// The most CPU time, in nanoseconds, that a thread may use between its last preemption and its
-/// next ptrace stop to count as a busy-wait. A thread that uses more was doing real work.
+/// A preempted loop counts as a busy-wait if the thread uses at most this much CPU time, in
+/// nanoseconds, between its last preemption and its next ptrace stop. A thread that uses more was
+/// doing real work.
 const MAX_RELEASE_TIME: u64 = CPU_TIME_SLICE / 100;
 /// Number of waits inside the kernel that a run tolerates. Each takes up to
 /// [`INSPECT_AFTER_TICKS`].
 const MAX_NATIVE_WAITS: u32 = 200;
-/// CPU time in nanoseconds that started nodes may use without progress: without any output, and
-/// without virtual time advancing by [`MIN_PROGRESS`].
+/// CPU time in nanoseconds that nodes may use after their startup without progress: without output
+/// on stdout, and without virtual time advancing by [`MIN_PROGRESS`].
 const MAX_STAGNATION: u64 = 4 * CPU_TIME_SLICE;
 const MIN_PROGRESS: u64 = 100 * MILLISECOND;
 /// The number of spin loops that a thread may enter: a base allowance, plus a rate per virtual
@@ -267,7 +268,8 @@ impl Tracer {
         peers.any(|peer| peer.is_stalled)
     }
 
-    /// Suspends a thread that may be busy-waiting for a stalled one until all stalls are over.
+    /// Suspends a thread until all stalls are over, because it may be busy-waiting for a stalled
+    /// thread.
     ///
     /// Each such wait takes a whole time slice, and would soon end the run, so the node gets no more
     /// stalls.
@@ -286,7 +288,8 @@ impl Tracer {
     fn park_if_spinning(&mut self, id: ThreadId, max_len: u32) -> Decision {
         let spin_loop = match self.find_spin_loop(id, max_len) {
             Ok(Some(spin_loop)) => spin_loop,
-            // A full search shows that the thread is doing real work, so it is not inspected again.
+            // If even the search for the longest loops has found none, the thread is doing real
+            // work. It is then not searched again until its next ptrace stop.
             Ok(None) => {
                 self.threads[id].is_computing = max_len == MAX_LOOP_LEN;
                 return Decision::Continue;
@@ -296,8 +299,10 @@ impl Tracer {
         };
         self.sync_clock_reads(id);
 
-        // A runtime may preempt the loop again and again, and each detection takes wall time.
-        // A wait for a thread that the explorer has stalled is not the program's doing.
+        // Count the loop toward the thread's allowance. That limit exists because a runtime may
+        // interrupt and resume the loop again and again, and each detection takes wall time. Do not
+        // count a wait for a thread that the explorer has stalled, which is not the program's
+        // doing.
         let is_provoked = self.has_stalled_peer(id);
         if is_provoked {
             self.stagnation.reset();

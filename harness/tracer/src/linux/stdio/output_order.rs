@@ -118,7 +118,7 @@ impl OutputOrder {
         self.extend(Stream::Stdout, written.stdout);
     }
 
-    /// Covers `stream` up to the offset `end`.
+    /// Adds the output of `stream` up to the offset `end` to the spans.
     fn extend(&mut self, stream: Stream, end: usize) {
         let covered = match stream {
             Stream::Stdout => &mut self.covered.stdout,

@@ -132,8 +132,8 @@ impl Pipes {
     /// pipes, which the tracer's caller once held. This must be called after the program's
     /// `execve`, because the program may itself be a child of this process.
     pub(crate) fn wait_for_copies(&self) {
-        // Covering the tracer's ends also covers the program's, which were opened together with
-        // them and have neighboring numbers.
+        // Making the fence wait for the tracer's ends also makes it wait for the program's ends,
+        // which were opened together with them and have neighboring numbers.
         let outputs = [&self.stdout.file, &self.stderr.file];
         self.stdin.iter().chain(outputs).for_each(fence::cover);
         fence::wait_for_spawns();

@@ -5,9 +5,11 @@
 //!   node  └─ reads ┘ blocks └─ reads … limit  each read advances the node's clock
 //! ```
 //!
-//! A frozen clock would return duplicate timestamps, and a program that polls it would never make
-//! progress. Each read therefore advances the clock. The step exceeds 1 µs, because .NET calibrates
-//! a loop by doubling its length until two reads of the clock are that far apart.
+//! The *run time* is the virtual time of the whole run, which all nodes share. Each node also has
+//! its own clock. A frozen clock would return duplicate timestamps, and a program that polls it
+//! would never make progress. Each read therefore advances the clock. The step exceeds 1 µs,
+//! because .NET calibrates a loop by doubling its length until two reads of the clock are that far
+//! apart.
 //!
 //! Other operations that a program could repeat forever count as units of *work*. Work is free up
 //! to an allowance that exceeds what most programs need to start. Beyond that, a unit takes a
@@ -40,7 +42,8 @@ pub(crate) struct Clock {
     work: i64,
     /// `true` if the node has written to stdout.
     has_started: bool,
-    /// The value of `work` from which its cost grows, while the node is throttled.
+    /// The value of `work` at which the node was throttled, if it is. The cost of work grows from
+    /// there on.
     throttled_from: Option<i64>,
     pub(crate) peak_load: Load,
     /// The total time in which the node has not run.
@@ -244,7 +247,8 @@ impl Clock {
         self.has_started
     }
 
-    /// Credits the work that a client request of `bytes` bytes to any node may cause.
+    /// Allows the node more free work, because a client has sent a request of `bytes` bytes to this
+    /// node or to another one.
     pub(crate) fn credit_request(&mut self, bytes: usize) {
         // The fixed credit only cancels work that has already been done. The credit for size can
         // make `work` negative, and so also pays for future work.

@@ -6,8 +6,9 @@
 //! in the timer's period, which is otherwise unused.
 //!
 //! Without `pidfd_getfd`, the tracer can get a duplicate only during a call of the program. It then
-//! keeps the duplicate while the timer is armed, and drops the duplicate of a timerfd that the
-//! program has closed before `epoll` can report it.
+//! keeps the duplicate while the timer is armed, and checks before each `epoll` wait whether the
+//! program has closed the timerfd. If so, it drops the duplicate, so that `epoll` does not report
+//! the timer.
 
 use std::os::fd::OwnedFd;
 

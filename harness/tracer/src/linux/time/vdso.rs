@@ -1,9 +1,10 @@
 //! Replacements for the vDSO functions. See vdso(7).
 //!
 //! Programs read the clock through the vDSO, without a system call. The replacements read the
-//! node's [`Clock`](crate::system::time::clock::Clock) from a page that is shared with the tracer, and
-//! are as fast as the originals. Once the clock passes its limit, they call `sched_yield`, which
-//! the tracer completes after the other nodes have caught up.
+//! node's [`Clock`](crate::system::time::clock::Clock) from a page that is shared with the tracer,
+//! and are as fast as the originals. Once the clock passes its limit, which means that the node is
+//! too far ahead of the run, they call `sched_yield`, which the tracer completes after the other
+//! nodes have caught up.
 
 use crate::system::arch::vdso::{REPLACEMENTS, jump_to};
 use crate::system::kernel::sys::vdso;

@@ -94,7 +94,8 @@ impl Store {
     }
 }
 
-/// Advances a stopped thread by one instruction or one exclusive sequence, with `single_step`.
+/// Uses `single_step` to advance a stopped thread by one instruction, or by one whole exclusive
+/// sequence.
 pub(crate) fn step(tid: Tid, single_step: Step) -> Result<(), StopReason> {
     let registers = sys::registers(tid);
     // A step from within a system call only completes that call.

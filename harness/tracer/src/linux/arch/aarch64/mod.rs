@@ -49,7 +49,7 @@ fn bits(instruction: u32, lowest: u32, count: u32) -> usize {
 }
 
 /// Returns `true` if a thread that is being advanced with [`step`] is at a system call. On this
-/// architecture, that is the step just before the call.
+/// architecture, it returns `true` when the call is the next instruction.
 pub(crate) fn is_at_system_call(tid: Tid) -> bool {
     read_instruction(tid, sys::registers(tid).instruction_pointer()) == Some(SVC)
 }

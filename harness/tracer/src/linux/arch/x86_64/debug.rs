@@ -22,7 +22,8 @@ pub(crate) const BREAKPOINT_CODE: i32 = libc::SI_KERNEL;
 /// `true` if a watchpoint stops a thread before the instruction that accesses the memory.
 pub(crate) const WATCHPOINT_PRECEDES_ACCESS: bool = false;
 
-/// The number of watchpoints, which use DR1 to DR3. DR0 belongs to the explorer.
+/// The number of watchpoints, which use DR1 to DR3. DR0 holds the breakpoint of the *explorer*,
+/// which preempts threads at random to find races.
 const WATCHPOINT_COUNT: usize = 3;
 const FIRST_WATCH_REGISTER: usize = 1;
 const STATUS_REGISTER: usize = 6;

@@ -38,7 +38,7 @@ pub(crate) fn step(_: Tid, single_step: Step) -> Result<(), StopReason> {
 }
 
 /// Returns `true` if a thread that is being advanced with [`step`] is at a system call. On this
-/// architecture, that is the step just after the call.
+/// architecture, it returns `true` when the last step has executed the call.
 pub(crate) fn is_at_system_call(tid: Tid) -> bool {
     sys::registers(tid).syscall_number() >= 0
 }

@@ -21,7 +21,7 @@ pub(super) struct Classifier<'a> {
 }
 
 impl Classifier<'_> {
-    /// Returns the handling of the call, or `None` if it does not affect the data directory.
+    /// Returns the handling of the call, or `None` if there is nothing to delay or to record.
     pub(super) fn classify(&mut self) -> Option<Handling> {
         let call = self.call;
         let fd = call.int_argument(0);
@@ -136,8 +136,9 @@ impl Classifier<'_> {
     }
 
     fn fallocate(&mut self, fd: i32, mode: i32) -> Option<Handling> {
-        // Treat a call that shifts blocks as durable, because ext4 flushes the file first. If only
-        // the new length survived, the file would be in a state that no real failure produces.
+        // Treat a call that shifts blocks as durable at once, because ext4 flushes the file first.
+        // If only the new length survived, the file would be in a state that no real failure
+        // produces.
         let shifts = mode & (libc::FALLOC_FL_COLLAPSE_RANGE | libc::FALLOC_FL_INSERT_RANGE) != 0;
         if shifts || self.is_synchronous(fd) {
             self.resize(fd, DiskEffect::DurableChange)

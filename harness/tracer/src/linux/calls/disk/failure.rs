@@ -55,7 +55,8 @@ impl Tracer {
         Some(errno)
     }
 
-    /// Records that a thread's sync of the file at `path`, or else of all files, has failed.
+    /// Records that a thread's sync of the file at `path` has failed. `None` stands for a sync of
+    /// all files.
     fn fail_sync(&mut self, id: ThreadId, path: Option<&Path>, failure: DiskFailure) {
         let node = self.threads[id].node;
         let threads = self.threads.of_node(node);
@@ -127,7 +128,8 @@ impl Tracer {
         length.limit(call, unit * data_dir.settings.rng.random_range(units))
     }
 
-    /// Undoes the `cut` of a write that has returned `result`, and reports the short write.
+    /// Finishes a write that was shortened by `cut` and has returned `result`. Restores the buffer
+    /// length in the program's memory, and reports the short write.
     pub(super) fn finish_cut(&mut self, call: &Call, delayed: &DelayedCall, cut: Cut, result: i64) {
         if let Some((address, length)) = cut.patched {
             call.write(address, &length.to_le_bytes());

@@ -4,8 +4,8 @@
 //!   entry ─► the thread waits for the latency ─► the call takes effect ─► the disk records it
 //! ```
 //!
-//! The wait comes first, so a kill can land between any earlier action and the call. Real syncs are
-//! skipped, since the host does not lose power.
+//! The thread waits before the call takes effect, so a node can be killed after everything that it
+//! did earlier, but before this call. Real syncs are skipped, since the host does not lose power.
 
 mod classify;
 mod failure;
@@ -38,8 +38,9 @@ pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> CallAction {
 
     match call.fd_metadata(call.int_argument(0)) {
         Some(file) if file.is_file() || file.is_dir() => {
-            // A sync outside the data directory still commits the journal, because the file may be
-            // on the same file system. The parent of the data directory is an example.
+            // A sync outside the data directory still commits the file system's journal, which
+            // makes directory operations durable, because the file may be on the same file system.
+            // The parent of the data directory is an example.
             tracer.with_disk(call.node, |disk| disk.record_sync(None));
             CallAction::Return(0)
         }

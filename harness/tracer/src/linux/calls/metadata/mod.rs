@@ -59,7 +59,7 @@ impl Tracer {
     /// Returns the calls of the threads that are waiting at the entry of a system call. These
     /// threads need the filter for queries now, because their next call may be a query. The other
     /// threads get the filter at their next intercepted call, which comes soon. For example, a
-    /// blocked `wait4` restarts.
+    /// thread that is blocked in `wait4` makes that call again when it wakes.
     fn pending_calls(&self) -> Vec<Call> {
         let mut calls = Vec::new();
         for (_, thread) in self.threads.iter() {
@@ -101,8 +101,9 @@ impl Tracer {
         }
     }
 
-    /// Executes a [query](FileAccess::Query) whose result may have to be replaced, and leaves the thread at
-    /// its exit. Leaves the thread at the entry of any other query.
+    /// Executes a [query](FileAccess::Query) and replaces its result, which leaves the thread at
+    /// the exit of the call. If it is clear that there is nothing to replace, this does nothing,
+    /// and the thread stays at the entry.
     pub(crate) fn execute_query(&mut self, call: &Call) {
         // If the query is about a descriptor whose file has no virtual metadata, there is nothing
         // to replace. Checking that is faster than another ptrace stop.

@@ -1,4 +1,6 @@
 //! Puts virtual inode numbers and timestamps into the results of `stat`, `statx` and `getdents64`.
+//! They come from the *record* that the tracer keeps for each file that a node has created or
+//! changed.
 
 use std::hash::BuildHasher as _;
 use std::mem::offset_of;

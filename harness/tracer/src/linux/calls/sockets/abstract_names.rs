@@ -1,8 +1,9 @@
 //! Keeps the abstract names of Unix sockets private to a node. See unix(7).
 //!
-//! These names belong to the whole host, so the nodes of a run would collide, as would parallel
-//! runs. For the duration of a call, the tracer XORs the start of each name with a random key of the
-//! node. That keeps the length, so the name can be replaced in the program's memory.
+//! These names are shared by the whole host, so two nodes that use the same name would collide,
+//! even in different runs. For the duration of a call, the tracer XORs the start of each name with
+//! a random key of the node. That keeps the length, so the name can be replaced in the program's
+//! memory.
 //!
 //! The kernel also makes up names itself, of five random hexadecimal digits ("autobind"). The program
 //! sees consecutive numbers in their place.
@@ -21,7 +22,7 @@ const NAME_OFFSET: usize = offset_of!(libc::sockaddr_un, sun_path) + 1;
 const KEY_LEN: usize = 8;
 const AUTOBOUND_LEN: usize = 5;
 
-/// The key of one incarnation of a node.
+/// The state with which the names of one incarnation of a node are encoded and decoded.
 pub(crate) struct AbstractNames {
     key: [u8; KEY_LEN],
     /// `true` once a socket may have a name. Only then can calls return one.

@@ -1,4 +1,6 @@
-//! The calls that create simulated sockets and give them addresses and peers.
+//! The calls that create simulated sockets and give them addresses and peers. The file descriptor
+//! of a simulated socket refers to a real Unix socket, its *placeholder*, which the tracer makes
+//! ready whenever the simulated socket is.
 
 use rustix::event::PollFlags;
 use rustix::io::Errno;

@@ -134,8 +134,9 @@ pub(crate) fn getsockopt(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(0)
 }
 
-/// Converts the `error` of `getsockopt` or `setsockopt` to a failure. An option that only the
-/// simulator lacks counts as a refusal. One that Linux would reject too is an ordinary error.
+/// Converts the `error` of `getsockopt` or `setsockopt` to a failure. If Linux has the option but
+/// the simulator does not, the call is recorded as refused, in case the node fails because of it.
+/// If Linux would reject the option too, it is an ordinary error.
 fn option_failure(context: &mut SocketCall, name: OptionName, error: Errno) -> Failure {
     if error == Errno::NOPROTOOPT && name.applies_to(context.socket().kind) {
         let call = context.call.name();

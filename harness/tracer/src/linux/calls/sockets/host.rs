@@ -1,7 +1,7 @@
 //! System calls on real sockets: Unix sockets, and all sockets of a node on the host's network.
 //!
-//! The kernel executes these calls. One that could block after a part of its transfer is split into
-//! nonblocking ones, between which the thread waits in virtual time.
+//! The kernel executes these calls. A call that could block after transferring a part of its data
+//! is split into nonblocking calls, between which the thread waits in virtual time.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -99,7 +99,8 @@ fn address_family(call: &Call) -> i32 {
     family.into()
 }
 
-/// Returns `true` if a call that sends or receives is on a socket, and waits for it.
+/// Returns `true` if a call that sends or receives is on a socket, and would wait if the socket
+/// were not ready.
 pub(crate) fn may_block(call: &Call) -> bool {
     let flags = match call.number() {
         libc::SYS_sendto | libc::SYS_sendmmsg | libc::SYS_recvfrom => call.int_argument(3),

@@ -40,7 +40,8 @@ pub(crate) enum Failure {
     },
     /// The call, named here, needs a feature that is not modeled.
     Unmodeled(&'static str),
-    /// The tracer could not set up a placeholder.
+    /// The tracer could not set up a *placeholder*, the real file descriptor that stands for a
+    /// simulated socket.
     NoPlaceholder(Errno),
     /// The thread must wait until the socket has one of these events.
     Blocked(PollFlags),
@@ -152,8 +153,9 @@ impl SocketCall<'_, '_> {
         &mut self.network.stack[self.id]
     }
 
-    /// Returns the failure of a call with the `MSG_*` flags `flags` that cannot proceed until the
-    /// socket has `events`. Any `error` but `EAGAIN` is passed on.
+    /// Converts the `error` of a call with these `MSG_*` `flags` to a failure. If the error is
+    /// `EAGAIN` and the call is blocking, the thread waits until the socket has `events`. Otherwise
+    /// the call fails with the error.
     fn wait_for(&mut self, events: PollFlags, flags: i32, error: Errno) -> Failure {
         let is_blocking = !self.socket().is_nonblocking && flags & libc::MSG_DONTWAIT == 0;
         if error == Errno::AGAIN && is_blocking {

@@ -198,7 +198,7 @@ fn receive_part(
     let data = context.network.stack.peek(context.id, room);
     let data = data.map_err(|error| context.wait_for(PollFlags::IN, message.flags, error))?;
 
-    // On a stream, this flag discards the data.
+    // On a stream, `MSG_TRUNC` discards the data instead of copying it.
     if !message.has_flag(libc::MSG_TRUNC) {
         message.buffers.write(context.call, offset, &data)?;
     }

@@ -19,7 +19,7 @@ pub(crate) struct FailedWrite {
     stored: Vec<u8>,
     /// The length of the file on the disk.
     stored_len: u64,
-    /// The tag of the failure.
+    /// The number by which the tracer's caller identifies the failed sync.
     pub(crate) tag: usize,
 }
 
@@ -49,7 +49,8 @@ impl FailedWrites {
         self.0.insert(offset, write);
     }
 
-    /// Forgets the bytes that `change` replaces or removes. Writing them again makes them safe.
+    /// Forgets the bytes that `change` replaces or removes. Bytes that are written again no longer
+    /// count as failed, because the next sync stores them.
     pub(super) fn supersede(&mut self, change: &Change) {
         match *change {
             Change::Write { offset, ref bytes } => self.forget(offset..offset + bytes.len() as u64),

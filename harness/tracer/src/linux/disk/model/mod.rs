@@ -6,10 +6,10 @@
 //!   file b                   wri╳te ─ write                         its last write may be torn
 //! ```
 //!
-//! Directory operations, truncations and changes of attributes are atomic, and reach the disk in
-//! order through the journal. Any sync commits the journal. Writes are buffered per file, and a
-//! sync persists only those of the synced file. Overwrites may instead survive
-//! [page by page](writeback).
+//! In the diagram, `╳` marks what the power failure cuts off. Directory operations, truncations and
+//! changes of attributes are atomic, and reach the disk in order through the journal. Any sync
+//! commits the journal. Writes are buffered per file, and a sync persists only those of the synced
+//! file. Overwrites may instead survive [page by page](writeback).
 //!
 //! The model is based on the persistence properties that Pillai et al. define in "All File Systems
 //! Are Not Created Equal" (OSDI 2014).
@@ -35,7 +35,9 @@ pub(crate) use describe::{describe_lost_bytes, display};
 
 /// The number of bytes that a disk overwrites atomically.
 const SECTOR: u64 = 512;
-/// The maximum size of all buffered changes. Further changes to a file survive only if synced.
+/// The maximum total size of the unsynced changes that the model keeps. If a change does not fit, a
+/// power failure always loses it, and all later changes to the same file, unless the file is synced
+/// first.
 pub(super) const MAX_BUFFERED_BYTES: usize = 64 << 20;
 /// The number of records at which the journal commits without a sync.
 const MAX_JOURNAL_RECORDS: usize = 10_000;
@@ -161,7 +163,7 @@ struct File {
     buffered: Vec<Sequenced<Change>>,
     /// `true` if a change did not fit in the buffer. Later changes must then not survive either.
     overflowed: bool,
-    /// The writes that are part of `durable`, although their sync has failed.
+    /// The writes whose sync has failed. They are included in `durable` until they are undone.
     failed: FailedWrites,
     /// The number of durable entries that refer to the file.
     durable_names: usize,
@@ -444,8 +446,8 @@ impl Model {
         let committed: Vec<_> = self.journal.drain(..count).collect();
         for record in committed {
             match record.item {
-                // Persist the writes before the resize too. Otherwise the file could have zeros in
-                // their place.
+                // Also persist the writes that precede the resize. Otherwise the file could have
+                // zeros in their place.
                 Record::Resize(id) => self.flush(id, record.sequence),
                 Record::Entries(difference) => {
                     for change in difference {

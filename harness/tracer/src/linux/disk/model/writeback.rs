@@ -1,8 +1,9 @@
 //! Decides which unsynced overwrites survive a power failure, given that the pages of a file can
 //! reach the disk in any order.
 //!
-//! Each page keeps a prefix of its own writes. The page with the end of the file and all later pages
-//! count as one, because ext4 extends a file only over data that it has stored.
+//! For each page, the writes up to some point survive, and the later ones are lost. The page with
+//! the end of the file and all later pages count as one, because ext4 extends a file only over data
+//! that it has stored.
 
 use std::collections::BTreeMap;
 

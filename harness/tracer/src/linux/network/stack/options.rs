@@ -263,8 +263,8 @@ impl Options {
 
     /// Returns the number of unread bytes from which a stream counts as readable.
     pub(crate) fn receive_low_water_mark(&self) -> usize {
-        // Limit the mark to half of the buffer. The sender might block before a higher mark is
-        // reached.
+        // Limit `SO_RCVLOWAT` to half of the buffer, because the sender might block before a higher
+        // value is reached.
         let limit = self.receive_buffer().min(swelkie_protocol::socket::WINDOW) / 2;
         (self.number(SOL_SOCKET, libc::SO_RCVLOWAT) as usize).clamp(1, limit)
     }

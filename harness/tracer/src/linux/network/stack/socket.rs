@@ -80,7 +80,7 @@ pub(crate) struct Socket {
     /// The unread bytes of a stream.
     pub(super) received: VecDeque<u8>,
     pub(super) datagrams: VecDeque<Datagram>,
-    /// The memory that `datagrams` count as, in bytes.
+    /// The size of `datagrams` in bytes, including a fixed overhead for each.
     pub(super) datagram_memory: usize,
 }
 

@@ -182,7 +182,8 @@ impl Stack {
         }
     }
 
-    /// Returns up to `len` unread bytes of the stream. No bytes mean the end of the stream.
+    /// Returns up to `len` unread bytes of the stream. An empty result means the end of the stream,
+    /// unless `len` is 0.
     pub(crate) fn peek(&mut self, id: SocketId, len: usize) -> Result<Vec<u8>> {
         let socket = &mut self[id];
         if !socket.received.is_empty() || socket.has_eof {

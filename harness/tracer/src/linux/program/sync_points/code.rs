@@ -1,4 +1,5 @@
-//! Finds sync points in machine code.
+//! Finds *sync points* in machine code: the instructions that use a lock, a channel or an atomic
+//! variable, or write to stdout. Threads are stalled there in order to find races.
 //!
 //! The search for x86-64 needs no disassembler. It tries every offset, and so may also match bytes in
 //! the middle of an instruction. That is harmless, because a hardware breakpoint never fires there.
@@ -9,13 +10,15 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Before,
-    /// For the release of a lock. Before it, no other thread could take the lock.
+    /// Used for the release of a lock. A stall before the release would be useless, because no
+    /// other thread could take the lock.
     After,
 }
 
 /// An instruction of interest.
 enum Instruction {
-    /// A compare-and-swap, which takes an inlined lock, or an atomic addition, which releases Go's.
+    /// A compare-and-swap, with which inlined code takes a lock, or an atomic addition, with which
+    /// Go releases a lock.
     Atomic(Side),
     /// A call, or a load of a function's address. The target is relative to the instruction's start.
     Call { distance: i64 },

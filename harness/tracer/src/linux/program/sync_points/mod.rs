@@ -182,8 +182,9 @@ enum Language {
 }
 
 impl Language {
-    /// Returns the language in which `function` calls `main`, if it does. Other functions do not
-    /// count, because an interpreter may include a library in Rust.
+    /// Returns the program's language if `function` is the part of Go's or Rust's runtime that
+    /// calls `main`. Other functions do not reveal the language, because an interpreter may include
+    /// a library in Rust.
     fn revealed_by(function: &Function) -> Option<Language> {
         match function.name.as_str() {
             "runtime.main" => Some(Language::Go),
@@ -211,7 +212,8 @@ impl Language {
     /// Returns the side on which a call of the function `name` has a sync point, if it has one.
     fn side(self, name: &str) -> Option<Side> {
         let synchronizes = match self {
-            // The slow path of an inlined operation follows an atomic instruction.
+            // The slow path of an inlined operation needs no sync point, because the atomic
+            // instruction before it has one.
             Language::Go if name.ends_with("Slow") => false,
             Language::Go => GO_OPERATIONS.iter().any(|start| name.starts_with(start)),
             Language::Rust if name == "std::io::stdio::_print" => true,
