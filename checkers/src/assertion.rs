@@ -5,8 +5,8 @@
 //! to reject unknown metrics and mismatched units. After the run, [`Assertion::evaluate`] compares
 //! the measured value. A known metric can have no value in a run, such as the latency of reads that
 //! never succeeded. The assertion is then undecided: it was shown neither to hold nor to fail. An
-//! upper limit on stable latency is also undecided if the measurement meets it, but the reads were
-//! too rare to measure the latency precisely.
+//! upper limit on stable latency (the time until reads stop missing a value) is also undecided if
+//! the measurement meets it, but the reads were too rare to measure the latency precisely.
 
 use std::fmt;
 use std::str::FromStr;
@@ -167,8 +167,8 @@ impl Limit {
         }
     }
 
-    /// Returns the resolution of the metric `name` if the metric meets this limit, but was measured
-    /// too coarsely for that to mean anything.
+    /// Returns the resolution of the metric `name`, which depends on how often the nodes were read,
+    /// if the metric meets this limit but was measured too coarsely for that to mean anything.
     ///
     /// This applies only to an upper limit that is met. Rare reads can only make a stable latency
     /// look lower than it is, so a measurement that exceeds the limit is reliable.

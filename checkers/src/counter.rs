@@ -1,10 +1,10 @@
 //! Checks counters: each final read must equal the sum of all acknowledged adds and some subset of
 //! the indeterminate adds, and the final reads must agree.
 //!
-//! The possible sums are kept as disjoint intervals, so the result is exact for any number of
-//! indeterminate adds. Each add takes time linear in the number of intervals, which is at most half
+//! The possible sums are kept as disjoint intervals, so even many indeterminate adds can usually be
+//! checked exactly. Each add takes time linear in the number of intervals, which is at most half
 //! the range of the sums. Small deltas coalesce: any number of deltas from −5 to 4 yields fewer
-//! than ten intervals. In contrast, k large and distinct deltas yield 2^k intervals. Beyond a
+//! than ten intervals. In contrast, k large and distinct deltas can yield 2^k intervals. Beyond a
 //! limit, only the lowest and highest sums are kept, and a final read between them makes the
 //! verdict unknown.
 //!
@@ -12,7 +12,8 @@
 //! adds that were invoked before it completed, and that did not fail.
 //!
 //! Counters are eventually consistent, so a read may be lower than an earlier one. The metric
-//! `<prefix>.backward-reads` counts such reads within one incarnation of a node.
+//! `<prefix>.backward-reads` counts the reads that are lower than the previous read of the same
+//! node, if the node has not restarted in between.
 
 use std::collections::BTreeSet;
 
@@ -298,8 +299,9 @@ fn check_agreement(history: &History, prefix: &str, verdict: &mut Verdict) {
         list(&descriptions, MAX_EXAMPLES)
     );
 
-    // A difference is an anomaly only if earlier rounds had already returned both sums. Otherwise,
-    // an indeterminate add may have taken effect between two reads of the last round.
+    // Final reads may be repeated in rounds. A difference is an anomaly only if earlier rounds had
+    // already returned both sums. Otherwise, an indeterminate add may have taken effect between two
+    // reads of the last round.
     let earlier: BTreeSet<i64> = sums_read(history, Phase::Recovery)
         .map(|(_, sum)| sum)
         .collect();
@@ -451,9 +453,9 @@ fn check_bounds(
     );
 }
 
-/// Returns `true` if the counter has lost an add that was once visible. That is the case if no
-/// choice of the adds that an earlier read may have missed leads from its result to that of a later
-/// final read. The two reads may be of different nodes.
+/// Returns `true` if the counter has lost an add that was once visible. That is the case if a final
+/// read returned a sum that an earlier read rules out, whichever adds the earlier read may have
+/// missed. The two reads may be of different nodes.
 #[must_use]
 pub fn has_regressed(history: &History) -> bool {
     let adds = history.operations.iter().filter_map(|add| match add.input {

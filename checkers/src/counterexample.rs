@@ -191,7 +191,8 @@ pub enum Reason {
         #[serde(default)]
         only_node: bool,
     },
-    /// No order that a [model](crate::model) allows gets past the completion of the operation.
+    /// In no order that a [model](crate::model) allows can the operation take effect before it
+    /// completes.
     Refused {
         /// The concurrent operations that cannot follow [`Register::order`] either.
         others: Vec<usize>,

@@ -1,7 +1,8 @@
 //! Checks that a run exercised its workload.
 //!
 //! The other checkers only look for anomalies, and a history in which every request failed has
-//! none. The caller merges this module's verdict with theirs, so an anomaly outranks it.
+//! none. This module keeps such a run from being valid. The caller merges this module's verdict
+//! with theirs, so the run is still invalid if they find an anomaly.
 //!
 //! | kind | condition | result |
 //! |---|---|---|
@@ -196,9 +197,10 @@ fn is_answered(operation: &Operation, role: Role) -> bool {
 
 /// Checks that the history of a run contains enough successful operations to be called valid.
 ///
-/// `probes` are the operations of the progress phase, which `history` may lack. A successful probe
-/// prevents `never-succeeded` for its kind of request. It does not prevent `no-operations`, because
-/// probes do not test the workload's property.
+/// `probes` are the operations of the progress phase, which follows the final reads and tests that
+/// the cluster works again. `history` may lack them. A successful probe prevents `never-succeeded`
+/// for its kind of request. It does not prevent `no-operations`, because probes do not test the
+/// workload's property.
 #[must_use]
 pub fn check(
     history: &History,

@@ -32,7 +32,8 @@ pub fn check(history: &History) -> Verdict {
             continue;
         }
 
-        // Replies of the progress phase are checked too, but count toward no statistic.
+        // The progress phase, at the end of a run, only tests that the cluster works again. Its
+        // replies are checked too, but count toward no statistic.
         if operation.phase != Phase::Progress {
             replies += 1;
         }

@@ -233,8 +233,8 @@ pub struct History {
     /// The nodes under test.
     #[doc(hidden)]
     pub nodes: Vec<NodeRecord>,
-    /// The indices of the nodes that did not answer in the progress phase, when a missing leader
-    /// could not explain their silence.
+    /// The indices of the nodes that did not answer in the progress phase, at a time when the lack
+    /// of a leader could not explain their silence.
     #[doc(hidden)]
     pub absentees: BTreeSet<usize>,
     /// The operations, in invocation order.
@@ -284,7 +284,8 @@ impl History {
     /// Makes the `ok` operations that satisfy `predicate` indeterminate, and discards their results.
     /// The other reads keep their meaning, although a [`ReadDiff`] depends on its predecessor.
     pub fn make_indeterminate(&mut self, predicate: impl Fn(&Operation) -> bool) {
-        // The last read of each node, if it was discarded, relative to the last one that was kept.
+        // For each node whose latest read was discarded, that read's diff, relative to the node's
+        // last read that was kept.
         let mut discarded: BTreeMap<usize, Box<ReadDiff>> = BTreeMap::new();
         for &index in &self.completions {
             let operation = &mut self.operations[index];
@@ -336,8 +337,9 @@ impl History {
         )
     }
 
-    /// Returns the indices of the operations invoked after every write that may have taken effect was
-    /// invoked, and after every `ok` write completed. The result has no writes.
+    /// Returns the indices of the operations that follow all writes. Such an operation is not a
+    /// write. It was invoked after every `ok` write completed, and after every indeterminate write
+    /// was invoked.
     ///
     /// If the order of simultaneous events is unknown (see [`TieRule`]), an operation that is
     /// simultaneous with the last write counts as later, unless its own process writes after it.
@@ -476,9 +478,9 @@ enum Listed {
     New,
     /// The previous read had the value too.
     Retained,
-    /// This read has already listed the value, which the node has never done before.
+    /// This read has already listed the value, and the node has never repeated it before.
     FirstRepetition,
-    /// This read has already listed the value, which was reported before.
+    /// This read has already listed the value, and the node has repeated it before.
     KnownRepetition,
 }
 

@@ -156,7 +156,7 @@ named_kinds! {
         Unresponsive = "unresponsive",
         /// a node stopped answering one kind of request, which other nodes still serve.
         StoppedAnswering = "stopped-answering",
-        /// too few operations succeeded, or none did through a majority.
+        /// too few operations succeeded, or none did while only a majority of the nodes worked.
         Unavailable = "unavailable",
         /// the final state of a node is unknown.
         NoFinalRead = "no-final-read",
@@ -194,7 +194,7 @@ named_kinds! {
         FailedButVisible = "failed-but-visible",
         /// a read lists a value twice, a log holds it at several offsets, or a queue repeats it.
         Duplicate = "duplicate",
-        /// a node outside the audience of a value returned it.
+        /// a node returned a value that was meant only for other nodes.
         Leaked = "leaked",
         /// no read follows an acknowledged add.
         NeverRead = "never-read",
@@ -250,7 +250,7 @@ named_kinds! {
         DuplicateElements = "duplicate-elements",
         /// of two reads of a list, neither is a prefix of the other.
         IncompatibleOrder = "incompatible-order",
-        /// the versions of a register precede each other.
+        /// the order of a register's versions has a cycle.
         CyclicVersions = "cyclic-versions",
         /// a committed append follows an aborted one.
         DirtyUpdate = "dirty-update",
@@ -350,8 +350,9 @@ impl AnomalyKind {
         )
     }
 
-    /// Returns `true` if the kind can be traced to a lost update in a service. The anomalies of
-    /// registers are excluded, because their clients overwrite values on purpose.
+    /// Returns `true` if an anomaly of this kind may have been caused by a lost update in a service
+    /// that the nodes use, such as `lin-kv`. The anomalies of registers are excluded, because their
+    /// clients overwrite values on purpose.
     #[must_use]
     pub fn may_follow_lost_update(&self) -> bool {
         matches!(
@@ -426,7 +427,7 @@ impl CycleOrder {
     /// All orders. Each includes the previous one.
     pub(crate) const ALL: [Self; 3] = [Self::Data, Self::Process, Self::Realtime];
 
-    /// Returns the next order that includes this one.
+    /// Returns the next stronger order, which includes this one.
     pub(crate) fn stronger(self) -> Option<CycleOrder> {
         match self {
             CycleOrder::Data => Some(CycleOrder::Process),
@@ -435,7 +436,7 @@ impl CycleOrder {
         }
     }
 
-    /// Returns the next order that this one includes.
+    /// Returns the next weaker order, which this one includes.
     pub(crate) fn weaker(self) -> Option<CycleOrder> {
         match self {
             CycleOrder::Data => None,

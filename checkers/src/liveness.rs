@@ -3,8 +3,9 @@
 //! A request is *unanswered* if it timed out and the node replied to no later request. Any reply
 //! counts, including errors and late replies. A node is `unresponsive` (invalid) if it left at
 //! least three requests unanswered over at least two timeout periods. Requests that a fault or the
-//! harness may have [affected](crate::Cause::affected) are ignored. With fewer unanswered requests,
-//! the verdict is unknown.
+//! harness may have [affected](crate::Cause::affected) are ignored. If a node left some requests
+//! unanswered, but too few or for too short a time, the verdict is unknown. A node that completed
+//! its final read is not reported.
 //!
 //! ```text
 //!   n0  |--read--|ok   |--add ····· timeout|--read ····· timeout|--read ····· timeout| end of run
@@ -61,15 +62,15 @@ pub fn suspects(history: &History) -> Vec<bool> {
     suspects
 }
 
-/// Returns `true` if some checked node missed its last request.
+/// Returns `true` if the last request to some checked node timed out.
 #[must_use]
 pub fn has_suspect(history: &History) -> bool {
     let suspects = suspects(history);
     history.checked_nodes().any(|node| suspects[node])
 }
 
-/// Returns `true` if some checked node missed its last request, but has not yet missed enough
-/// requests to be called unresponsive.
+/// Returns `true` if the last request to some checked node timed out, but the node has not yet left
+/// enough requests unanswered to be called unresponsive.
 #[must_use]
 pub fn is_inconclusive(history: &History) -> bool {
     let nodes = last_requests(history);
@@ -90,8 +91,10 @@ pub fn unresponsive_nodes(history: &History) -> Vec<usize> {
         .collect()
 }
 
-/// Returns the nodes that fell silent before the progress phase, and are `unresponsive` if its
-/// requests count too. Only the requests to a node after `since(node)` count.
+/// Returns the nodes that fell silent before the progress phase, and are `unresponsive` if the
+/// requests of that phase count too. Only the requests to a node after `since(node)` count.
+///
+/// The progress phase follows the final reads, and tests that the cluster works again.
 #[must_use]
 pub fn unresponsive_since(history: &History, since: impl Fn(usize) -> Nanos) -> Vec<usize> {
     let mut unanswered = vec![Vec::new(); history.nodes.len()];
@@ -221,7 +224,7 @@ fn is_unresponsive(history: &History, unanswered: &[usize]) -> bool {
     end - start >= MIN_TIMEOUTS * timeout
 }
 
-/// Returns the operation that the last timely reply of `node` completed.
+/// Returns the last operation that `node` replied to before the client timed out.
 #[must_use]
 pub fn last_reply(history: &History, node: usize) -> Option<&Operation> {
     let last_served = history.nodes[node].last_served;

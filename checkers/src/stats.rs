@@ -1,7 +1,8 @@
 //! Operation counts and latencies.
 //!
-//! Only [`Phase::Main`] and [`Phase::Final`] are counted, because the number of recovery rounds is
-//! not a property of the node under test.
+//! Only [`Phase::Main`] and [`Phase::Final`] are counted. The earlier rounds of final reads are
+//! left out, because their number is not a property of the node under test. So is the progress
+//! phase, which only tests that the cluster works again.
 //!
 //! These metrics exist under `ops` for all operations, and under `ops.<f>` for each function:
 //!

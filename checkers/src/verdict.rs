@@ -330,7 +330,8 @@ pub struct Verdict {
     #[serde(skip)]
     #[doc(hidden)]
     pub stale_reads: BTreeMap<String, StaleRead>,
-    /// An example for each nonzero metric that counts mistakes of the nodes that are not anomalies.
+    /// An example for each nonzero metric of minor mistakes, which are those that do not count as
+    /// anomalies.
     #[serde(skip)]
     #[doc(hidden)]
     pub examples: Vec<MetricExample>,
@@ -388,8 +389,8 @@ impl Verdict {
         self.warnings.push(Warning { kind, text });
     }
 
-    /// Adds an invalid anomaly for the first `findings` in `history`, and a placeholder for the
-    /// rest. Sets `metric` to the number of findings.
+    /// Adds an anomaly that makes the verdict invalid for each of the first few `findings`, and one
+    /// placeholder for the rest. Sets `metric` to the number of findings.
     pub(crate) fn add_violations<T>(
         &mut self,
         history: &History,

@@ -96,8 +96,8 @@ impl ViolationKind {
         self <= ViolationKind::TopologyRejected
     }
 
-    /// Returns `true` if a part of the node has stopped working, although its process lives on. That
-    /// may be harmless, but is worth a finding in a hunt.
+    /// Returns `true` if a part of the node has stopped working, although its process lives on.
+    /// That may be harmless, but `swelkie hunt` reports it as a finding.
     #[must_use]
     pub fn is_partial_failure(self) -> bool {
         matches!(self, ViolationKind::DeadThread | ViolationKind::NotServing)

@@ -1,8 +1,9 @@
 //! Measures how long values take to become visible on each node, as observed by reads.
 //!
 //! A value is visible on a node when the first read that contains it completes there, in any phase.
-//! This is an upper bound on the arrival time, and is looser the rarer the reads are. Only checked
-//! nodes in the value's audience count, and only values whose add did not fail.
+//! This is an upper bound on the arrival time, and is looser the rarer the reads are. A node counts
+//! only if its final state is checked and the value is meant for it. A value counts only if its add
+//! did not fail.
 //!
 //! The metrics are under `<prefix>.visibility`:
 //!

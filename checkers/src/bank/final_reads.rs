@@ -17,8 +17,8 @@ use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
 /// enough for any 13 transfers, and for many more if they are small.
 const SEARCH_BUDGET: usize = 1 << 14;
 
-/// The number of indeterminate transfers that causes a warning. With five accounts, they hide the loss
-/// of one acknowledged transfer in about a quarter of the cases.
+/// The number of indeterminate transfers at which the verdict gets a warning. With five accounts,
+/// that many hide the loss of one acknowledged transfer in about a quarter of the cases.
 const MANY_INDETERMINATE: usize = 12;
 
 /// An amount for each account. Uses `i128` so that sums cannot overflow.
@@ -126,7 +126,7 @@ fn anomaly(history: &History, read: &Read, problem: &str) -> Anomaly {
 }
 
 /// Warns about the checked nodes without a successful final read. The verdict becomes unknown only
-/// if no node has one, because followers may refuse reads.
+/// if no node has such a read, because a correct follower may refuse reads.
 fn report_unread_nodes(history: &History, final_reads: &[&Read], verdict: &mut Verdict) {
     if final_reads.is_empty() {
         let mut text =
@@ -160,8 +160,8 @@ fn report_unread_nodes(history: &History, final_reads: &[&Read], verdict: &mut V
     }
 }
 
-/// Starts a ledger from the first read with the right total, if that read completed no later than
-/// the first transfer began.
+/// Starts a ledger from the first read with the right total. Returns `None` if there is no such
+/// read, or if a transfer that may have taken effect began before that read completed.
 fn ledger_from_first_read(history: &History, rules: &Rules, reads: &[Read]) -> Option<Ledger> {
     let read = reads
         .iter()

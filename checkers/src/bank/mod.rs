@@ -2,7 +2,7 @@
 //!
 //! | kind | condition | result |
 //! |---|---|---|
-//! | `unexpected` | a read has an unknown account, a null balance, or a change before any transfer | invalid |
+//! | `unexpected` | a read has an unknown account, a null balance, or a change to an account that no transfer has named yet | invalid |
 //! | `wrong-total` | the balances of a read do not sum to the total | invalid |
 //! | `negative-balance` | a read has a balance below zero, and [`NegativeBalances`] forbids that | invalid |
 //! | `wrong-balances` | the final reads differ, or the transfers cannot have led to them | invalid |
@@ -129,7 +129,7 @@ pub enum FinalReads {
     Absent,
     /// The reads were made once, so an indeterminate transfer may have taken effect between them.
     Once,
-    /// The reads were repeated until the nodes agreed, or had had the time to.
+    /// The reads were repeated until the nodes agreed, or had had enough time to agree.
     UntilAgreement,
 }
 
@@ -286,7 +286,8 @@ impl Read<'_> {
     }
 }
 
-/// Returns the successful reads in completion order. An error is the index of an unreadable one.
+/// Returns the successful reads in completion order. A read whose output cannot be parsed yields
+/// `Err` with its index.
 fn reads(history: &History) -> impl Iterator<Item = Result<Read<'_>, usize>> {
     history
         .completed()
@@ -405,8 +406,8 @@ fn add_context(
         anomaly.operations.push(previous.index);
     }
 
-    // List the transfers since the previous read, and also those that overlap them. A recent
-    // transfer may have overwritten a concurrent one that completed before that read.
+    // List the transfers since the previous read began, and also the transfers that overlap those.
+    // A recent transfer may have overwritten a concurrent one that completed before that read.
     let since = previous.map_or(0, |read| read.operation.prior_completions);
     let start = history.completions[since..wrong.rank]
         .iter()

@@ -108,8 +108,8 @@ impl Default for Scope {
 pub enum CircumstanceKind {
     /// A fault has damaged a file of the node.
     Corrupted,
-    /// The node is corrupted, and the other nodes may need it, because the test does not require
-    /// that a majority suffices, or no undamaged majority is left.
+    /// The node is corrupted, and the other nodes may need it. Either the test does not require the
+    /// cluster to work with only a majority, or no undamaged majority is left.
     CorruptedPeer,
     /// The node is corrupted, and its cluster cannot spare it.
     CorruptedQuorum,
@@ -145,7 +145,8 @@ pub enum CircumstanceKind {
     UnreachableAddress,
     /// Like `UnreachableAddress`, and the nodes are not known to agree on their final state.
     UnreachableState,
-    /// The node's adapter is failing, and has attempted no connection since its server restarted.
+    /// The node's adapter, the program that translates the clients' requests for a server, is
+    /// failing. It has attempted no connection since its server restarted.
     NoReconnect,
     /// The node's adapter does not reply, and may have hung instead of its server.
     SilentAdapter,
@@ -159,7 +160,8 @@ pub enum CircumstanceKind {
     StoresNothing,
     /// The network loses messages even without faults.
     MessageLoss,
-    /// The run is live, so it cannot wait long enough to be sure that the cluster is stuck.
+    /// The run is live (in real time), so it cannot wait long enough to be sure that the cluster is
+    /// stuck.
     Live,
     /// The run is live, and the node stopped answering during a fault. It may be waiting to retry.
     BackingOff,
@@ -242,7 +244,7 @@ pub fn is_expected(class: Class, circumstance: CircumstanceKind) -> bool {
     })
 }
 
-/// Returns the first of the excuses for `anomaly` in the order of the table, if there are any.
+/// Returns the excuse for `anomaly`, if it has one. If several apply, the first in the table wins.
 #[must_use]
 pub fn find<'a>(
     anomaly: &Anomaly,
@@ -251,8 +253,8 @@ pub fn find<'a>(
     TABLE
         .iter()
         .filter(|row| row.classes.contains(&anomaly.class))
-        // An inconclusive anomaly blames no node, so the only excuse that matters for it is that
-        // the run ended too early.
+        // An inconclusive anomaly is one that its checker could not confirm. It blames no node, so
+        // the only excuse that matters for it is that the run ended too early.
         .filter(|row| !anomaly.inconclusive || row.effect == Effect::Premature)
         .find_map(|row| {
             let mut candidates = circumstances.iter();

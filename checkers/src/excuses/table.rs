@@ -19,7 +19,8 @@ use Timing::{AtEnd, During};
 pub(super) const LIVENESS: &[Class] = &[Convergence, Silence, Stall, Shortfall, Service, Timeout];
 const UNAVAILABILITY: &[Class] = &[Silence, Stall, Shortfall, Service, Timeout];
 
-/// The kinds of anomaly in each class. All others are violations of safety.
+/// The kinds of anomaly that belong to each class by default. Any other kind is a violation of
+/// safety, unless the anomaly is given another class when it is reported.
 pub(super) const CLASSES: &[(Class, &[AnomalyKind])] = &[
     (
         Convergence,

@@ -29,7 +29,7 @@ const MAX_SUSPECTS: usize = 3;
 /// The maximum number of calls that are tested for staleness, which takes linear time for each.
 const MAX_EXAMINED: usize = 64;
 
-/// How far a history is linearizable. A greater value means further.
+/// The point up to which a history is linearizable. A later point compares as greater.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach {
     /// The history appears linearizable up to this position.
@@ -40,7 +40,7 @@ enum Reach {
 
 /// The node whose read should be blamed.
 enum Culprit {
-    /// The call that the default reduction blames remains the best choice.
+    /// The call that `Excerpt::new` blames when it suspects no node remains the best choice.
     Default { only_node: bool },
     /// The reads of another node are a better explanation.
     Other { node: usize, only_node: bool },
@@ -144,7 +144,8 @@ impl Blame<'_> {
             .max()
     }
 
-    /// Returns the nodes that served an overwritten value in one of the required calls.
+    /// Returns the nodes that served an overwritten value in one of the calls that `excerpt`
+    /// requires. At most `MAX_EXAMINED` of those calls are examined.
     fn suspects(&self, excerpt: &Excerpt) -> BTreeSet<usize> {
         excerpt
             .required

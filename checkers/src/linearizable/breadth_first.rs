@@ -1,7 +1,9 @@
 //! A breadth-first search for a linearization of a register.
 //!
-//! The search moves from completion to completion with all configurations that are possible there:
-//! the value, the open calls that have taken effect, and the indeterminate calls that were used.
+//! The search moves from one completion to the next, and keeps all *configurations* that are
+//! possible there. A configuration consists of the register's value, the open calls that have taken
+//! effect, and the indeterminate calls that were used. Each open call has a *slot*, which is its
+//! number in bit sets.
 //!
 //! ```text
 //!   write 1  |----------|             1st completion: {1 done, value 1}, {both done, value 1}
@@ -9,9 +11,9 @@
 //!   read 1                   |-----|  3rd completion: {all done, value 1}
 //! ```
 //!
-//! Calls are linearized just in time (Lowe, 2017), read-only calls as early as possible. A
-//! configuration dominates an otherwise equal one that has linearized fewer read-only calls or used
-//! more indeterminate calls. Dominated configurations are dropped.
+//! Calls are linearized just in time (Lowe, 2017), except for read-only calls, which are linearized
+//! as early as possible. A configuration *dominates* an otherwise equal one that has linearized
+//! fewer read-only calls or used more indeterminate calls. Dominated configurations are dropped.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -27,7 +29,8 @@ const MEMORY: usize = 16 << 20;
 /// Starts a search. Returns `None` if more than 4,096 calls are open at once.
 pub(super) fn start(initial: Value, calls: &[Call]) -> Option<Box<dyn Search + '_>> {
     let (events, slots) = events(calls);
-    // Most of the time is spent on sets of slots, and most histories need few slots.
+    // Use the smallest bit set that fits, in 64-bit words. Most of the time is spent on sets of
+    // slots, and most histories need few slots.
     match slots {
         0..=64 => Some(Box::new(BreadthFirst::<1>::new(initial, calls, events))),
         65..=512 => Some(Box::new(BreadthFirst::<8>::new(initial, calls, events))),
@@ -44,8 +47,8 @@ struct Configuration<const W: usize> {
 }
 
 impl<const W: usize> Configuration<W> {
-    /// Returns the value and the outstanding `updates`. A configuration can dominate only those
-    /// with the same key, and does so if its marks are a subset of theirs.
+    /// Returns the value, and those of the `updates` that have yet to take effect. A configuration
+    /// dominates another if their keys are equal and its marks are a subset of the other's.
     fn key(&self, updates: &Slots<W>) -> (Value, Slots<W>) {
         (self.value, self.marked.intersection(updates))
     }
@@ -242,8 +245,9 @@ impl<'a, const W: usize> BreadthFirst<'a, W> {
         }
     }
 
-    /// Processes `event`, or starts an expansion if it completes a call that some configuration has
-    /// not linearized.
+    /// Processes `event`. If it completes a call that some configuration has not linearized, starts
+    /// an *expansion* instead, which searches for the configurations in which that call has taken
+    /// effect.
     fn begin_event(&mut self, event: Event) {
         if event.is_invocation {
             self.invoke(event.call, event.slot);

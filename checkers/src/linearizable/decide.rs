@@ -13,7 +13,8 @@ const FIRST_ATTEMPT_DIVISOR: u64 = 64;
 ///
 /// `calls` are in invocation order, and their values are below `value_count`.
 pub(super) fn check_register(calls: &[Call], value_count: usize, budget: &mut u64) -> SearchResult {
-    // If all written values are unique, comparing zones usually decides without a search.
+    // If all written values are unique, the algorithm in `chains` usually decides without a search.
+    // It compares *zones*, the periods in which the register must have held each value.
     let zone_result = match Chains::new(calls, value_count) {
         Some(chains) => with_limit(budget, *budget / 2, |steps| chains.check(steps)),
         None => ZoneResult::Inconclusive,
@@ -32,7 +33,8 @@ pub(super) fn check_register(calls: &[Call], value_count: usize, budget: &mut u6
         return SearchResult::NotLinearizable { prefix_end };
     }
 
-    // A short attempt comes first, so that a local contradiction is found early.
+    // Make a short attempt first. `search` looks for a contradiction among the nearby calls only
+    // after its main search has given up, and a small budget makes that happen early.
     let limit = *budget / FIRST_ATTEMPT_DIVISOR;
     match with_limit(budget, limit, |steps| search(calls, steps)) {
         SearchResult::Unknown { .. } => search(calls, budget),

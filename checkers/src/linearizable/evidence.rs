@@ -254,7 +254,8 @@ impl<'a> Explainer<'a> {
         }
     }
 
-    /// Describes which weaker guarantees hold. Returns `None` if the values are not unique.
+    /// Describes which weaker guarantees hold. Returns `None` if a value was written more than
+    /// once.
     ///
     /// Sequential consistency is not compositional, so the claim is limited to this key.
     fn weaker_guarantees(&self) -> Option<String> {

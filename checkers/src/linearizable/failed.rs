@@ -1,7 +1,8 @@
 //! Finds a failed write or cas that accounts for a value that no linearization allows.
 //!
-//! A failed operation must never take effect, so the search ignores its new value. If the operation
-//! did take effect, the counterexample alone would not show that cause.
+//! A failed operation must never take effect, so the search ignores its new value. If the node
+//! applied the operation anyway, the counterexample would show a read of that value, but not where
+//! the value came from.
 
 use super::accesses::{Accesses, FailedWrite, KeyAccess};
 use super::decide::check_register;
@@ -16,8 +17,9 @@ const BUDGET: u64 = 10_000_000;
 /// A failed write of the value that the blamed operation observed.
 pub(super) struct FailedSource {
     pub write: FailedWrite,
-    /// `true` if no write that can have taken effect provides the value. Otherwise, the calls would
-    /// be linearizable if this write had succeeded, but the value may also be stale.
+    /// `true` if no write that can have taken effect provides the value. If `false`, the calls
+    /// would be linearizable if this write had succeeded, but the value may instead be a stale one
+    /// from another write.
     pub is_only_source: bool,
 }
 

@@ -1,8 +1,9 @@
 //! Finds a valid order of a few calls, to illustrate a counterexample.
 //!
-//! The searches that decide a verdict do not keep the order that they found. This search does. To
-//! keep the order short, it uses an optional call only where a required call needs it. It may miss
-//! a valid order, so a verdict must never depend on it.
+//! The searches that decide a verdict do not keep the order that they found, but this search does.
+//! It tries to place all *required* calls, and adds an *optional* call only where a required call
+//! needs it, to keep the order short. It may miss a valid order, so a verdict must never depend on
+//! it.
 
 use std::cmp::Reverse;
 

@@ -128,7 +128,8 @@ impl Call {
     }
 }
 
-/// Returns the writes of the value that `calls[reader]` observed that began before it completed.
+/// Returns the indices of the writes that can have provided the value that `calls[reader]`
+/// observed: those that write this value and began before the reader completed.
 pub(super) fn sources(calls: &[Call], reader: usize) -> impl DoubleEndedIterator<Item = usize> {
     let reader = calls[reader];
     (0..calls.len()).filter(move |&index| {

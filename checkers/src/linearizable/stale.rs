@@ -3,7 +3,7 @@
 use super::register::{Call, INITIAL, Position, Value};
 use super::slots::events;
 
-/// A completed call that left the register with a known value. These are ordered by invocation.
+/// A completed call that left the register with a known value. Sorts by invocation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Completed {
     begin: Position,
@@ -73,7 +73,8 @@ pub(super) fn first_stale_read(calls: &[Call], value_count: usize) -> Option<Pos
 /// The state of a scan over the invocations and completions, in real-time order.
 struct StaleReadDetector {
     results: LatestResults,
-    /// For each value, the latest completion of the writes invoked so far.
+    /// For each value, the latest completion among the writes of it that were invoked so far. An
+    /// indeterminate write counts as completing at `Position::MAX`.
     written_until: Vec<Option<Position>>,
     /// For the read or cas in each slot, the position before which its value had been overwritten
     /// when it began.

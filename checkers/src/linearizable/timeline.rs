@@ -1,4 +1,6 @@
 //! Selects the operations that a report draws for a register that is not linearizable.
+//!
+//! The *offender* is the operation that is blamed for the violation.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +14,8 @@ use crate::history::History;
 
 /// The maximum number of operations that are listed because the violation needs them.
 const MAX_NEEDED: usize = 40;
-/// The maximum number of indeterminate writes that are listed because they seem to explain it.
+/// The maximum number of indeterminate writes that are listed because they wrote the value that the
+/// offender observed.
 const MAX_ALTERNATIVES: usize = 4;
 
 /// The calls that demonstrate a violation, apart from the offender.
@@ -110,8 +113,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Lists the end of `order`, the other required calls, the offender, and the indeterminate
-    /// writes that seem to explain the offender.
+    /// Lists the end of `order`, the other required calls, the offender, and a few indeterminate
+    /// writes of the value that the offender observed.
     fn list(&self, selection: &Selection, order: &[usize]) -> Listing {
         let unplaced = selection
             .required

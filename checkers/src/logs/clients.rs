@@ -11,8 +11,8 @@ use crate::history::{History, Operation, Outcome, Phase};
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 
-/// For each key and offset, the `prior_completions` of the last poll from that offset that returned
-/// nothing for the key.
+/// The polls that returned nothing for a key. Maps the key and the requested offset to the number
+/// of operations that had completed when the last such poll was invoked.
 #[derive(Default)]
 pub(super) struct EmptyPolls(BTreeMap<(Key, i64), usize>);
 
@@ -69,8 +69,9 @@ impl Consumer {
         }
     }
 
-    /// Forgets the last value of each log among `entries` that a poll from the offsets `start` did not
-    /// ask for. `start` is `None` if the history does not record what the poll asked for.
+    /// Forgets the last value of each log that is among a poll's `entries`, although the poll did
+    /// not ask for it. `start` has the offsets that the poll asked for, or is `None` if the history
+    /// does not record them.
     fn forget_unrequested(&mut self, start: Option<&BTreeMap<Key, i64>>, entries: &[LogEntry]) {
         for entry in entries {
             if start.is_some_and(|start| !start.contains_key(&entry.key)) {

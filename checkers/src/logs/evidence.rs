@@ -49,11 +49,11 @@ impl Succession {
 /// An anomaly, before it is described.
 #[derive(Clone, Copy)]
 pub(super) enum Finding {
-    /// No poll returned an acknowledged value, although one returned a later offset.
+    /// No poll returned an acknowledged value, although one returned its offset or a later one.
     LostWrite { sent: LogEntry, later: LogEntry },
     /// Polls for an acknowledged value returned nothing.
     Unseen(LogEntry),
-    /// No poll could have returned an acknowledged value.
+    /// No poll returned an acknowledged value, but no poll shows that the value is missing.
     NotPolled(LogEntry),
     /// One value at two offsets.
     Duplicate(LogEntry, LogEntry),
@@ -67,7 +67,8 @@ pub(super) enum Finding {
     Premature { polled: LogEntry, send: usize },
     /// The second of two sends does not follow the first in the log.
     NonmonotonicSend(Succession),
-    /// Polls skipped an entry or, if there is none, went backward.
+    /// Two consecutively polled values are not consecutive in the log. The consumer skipped an
+    /// entry or, if `skipped` is `None`, repeated a value or went backward.
     PollOutOfOrder {
         polls: Succession,
         skipped: Option<LogEntry>,
@@ -155,7 +156,7 @@ impl LogFindings {
         self.unreadable.push((operation, error));
     }
 
-    /// Returns the verdict. Unpolled values and unreadable operations only make it unknown.
+    /// Returns the verdict. `not-polled` values and unreadable operations only make it unknown.
     pub(super) fn verdict(&self, history: &History, parser: &LogParser) -> Verdict {
         let writer = EvidenceWriter { history, parser };
         let mut verdict = Verdict::valid();

@@ -183,7 +183,8 @@ impl LogParser {
         Some(self.intern_keys(by_name))
     }
 
-    /// Parses an `assign`. A key without an offset starts after its commit in `output`, or else at 0.
+    /// Parses an `assign`. If the input lists keys without offsets, each key starts after its
+    /// committed offset in `output`, or at 0 if it has none.
     pub(super) fn parse_assign(
         &mut self,
         input: &Value,

@@ -15,9 +15,10 @@ use crate::history::{History, Nanos, Outcome, Phase};
 /// The kind of the warning about a [`LaggingNode`].
 pub const STALE_POLLS: &str = "stale-polls";
 
-/// The number of empty polls from the offset of one message that are too many to be explained by
-/// staleness. If half of all polls are stale, the odds of this are one in a million. The number
-/// cannot be much higher, because a recovery of 10 s has at most about 25 rounds.
+/// The number of empty polls from the offset of one message at which staleness is no longer a
+/// plausible explanation. If half of all polls are stale, the odds of this are one in a million.
+/// The number cannot be much higher, because a recovery of 10 s has at most about 25 rounds of
+/// final polls.
 const MIN_EMPTY_POLLS: usize = 20;
 
 /// A node whose final polls succeeded, but omitted messages that other final polls returned.
@@ -41,7 +42,7 @@ struct NodePolls {
     /// The indices of the polls in the history.
     operations: Vec<usize>,
     returned: BTreeSet<(Key, i64)>,
-    /// The offsets at which a poll started that returned something for their key.
+    /// The keys and start offsets of the polls that returned something for that key.
     served_starts: BTreeSet<(Key, i64)>,
     /// For each key whose last poll was empty, the offset at which that poll started.
     dead_ends: BTreeMap<Key, i64>,

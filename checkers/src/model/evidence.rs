@@ -22,8 +22,8 @@ const MAX_ORDER_IN_TEXT: usize = 5;
 /// The maximum length of a value within a sentence, in characters.
 const MAX_QUOTED_CHARS: usize = 200;
 
-/// Returns the anomaly for a key that is not linearizable. Its first operation is the one that no
-/// valid order gets past.
+/// Returns the anomaly for a key that is not linearizable. The first operation that it cites is the
+/// one that fits into no valid order.
 pub(super) fn violation<T>(history: &History, key: &Key<T>, end: &DeadEnd) -> Anomaly {
     let offender = key.calls[end.refused[0]].index;
     let operation = &history.operations[offender];
@@ -77,7 +77,7 @@ pub(super) fn violation<T>(history: &History, key: &Key<T>, end: &DeadEnd) -> An
 }
 
 /// Returns the anomaly for a key whose search gave up after it had linearized `progress` calls.
-/// `more_steps` tells how to raise the budget, unless that would not help.
+/// `more_steps` tells the user how to raise the budget. It is `None` if that would not help.
 pub(super) fn undecided<T>(key: &Key<T>, progress: usize, more_steps: Option<String>) -> Anomaly {
     let completed = key.calls.iter().filter(|call| call.completion.is_some());
     let completed = completed.count();
@@ -104,7 +104,8 @@ pub(super) fn undecided<T>(key: &Key<T>, progress: usize, more_steps: Option<Str
     }
 }
 
-/// Describes an operation, such as `get "x" → 3`. Leaves out values that say nothing.
+/// Describes an operation, such as `get "x" → 3`. Leaves out an input or result that is empty, and
+/// a result that repeats the input.
 pub(super) fn label(history: &History, index: usize) -> String {
     let operation = &history.operations[index];
     let mut label = short(operation.f);

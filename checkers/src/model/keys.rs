@@ -88,7 +88,7 @@ fn partition<S: Specification>(
             return Err(unreadable(history, index, problem));
         }
 
-        // The keys of the model divide each key of the history further.
+        // If both the history and the model give a key, each pair of keys is checked separately.
         let name = match (stated, name) {
             (Some(outer), Some(inner)) => Some(format!("[{outer},{inner}]")),
             (stated, name) => name.or_else(|| stated.cloned()),
@@ -206,8 +206,9 @@ fn describe_valid<Operation>(keys: &[Key<Operation>]) -> String {
     format!("{text} {verb} linearizable")
 }
 
-/// Warns about the standard errors that make a claim about the state, if the model ignores them. A
-/// store that has lost all of its data may return nothing else.
+/// Warns about the standard errors that make a claim about the state, if the model ignores them.
+/// Otherwise, a store that has lost all of its data and returns only such errors would pass
+/// unnoticed.
 fn warn_about_unchecked_errors(
     specification: &impl Specification,
     history: &History,

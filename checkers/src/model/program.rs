@@ -74,7 +74,7 @@ pub fn check(connection: &mut dyn Connection, history: &History) -> Result<Verdi
     check_with_budget(connection, history, default_budget(history))
 }
 
-/// Like [`check`], with a budget of `budget` steps, unless the program asks for a multiple.
+/// Like [`check`], with a budget of `budget` steps. The program's first line can multiply it.
 pub(super) fn check_with_budget(
     connection: &mut dyn Connection,
     history: &History,
@@ -166,7 +166,7 @@ struct Program<'a> {
     errors: Vec<CauseKind>,
     /// The number of each distinct operation, by its fields.
     operations: FxHashMap<Rc<str>, usize>,
-    /// The next states for each state and number of an operation.
+    /// The cached next states, by state and by `Request::number`.
     answers: FxHashMap<(State, usize), Vec<State>>,
 }
 

@@ -48,7 +48,7 @@ pub(super) enum Conclusion {
     OutOfMemory,
 }
 
-/// The end of the valid order that gets furthest. Calls are indices into those of the search.
+/// The end of the valid order that gets furthest. Each call is an index into the search's calls.
 pub(super) struct DeadEnd {
     /// The number of calls at the start of the order that are not listed.
     pub omitted: usize,
@@ -188,7 +188,8 @@ pub(super) struct Search<'a, S: Specification> {
     /// The indeterminate calls, in invocation order.
     optional: Vec<Optional>,
 
-    /// The states of the visits. A read shares the entry of its predecessor.
+    /// The states of the visits. A visit whose call left the state unchanged shares the entry of
+    /// its parent.
     states: Vec<S::State>,
     visits: Vec<Visit>,
     /// The latest visit for each hash of a configuration.
@@ -413,8 +414,8 @@ impl<'a, S: Specification> Search<'a, S> {
     /// Returns `true` if the model refuses some completed call in some state. If it does not, the
     /// calls would be linearizable in any order, as those of a history without reads are.
     ///
-    /// The search of a sequential history never sees a refusal, so this method also tries the calls
-    /// in a sample of the other states that the search has reached.
+    /// The search of a sequential history may never see a refusal, so this method also tries the
+    /// calls in a sample of the other states that the search has reached.
     pub(super) fn can_refuse(&mut self) -> Result<bool, S::Error> {
         if self.has_refused {
             return Ok(true);

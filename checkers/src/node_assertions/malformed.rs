@@ -208,7 +208,8 @@ fn own_may_have_failed(text: &str) -> bool {
     lacks_condition || not_held > sometimes
 }
 
-/// Counts the true conditions next to one of `kinds`. An `ok` within `details` proves nothing.
+/// Counts the true `ok` fields that are in the same record as one of `kinds`. An `ok` that is
+/// nested within `details` is not the assertion's condition.
 fn count_held(text: &str, kinds: &[Field]) -> usize {
     let assertions = BTreeSet::from_iter(scopes_of(kinds.iter().copied()));
     let conditions = scopes_of(fields(text, "ok").filter(|ok| ok.is_true()));

@@ -55,7 +55,8 @@ const EVIDENCE_CHARS: usize = 1_000;
 /// The number of characters that are shown of a malformed line.
 const LINE_CHARS: usize = 120;
 
-/// The meaning of a line that a node wrote. Of several reports in a line, the greatest counts.
+/// The meaning of a line that a node wrote. If a line has several reports, the variant that is
+/// listed last wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LineKind {
     /// The line has no well-formed assertion.
@@ -144,7 +145,8 @@ struct Entry {
 struct OutOfMemory;
 
 impl Entry {
-    /// Keeps a failed condition as evidence, if it is the first on its node.
+    /// Keeps the failure of an invariant as evidence, if it is the first on its node and there is
+    /// room.
     fn add_failure(&mut self, origin: &Origin, details: Option<&str>) {
         let NodeAssertion { kind, evidence, .. } = &mut self.outcome;
         let has_room = kind.is_invariant() && evidence.len() < MAX_EXAMPLES;
@@ -326,7 +328,7 @@ impl NodeAssertions {
             entry.outcome.failed += 1;
         }
 
-        // Only invariants count as evaluated, because only they can fail on a single report.
+        // Only invariants count as evaluated, because the other kinds can never fail a run.
         self.evaluated += u64::from(kind.is_invariant());
         if kind.is_invariant() && !passed {
             LineKind::FailedAssertion

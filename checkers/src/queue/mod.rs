@@ -291,7 +291,8 @@ fn is_indeterminate(operation: &Operation) -> bool {
     matches!(operation.outcome, Outcome::Info | Outcome::Pending)
 }
 
-/// Reports as many `missing` items as the indeterminate dequeues cannot have removed.
+/// Reports the `missing` items as lost, except for one item for each indeterminate dequeue, which
+/// may have removed it.
 fn check_missing(history: &History, missing: &[&Item], verdict: &mut Verdict) {
     let indeterminate = history
         .operations

@@ -177,7 +177,8 @@ impl EvidenceWriter<'_> {
         self.add(&mut verdict, Partial, found.partial, Self::partial);
         self.add(&mut verdict, Vanished, found.vanished, Self::vanished);
 
-        // Reconstructing a read takes a pass over the history, so only the first example shows one.
+        // Only the first `unexpected` anomaly lists all that its read returned, because
+        // reconstructing a read takes a pass over the history.
         let first_index = verdict.anomalies.len();
         let first_sighting = found.unexpected.examples.first().copied();
         self.add(&mut verdict, Unexpected, found.unexpected, Self::unexpected);
@@ -231,7 +232,8 @@ impl EvidenceWriter<'_> {
     /// Builds a `lost` or `partial` anomaly, whose text ends with `expectation`.
     fn missing(&self, kind: AnomalyKind, value: ValueId, expectation: &str) -> Anomaly {
         let entry = self.ledger.entry(value);
-        // Only a required value can be missing, and a required value was acknowledged or read.
+        // Only a value that was acknowledged or read is required in the final reads, so a missing
+        // value has one of these two operations.
         let known_by = entry
             .acked
             .or(entry.first_read)

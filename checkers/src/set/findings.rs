@@ -1,8 +1,9 @@
 //! Finds the values that break a rule of the set checker, in one pass over the reads of each node.
 //!
-//! This is where a value is found to be lost. While it goes through the reads,
-//! [`SetFindings::find`] counts how many final reads omit each required value. A value with at
-//! least one omission is then classified as `lost` or `partial`.
+//! This is where a value is found to be lost. A value is *required* once it was sent, and then
+//! acknowledged or read. While it goes through the reads, [`SetFindings::find`] counts how many
+//! final reads omit each required value. A value with at least one omission is then classified as
+//! `lost` or `partial`.
 
 use rustc_hash::FxHashSet;
 
@@ -63,7 +64,7 @@ impl FinalReadCounts {
         self.0[node]
     }
 
-    /// Returns the number of final reads in the audience of `value`.
+    /// Returns the number of final reads of the nodes that must receive `value`.
     pub(super) fn in_audience(&self, audiences: &Audiences, value: ValueId) -> usize {
         match audiences.get(value) {
             None => self.0.iter().sum(),

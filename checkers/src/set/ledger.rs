@@ -24,8 +24,8 @@ pub(crate) struct ValueRecord {
 }
 
 impl ValueRecord {
-    /// Returns `true` if the value was sent and is known, so its audience's final reads must have
-    /// it.
+    /// Returns `true` if the value was sent, and was acknowledged or read. The final reads of the
+    /// nodes that it is meant for (its *audience*) must then have it.
     pub(crate) fn is_required(&self) -> bool {
         self.sent.is_some() && (self.acked.is_some() || self.first_read.is_some())
     }
@@ -107,8 +107,8 @@ impl<'a> Ledger<'a> {
         &self.entries[value as usize]
     }
 
-    /// Returns `true` if the final reads of `node` must contain `value`, should the node be
-    /// checked.
+    /// Returns `true` if the final reads of `node` must contain `value`, provided that the node's
+    /// final state is checked.
     pub(crate) fn is_required_on(&self, value: ValueId, node: usize) -> bool {
         self.entry(value).is_required() && self.audiences.includes(value, node)
     }

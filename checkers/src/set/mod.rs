@@ -2,9 +2,10 @@
 //!
 //! In both workloads, clients add values to a set and read the set back, so a broadcast is called
 //! an *add* here. A value is *known* once a node has acknowledged its add, or once any successful
-//! read has returned it. Every known value must be in the final reads of every *checked* node,
-//! which is a node that has neither crashed nor been killed permanently. This checker examines each
-//! node separately, whereas Maelstrom ([`set_full`]) pools the reads of all nodes.
+//! read has returned it. Every known value must be in the final reads of every *checked* node. A
+//! node is checked unless it is down for good, is not a member of the cluster, or serves no
+//! clients. This checker examines each node separately, whereas Maelstrom ([`set_full`]) pools the
+//! reads of all nodes.
 //!
 //! | Anomaly | What happened |
 //! |---|---|

@@ -22,7 +22,8 @@ pub(super) struct ReadScan<'a> {
     present: Vec<bool>,
     /// Number of required values in the last read.
     required_present: usize,
-    /// The values in the last read that are not required, excluding leaked ones.
+    /// The values in the last read that are not required, apart from those that are meant only for
+    /// other nodes.
     pub extra: BTreeSet<ValueId>,
 }
 
@@ -85,7 +86,7 @@ impl<'a> ReadScan<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct Vanished {
     pub value: ValueId,
-    /// The first read of the incarnation that returned the value.
+    /// The first read that returned the value since the node's last restart.
     pub present_in: Index,
     /// A read that omitted the value, although it was invoked after `present_in` completed.
     pub absent_from: Index,
@@ -189,7 +190,8 @@ impl Monotonicity {
     }
 
     fn record_removal(&mut self, value: ValueId) {
-        // A value that survived the restart was returned by the first read of this incarnation.
+        // If the value was present both before and after the restart, no diff of this incarnation
+        // has added it. The first read of this incarnation then returned it.
         let first_returned = &mut self.first_returned[value as usize];
         *first_returned = self.incarnation_start.max(*first_returned);
 

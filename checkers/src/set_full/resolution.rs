@@ -1,5 +1,8 @@
-//! Determines the shortest stable latency that the reads of a history are frequent enough to
-//! measure.
+//! Determines how precisely the reads of a history measure a *stable latency*, which is the time
+//! from when a value was first acknowledged or read until the last read that omits it.
+//!
+//! Only reads reveal that a value is missing, so a delay that is shorter than the time between two
+//! reads can go unnoticed.
 
 use std::fmt;
 use std::time::Duration;
@@ -12,8 +15,9 @@ use crate::metrics::{Metric, Metrics};
 use crate::set::Rules;
 
 /// The precision with which reads measure a latency. It is the median time between the successful
-/// reads of the main phase, on any nodes, or their median duration if that is longer. Displayed as
-/// a clause.
+/// reads of the main phase, on any nodes, or their median duration if that is longer.
+///
+/// Its `Display` form is a clause that explains why a latency could not be measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Resolution {
     /// `None` if fewer than two reads succeeded.
@@ -57,8 +61,9 @@ pub(super) fn metric_name(prefix: &str) -> String {
 
 /// Sets `<prefix>.read-gap`, unless fewer than two reads of the main phase succeeded.
 ///
-/// A gap counts once for each read that was attempted in it. Otherwise, nodes that serve a few reads
-/// and then refuse all others would have a short median.
+/// In the median, a gap between two successful reads counts once for each read that was attempted
+/// in it. Otherwise, nodes that serve a few reads and then refuse all others would have a short
+/// median.
 pub(crate) fn measure_read_gap(history: &History, rules: &Rules, metrics: &mut Metrics) {
     let reads: Vec<_> = history
         .operations
@@ -73,8 +78,9 @@ pub(crate) fn measure_read_gap(history: &History, rules: &Rules, metrics: &mut M
         return;
     }
 
-    // Also measure how long the reads took. A latency ends at the invocation of a read, so a node
-    // could otherwise hide its delay by answering reads late.
+    // Also measure how long the reads took. A stable latency ends when the last read that omits the
+    // value is invoked. A node that holds each read back until the value has arrived never omits
+    // it, so its latency would look like zero.
     let durations = successes
         .iter()
         .filter_map(|&index| Some(reads[index].completed?.saturating_sub(reads[index].invoked)))

@@ -1,5 +1,5 @@
-//! Extracts the reads and writes through which committed transactions interact: each read of
-//! another transaction's write, and each transaction's last write of a key.
+//! Extracts the reads and writes through which committed transactions interact: each read of an
+//! initial version or of another transaction's write, and each transaction's last write of a key.
 
 use super::log::{DataType, TransactionId, TransactionLog};
 use super::versions::{VersionId, Versions};

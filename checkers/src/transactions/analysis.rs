@@ -74,10 +74,10 @@ impl Analysis<'_> {
         })
     }
 
-    /// Counts the reads that suggest that groups of transactions, such as those of one node, do not
-    /// share their writes. These are the reads of the `committed` transactions that began after
-    /// another group had committed a write of their key. Returns 0 if any read returned a value of
-    /// another group.
+    /// Tests whether groups of transactions, such as those of one node, seem not to share their
+    /// writes. Returns 0 if any read returned a value of another group. Otherwise, counts the reads
+    /// of the `committed` transactions that began after another group had committed a write of
+    /// their key.
     pub(super) fn count_misses_if_unshared<G: Copy + Ord>(
         &self,
         committed: &[TransactionId],

@@ -24,7 +24,8 @@ use crate::index::Index;
 use crate::kinds::{CycleKind, CycleOrder, Phenomenon};
 use crate::verdict::Findings;
 
-/// The columns of the table. G-single shares its column with G-nonadjacent.
+/// The columns of the table in the module's documentation. G-single shares its column with
+/// G-nonadjacent.
 const COLUMNS: [Phenomenon; 4] = [
     Phenomenon::G0,
     Phenomenon::G1c,
@@ -37,7 +38,8 @@ pub(super) type Cycles = BTreeMap<CycleKind, Findings<Cycle>>;
 
 /// The strongly connected components for one cell of the table.
 struct Level {
-    /// The components that have more than one state.
+    /// The components that have more than one state. Each node of the graph has two states, for
+    /// whether or not it was reached through an anti-dependency.
     components: Vec<Vec<State>>,
     /// For each node, the index of its component if it is in one.
     component_of: Vec<Option<Index>>,
@@ -162,8 +164,9 @@ fn narrower_kinds(kind: CycleKind) -> impl Iterator<Item = CycleKind> {
     [left, above].into_iter().flatten()
 }
 
-/// Returns the edge kinds that a cycle may use. Edges inferred from process order or real time are
-/// included only along with anti-dependencies, because the inference is unsound in weaker models.
+/// Returns the edge kinds that a cycle may use. The ww and rw edges that were inferred from process
+/// order or real time are included only for the kinds of cycle that allow anti-dependencies. The
+/// inference is unsound in the weaker models that forbid only G0 or G1c.
 fn edge_kinds(kind: CycleKind) -> EdgeKinds {
     let (ordering, inferred) = match kind.order {
         CycleOrder::Data => (EdgeKinds::NONE, EdgeKinds::NONE),

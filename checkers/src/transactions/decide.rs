@@ -79,7 +79,8 @@ impl<'a, 'log> Decider<'a, 'log> {
         }
     }
 
-    /// Decides a model without an exact check by its stronger and weaker neighbors.
+    /// Decides a model without an exact check. It holds if a stronger model holds, and is violated
+    /// if a weaker one is.
     fn decide_bracketed(&mut self, model: Model, budget: usize) -> Status {
         let stronger = self.decide(model.checked_as(), budget);
         if stronger != Status::Violated {
@@ -129,8 +130,9 @@ impl<'a, 'log> Decider<'a, 'log> {
     }
 
     /// Decides the strongest of read atomic and the causal models that is weaker than `model`.
-    /// Monotonic atomic view is left out, because its violations are better known as fractured
-    /// reads, which the check of read atomic reports.
+    /// Returns `Status::Holds` if there is no such model. Monotonic atomic view is left out,
+    /// because its violations are better known as fractured reads, which the check of read atomic
+    /// reports.
     fn decide_weaker(&mut self, model: Model, budget: usize) -> Status {
         let strongest = Model::all()
             .filter(|&other| other != model && model.implies(other))

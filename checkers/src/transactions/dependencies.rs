@@ -19,7 +19,8 @@ use super::log::{DataType, TransactionId, TransactionLog};
 use super::versions::{VersionId, VersionRead, Versions};
 use crate::history::Outcome;
 
-/// The number of readers or writers up to which direct edges take no more room than auxiliary nodes.
+/// The number of readers or writers of one version up to which an edge from each reader to each
+/// writer takes no more room than going through auxiliary nodes.
 const MAX_DIRECT_GROUP: usize = 2;
 
 /// A dependency graph under construction.
@@ -249,7 +250,8 @@ impl Builder<'_> {
         rows
     }
 
-    /// Adds an edge from each transaction to the next transaction of its process.
+    /// Adds an edge to each transaction that did not fail, from the last `ok` transaction that its
+    /// process ran before it.
     fn add_process_edges(&mut self) {
         let log = self.log;
         let mut by_process: Vec<(u64, TransactionId)> = log
@@ -276,7 +278,8 @@ impl Builder<'_> {
     /// Adds the real-time order, through barrier nodes.
     fn add_realtime_edges(&mut self) {
         let mut last_barrier = None;
-        // The last barrier, as long as it leads to no invocation. Further commits can share it.
+        // The last barrier, until an invocation follows it. Further commits can share it until
+        // then.
         let mut open_barrier = None;
 
         for event in events(self.log) {

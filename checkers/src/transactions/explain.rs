@@ -121,7 +121,8 @@ fn cited_transactions(versions: &Versions, proof: &Proof) -> Vec<TransactionId> 
 /// T4 ─wr→ T7 ─rw→ T4
 /// ```
 pub(super) fn cycle(log: &TransactionLog, versions: &Versions, cycle: &Cycle) -> Evidence {
-    // Some edges rest on a read by a transaction outside the cycle, which is cited too.
+    // Some edges were inferred from a read by a transaction outside the cycle. Cite that
+    // transaction too.
     let mut transactions: Vec<TransactionId> = cycle.iter().map(|edge| edge.from).collect();
     for edge in cycle.iter().take(MAX_STEPS) {
         if let Some(reader) = later_reader(log, versions, edge)

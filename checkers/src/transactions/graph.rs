@@ -71,7 +71,8 @@ struct Rows<T> {
 }
 
 impl<T> Rows<T> {
-    /// Groups `edges` by `node_of` with a stable counting sort, and keeps the `entry_of` each.
+    /// Groups `edges` by `node_of` with a stable counting sort, and stores `entry_of(edge)` for
+    /// each.
     fn group(
         nodes: u32,
         edges: &[Edge],

@@ -133,7 +133,8 @@ impl Builder<'_> {
         let first = self.first_invoked_after(committed, read.version);
         let mut first_end = NEVER;
         for &later in &committed[first..] {
-            // This write and all later ones follow a write that has an edge already.
+            // Stop here. This write and all later ones began after the commit of a write that
+            // already has an edge, so their edges follow by transitivity.
             if self.invoked(later) > first_end {
                 break;
             }
@@ -163,7 +164,8 @@ impl Builder<'_> {
         // The latest invocation among the writes that have an edge so far.
         let mut latest_linked_invocation = 0;
         for &earlier in committed[..count].iter().rev() {
-            // This write and all earlier ones precede a write that has an edge already.
+            // Stop here. This write and all earlier ones committed before the invocation of a write
+            // that already has an edge, so their edges follow by transitivity.
             if self.completed(earlier) < latest_linked_invocation {
                 break;
             }

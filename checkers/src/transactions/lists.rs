@@ -117,7 +117,8 @@ struct ListChecker<'a> {
 }
 
 impl ListChecker<'_> {
-    /// Derives the order of a key's versions. Returns `None` if `key` is not a key, or is ambiguous.
+    /// Derives the order of a key's versions. Returns `None` if the id `key` is not that of a key,
+    /// or if the key is ambiguous because a value was appended to it twice.
     fn order_key(&mut self, key: ValueId, longest_read: Option<usize>) -> Option<ListOrder> {
         if !self.versions.is_key(key) || self.versions.is_ambiguous(key) {
             return None;
@@ -279,7 +280,8 @@ impl ListChecker<'_> {
 
         for (index, step) in log.steps.iter().enumerate() {
             let longest = &mut own_longest[step.key as usize];
-            // This is the transaction's first step on the key, so any entry is from an earlier one.
+            // If this is the transaction's first step on the key, discard the entry, which is from
+            // an earlier transaction.
             if self.versions.step_before(index).is_none() {
                 *longest = None;
             }

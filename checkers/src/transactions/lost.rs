@@ -46,7 +46,8 @@ pub(super) struct Losses {
     pub warning: Option<String>,
 }
 
-/// Returns the lost appends of `history`, of which `analysis` has decided the `models`.
+/// Returns the lost appends of `history`. The `models` must already have been decided, with their
+/// violations added to `analysis`.
 pub(super) fn find(history: &History, analysis: &Analysis, models: &[Model]) -> Losses {
     let log = analysis.log;
     let mut losses = Losses {
@@ -237,8 +238,8 @@ impl Reads {
         };
         for (reader, transaction) in (0..).zip(&log.transactions) {
             let is_final = reader as usize >= first_final;
-            // Do not count the reads of the progress phase, because that phase does not wait for a
-            // stale node to catch up.
+            // Do not count the reads of the progress phase, which only tests that the cluster works
+            // again. That phase does not wait for a stale node to catch up.
             if is_final && history.operations[transaction.operation].phase != Phase::Progress {
                 let keys = log.reads_of(reader).map(|step| log.steps[step].key);
                 for key in keys.unique() {
@@ -307,7 +308,8 @@ impl Reads {
     }
 }
 
-/// Returns the step and the version of each append of a transaction that identifies its writer.
+/// Returns the step and the version of each append of a transaction. Skips the appends without a
+/// version, whose values are not unique.
 fn appends(
     log: &TransactionLog,
     versions: &Versions,
@@ -323,8 +325,9 @@ fn begins_after(log: &TransactionLog, step: usize, earlier: TransactionId) -> bo
     log.transaction(earlier).completed < later.invoked
 }
 
-/// Returns the committed appends that no other transaction read although a later one read the key,
-/// and those that all final reads lack, if their key has at least `min_misses` of them.
+/// Returns the committed appends that are missing in one of two ways. Either no other transaction
+/// read the append, although a later one read its key. Or its key has at least `min_misses` final
+/// reads, and none of them returned it.
 fn missing_appends(
     history: &History,
     log: &TransactionLog,

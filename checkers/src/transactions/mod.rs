@@ -32,7 +32,9 @@
 //! stage follows Adya (1999) and Elle (Kingsbury and Alvaro 2020): it looks for cycles among the
 //! dependencies that the history shows. That stage is fast and finds every kind of anomaly at
 //! once, but it misses violations that depend on the unknown order of writes. The second stage
-//! decides each requested model that the first did not rule out, by saturation or with a polygraph.
+//! decides each requested model that the first did not rule out. For models such as read atomic, it
+//! adds the orders of writes that the reads force, and looks for a cycle (*saturation*). For models
+//! such as serializability, it searches for an order of the writes without a cycle (a *polygraph*).
 
 mod accesses;
 mod analysis;
@@ -226,8 +228,9 @@ fn report_findings(
     verdict
 }
 
-/// Returns the `ok` transactions outside the progress phase. That phase is left out because it
-/// reads its own write, which would make any run look as if it had tested something.
+/// Returns the `ok` transactions outside the progress phase, which tests at the end of a run that
+/// the cluster works again. That phase is left out because it reads its own write, which would make
+/// any run look as if it had tested something.
 fn committed_transactions(history: &History, log: &TransactionLog) -> Vec<TransactionId> {
     log.ids()
         .filter(|&id| {
@@ -313,8 +316,9 @@ fn check_read_dependencies(
     };
     let conclusion = "so isolation was not tested; a node that stores nothing behaves the same way";
 
-    // Only warn if few reads could have seen another transaction's write. A short history, as in a
-    // regression test, may not need such a read to show its bug.
+    // If few reads could have seen another transaction's write, add a warning instead of making the
+    // verdict unknown. A short history, as in a regression test, may not need such a read to show
+    // its bug.
     let misses = analysis.count_misses_if_unshared(committed, |id| id);
     if misses < MIN_MISSES {
         verdict.warn(

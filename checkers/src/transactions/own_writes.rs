@@ -12,7 +12,7 @@ use crate::history::History;
 use crate::verdict::Verdict;
 
 /// Adds a warning if several reads of the `committed` transactions missed their own writes.
-/// Requires that the requested models allow that.
+/// Call this only if the requested models allow such misses, because the warning says that they do.
 pub(super) fn warn_if_missed(
     history: &History,
     analysis: &Analysis,

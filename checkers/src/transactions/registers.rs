@@ -1,8 +1,8 @@
 //! Infers the version order of registers, whose reads reveal only one version.
 //!
-//! A write follows the version that its transaction first read from the key. A blind write is only
-//! known to follow the initial version. [`inferred`] adds the order that process order and real
-//! time imply, for the models that respect them.
+//! If a transaction read a key before writing it, its write follows the version that it read first.
+//! Any other write is only known to follow the initial version. [`inferred`] adds the order that
+//! process order and real time imply, for the models that respect them.
 //!
 //! [`inferred`]: super::inferred
 

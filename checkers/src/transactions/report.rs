@@ -138,7 +138,8 @@ impl Reporter<'_> {
     }
 }
 
-/// Describes a model that neither its stronger nor its weaker neighbors settle.
+/// Returns the anomaly for a model without an exact check, which no stronger model proves and no
+/// weaker model refutes.
 pub(super) fn undecided(model: Model) -> Anomaly {
     let name = model.name();
     let stronger = model.checked_as().name();

@@ -23,7 +23,8 @@ use super::reachability::{Bits, Block, Coverage, Site, sweep};
 use super::versions::{VersionId, Versions};
 use crate::value_table::ValueId;
 
-/// The first window of the causal check, in nodes, and the factor by which it grows.
+/// The causal check follows only paths that span a *window* of nodes in the topological order.
+/// These are the size of the first window, and the factor by which it grows in each pass.
 const WINDOW: usize = 1024;
 const GROWTH: usize = 32;
 
@@ -72,7 +73,7 @@ struct KeyedRead {
     index: usize,
 }
 
-/// The external reads of one transaction.
+/// The reads of one transaction, apart from those that returned its own writes.
 #[derive(Default)]
 struct Reader<'a> {
     /// The reads, in program order.
@@ -93,8 +94,8 @@ impl<'a> Reader<'a> {
             }));
         self.by_key.sort_unstable();
 
-        // Of consecutive reads of the same version, keep only the last, because the most
-        // transactions are visible to it.
+        // Of consecutive reads of the same version, keep only the last. Every transaction that is
+        // visible to an earlier read is visible to the last one too.
         self.by_key.dedup_by(|next, kept| {
             let is_repeat = reads[next.index].version == reads[kept.index].version;
             if is_repeat {
@@ -120,8 +121,9 @@ impl<'a> Reader<'a> {
             .map(|read| self.reads[read.index])
     }
 
-    /// Returns the final writes of `writer`, at least those whose key was read. Iterates over the
-    /// smaller side, which gives AWDIT's O(n^1.5) bound.
+    /// Returns the final writes of `writer` to the keys that this transaction read, and possibly
+    /// its other final writes too. Iterates over the writes or the reads, whichever are fewer,
+    /// which gives AWDIT's O(n^1.5) bound.
     fn overlap(&self, accesses: &Accesses, writer: TransactionId) -> Vec<Access> {
         let writes = accesses.writes_of(writer);
         if writes.len() <= self.by_key.len() {
@@ -230,8 +232,8 @@ impl<'a> Saturation<'a> {
         })
     }
 
-    /// Orders the writes of each transaction that a reader observed directly before the versions
-    /// that the reader read. Fails if that leaves no commit order.
+    /// For each transaction that a reader observed directly, orders its writes before the versions
+    /// of the same keys that the reader read. Fails if that leaves no commit order.
     fn order_observed_writes(
         &mut self,
         visibility: Visibility,

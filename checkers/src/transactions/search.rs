@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use super::edge::{Cycle, EdgeKind};
 use super::graph::{AntiDependencyRule, Graph, GraphView, State};
 
-/// The number of edges that may be visited per history, beyond the first cycle of each component.
+/// The number of edges that the searches may visit for one history. The search for the first cycle
+/// of a component can exceed it.
 const BUDGET: usize = 20_000_000;
 
 /// The number of transactions in the shortest possible cycle.

@@ -32,8 +32,8 @@ pub(super) struct Version {
     pub aborted: bool,
     /// `true` if the writer later wrote the same key again.
     pub intermediate: bool,
-    /// `true` if the writer is indeterminate and no read observed the version, so it may have
-    /// aborted.
+    /// `true` if the version is an append that the longest read of its list lacks, and its writer
+    /// is indeterminate, so it may have aborted. Never set for registers.
     pub indeterminate: bool,
 }
 
@@ -141,7 +141,8 @@ impl Versions {
     fn match_writes(&mut self, log: &TransactionLog) {
         for writer in log.ids() {
             for step in log.writes_of(writer) {
-                // The version belongs to another transaction if that one retried a failed write.
+                // If this write failed and another transaction retried it, the version belongs to
+                // that transaction, and this step gets none.
                 let version = self.find(log.steps[step].key, log.values(step)[0]);
                 self.by_step[step] =
                     version.filter(|&version| self[version].writer == Some(writer));

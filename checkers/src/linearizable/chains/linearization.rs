@@ -93,7 +93,8 @@ impl Chains<'_> {
 
     /// Returns the values that the register held, in an order that is consistent with the zones.
     fn values_in_order(&self) -> impl Iterator<Item = Value> {
-        // The start, direction and head of each chain. Backward chains win ties.
+        // The start, direction and first value of each chain. If two chains start at the same
+        // position, one with a backward zone sorts first.
         let mut chains: Vec<(Position, bool, Value)> = Vec::new();
         for head in 0..self.values.len() as Value {
             let from = self.zones[head as usize].from;

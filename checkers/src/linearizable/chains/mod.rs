@@ -323,7 +323,7 @@ impl<'a> Chains<'a> {
     fn chain_zone(&mut self, chain: &[Value]) -> Result<Zone, Conflict> {
         let last_begin = self.place_values(chain)?;
 
-        // A value has also been written once an operation on a later value has completed.
+        // A value must have been written by the time that any operation on a later value completes.
         let mut first_end = Position::MAX;
         for &value in chain.iter().rev() {
             let zone = &mut self.zones[value as usize];

@@ -10,6 +10,8 @@
 //! If there is no such point, the surrounding calls are searched for another order. The new order
 //! starts and ends with the same values as the old one, so the rest of the history is unaffected.
 //! The local searches may use indeterminate writes that are otherwise unneeded, each at most once.
+//!
+//! A *gap* is a point between two consecutive calls of the linearization.
 
 use std::ops::Range;
 

@@ -1,5 +1,8 @@
 //! Remembers the configurations from which the depth-first search has failed, so that it does not
 //! explore them again.
+//!
+//! A failure may depend on how many indeterminate calls have been used up. That condition is its
+//! *shortage*.
 
 use rustc_hash::FxHashMap;
 
@@ -11,8 +14,8 @@ use crate::linearizable::slots::Slots;
 /// The approximate maximum size in bytes. A full memo is cleared.
 const MEMORY: usize = 128 << 20;
 
-/// The event, the value and the outstanding updates of a configuration. Dominance is tested only
-/// among configurations with equal keys.
+/// The event, the value, and the writes and cas that must still take effect. A failure is applied
+/// only to configurations with the same key.
 type Key<const W: usize> = (usize, Value, Slots<W>);
 
 struct Failure<const W: usize> {

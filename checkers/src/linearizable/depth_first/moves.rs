@@ -1,4 +1,7 @@
 //! The configurations of the depth-first search, and the moves between them.
+//!
+//! A configuration is positioned at the completion of a call that has not taken effect yet, the
+//! *target*. Open calls are identified by their *slot*, a small number that is reused.
 
 use super::pools::{LOOKUP, PoolId, Pools};
 use super::schedule::Schedule;
@@ -121,7 +124,8 @@ pub(super) fn push_moves<const W: usize>(
             Access::Write(_) if scope == Scope::AfterUnobservedWrite => continue,
             Access::Write(value) => (ranking.of_write(slot, value), Move::Apply(slot)),
             Access::Cas(value, _) if value == from.value => (Priority::Cas, Move::Apply(slot)),
-            // The other calls need another value, which takes a bridge of indeterminate calls.
+            // The other calls need another value, which takes a bridge of indeterminate calls. Skip
+            // them if there are no indeterminate calls.
             _ if pools.all.is_empty() => continue,
             Access::Cas(value, _) => (ranking.of_bridge(slot), Move::bridge(value, Some(slot))),
             Access::Read(value) => (ranking.of_bridge(slot), Move::bridge(value, None)),
@@ -145,7 +149,8 @@ fn candidates<const W: usize>(
     schedule: &Schedule,
     steps: &mut u64,
 ) -> Vec<Candidate> {
-    // Writes and cas that can take effect are usable, so the other required calls are read-only.
+    // The required calls that are not usable are the read-only ones, because every required write
+    // or cas is also usable.
     let reads = from
         .required
         .iter()

@@ -141,7 +141,8 @@ impl Builder<'_> {
             return;
         }
 
-        // A transaction without reads can begin at its commit.
+        // Only a transaction with reads gets a separate node for its begin. Any other transaction
+        // can begin at its commit.
         for read in &accesses.reads {
             let commit = read.transaction;
             if self.begin(commit) == commit {
@@ -219,7 +220,8 @@ impl Builder<'_> {
             Label::Known(EdgeKind::Wr, Some(read.version)),
         );
 
-        // The successors of a listed version are known, so its readers have rw edges already.
+        // If a read of a list has revealed the version's place, its successors are known, and its
+        // readers have rw edges already.
         if self.versions.list_index(read.version).is_none() {
             self.extend_lifetime(read.version, writer, reader);
         }

@@ -38,7 +38,8 @@ use lifetimes::{Polygraph, Refutation};
 
 pub(super) use lifetimes::Isolation;
 
-/// The window sizes for pruning, in nodes.
+/// The successive windows for pruning. Pruning follows only paths that span at most this many nodes
+/// of the topological order.
 const WINDOWS: [usize; 2] = [256, 16_384];
 
 /// The number of edges that may be visited to explain the write orders that pruning inferred.
@@ -106,7 +107,8 @@ fn prove(polygraph: &Polygraph, versions: &Versions, mut cycles: Refutation) -> 
                 continue;
             };
 
-            // The edges of pruning are still in the graph, unlike those that the search guessed.
+            // Tell an order that pruning inferred from one that the search guessed. Only the edges
+            // of the former are still in the graph.
             let is_inferred = link.index < dag.edge_count();
             if is_inferred && explained.insert(order) {
                 // Pruning inferred the order from the edges that were added before this link.

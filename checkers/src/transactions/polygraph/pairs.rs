@@ -55,7 +55,8 @@ impl Pairs {
         pairs
     }
 
-    /// Returns the version at `slot` and its successor, unless the nodes' order agrees with theirs.
+    /// Returns the version at `slot` and its successor, if they have the same key and the
+    /// topological order of their nodes does not put them in this order.
     fn misordered(&self, polygraph: &Polygraph, slot: usize) -> Option<WriteOrder> {
         let order = WriteOrder {
             earlier: self.sequence[slot],
@@ -151,7 +152,8 @@ fn versions_by_node(polygraph: &Polygraph) -> Vec<(Node, VersionId)> {
     pairs
 }
 
-/// Returns how many positions the edges of `order` point backwards, at most.
+/// Returns the greatest number of positions by which an edge of `order` points backward in the
+/// topological order, or 0 if none does.
 fn displacement(polygraph: &Polygraph, order: WriteOrder) -> u32 {
     let dag = &polygraph.dag;
     polygraph

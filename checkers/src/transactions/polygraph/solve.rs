@@ -3,7 +3,7 @@
 //! There are quadratically many pairs of writes, but a topological order that is close to real
 //! time already satisfies nearly all of them. So the search only decides the pairs that the
 //! current order violates, earliest first, and repairs the order after each decision. When no pair
-//! is violated, the order is a witness.
+//! is violated, the order proves that the model holds.
 //!
 //! Dead ends are handled by conflict-directed backjumping (Prosser 1993) with nogood learning.
 //! Undoing a decision removes its edges but keeps the order, so unrelated decisions that a
@@ -111,8 +111,8 @@ impl Solver<'_> {
     fn decide(&mut self, mut order: WriteOrder) -> Result<(), Failure<Refutation>> {
         let mut forced_by = None;
         while let Attempt::Conflict(mut conflict) = self.assign(order, forced_by)? {
-            // If the opposite order has failed too, an earlier assignment is to blame. Go back
-            // until that is a guess, whose opposite has not been tried yet.
+            // If the opposite order has failed too, an earlier assignment is to blame. Undo
+            // assignments until the one to blame is a guess, whose opposite has not been tried yet.
             while let Some(opposite_conflict) = forced_by {
                 conflict = self.resolve(conflict, opposite_conflict, order)?;
                 let Some(latest) = self.latest_assignment(conflict) else {
@@ -214,7 +214,7 @@ impl Solver<'_> {
         self.record(orders, Source::Cycle(cycle))
     }
 
-    /// Undoes the assignment at `index` and all later ones, and returns the former.
+    /// Undoes the assignment at `index` and all later ones. Returns the assignment at `index`.
     fn backjump(&mut self, index: usize) -> Assignment {
         for assignment in &self.trail[index..] {
             self.assigned.remove(&assignment.order);
