@@ -50,7 +50,8 @@ const READ: Invocation = Invocation {
     input: Value::Nothing,
 };
 
-/// A transfer between numbered accounts. The fields are in canonical order.
+/// A transfer between numbered accounts. The fields are in alphabetical order, so that they
+/// serialize as canonical JSON.
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 struct Transfer {
@@ -167,8 +168,8 @@ impl Workload for Bank {
 
     fn probe(&mut self, kind: ProbeKind, cx: &mut GeneratorContext) -> Invocation {
         if kind.writes() {
-            // Transfer 1 between new random accounts in each attempt. Some account can always pay
-            // that much, so an attempt eventually succeeds.
+            // Transfer 1 between two accounts that are chosen at random for each attempt. Some
+            // account can always pay that much, so an attempt eventually succeeds.
             Transfer::between_random_accounts(1, cx.rng).invocation()
         } else {
             READ
@@ -231,8 +232,9 @@ impl Workload for Bank {
     }
 
     /// Checks an imported history, which does not record the initial balances. Unless the user
-    /// gives them, any account is accepted, and the default total is assumed only if some read
-    /// confirms it. The final balances are checked only if the history marks final reads.
+    /// gives them or the history comes from a Swelkie run, any account is accepted, and the default
+    /// total is assumed only if some read confirms it. The final balances are checked only if the
+    /// history marks final reads.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
         let mut verdict = Verdict::valid();
         let has_final_reads = imported.select_final_reads(&mut verdict);

@@ -12,7 +12,7 @@ pub enum FinalReads {
         up: usize,
         /// The number of nodes that were down.
         down: usize,
-        /// `true` if the run had further nodes, which are not frontends and so were not read.
+        /// `true` if the run had further nodes, which serve no clients and so were not read.
         has_backends: bool,
     },
     /// The final reads of those nodes of a recorded history that have one.

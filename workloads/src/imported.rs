@@ -21,11 +21,12 @@ pub struct ImportedHistory<'a> {
     pub history: &'a mut History,
     /// The schema with which the history was decoded.
     pub schema: Schema,
-    /// The initial value of the registers or balances as canonical JSON, unless it is null.
+    /// The initial value of the registers or balances as canonical JSON, or `None` if it is null.
     pub initial: Option<&'a str>,
     /// The index of each node that an event names.
     pub nodes: &'a BTreeMap<String, usize>,
-    /// The operations marked `recovery`.
+    /// The indices of the reads that the history marks as `recovery`. A Swelkie run makes these
+    /// reads in rounds, after the faults have ended.
     pub recovery: &'a [usize],
     /// `true` if the history has a nemesis event.
     pub has_faults: bool,

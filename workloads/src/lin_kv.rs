@@ -10,13 +10,14 @@
 //!   key 1   readers c6 c7 c8   writers c9 c10 c11
 //! ```
 //!
-//! Writers issue two cas for each write, with values in `0..5`. A key is retired after 20 processes
-//! have used it, because each process that timed out leaves an indeterminate operation, which makes
-//! the history more expensive to check. With `--unique-values`, checking stays cheap, so keys are
-//! never retired, and a cas expects the last observed value. With `--no-cas`, writers issue only
-//! writes.
+//! On average, writers issue two cas for each write, with values in `0..5`. A key is retired after
+//! 20 processes have used it, because each process that timed out leaves an indeterminate
+//! operation, which makes the history more expensive to check. With `--unique-values`, checking
+//! stays cheap, so keys are never retired, and a cas expects the last observed value. With
+//! `--no-cas`, writers issue only writes.
 //!
-//! The progress phase reads every key, and then writes, updates and reads one of them again.
+//! The progress phase, which tests after the faults that the cluster works again, reads every key.
+//! It then sends a write, a cas and another read to one of them.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -63,8 +64,8 @@ const CAS_OK: ReplyFormat = ReplyFormat {
     description: "a `cas_ok`",
 };
 
-/// The number of processes after which a key is retired. If the key has many clients, the limit is
-/// twice their number instead.
+/// The number of processes after which a key is retired. If twice the number of the key's clients
+/// is higher, that is the limit instead.
 const PROCESSES_PER_KEY: usize = 20;
 /// The number of distinct values, unless values are unique.
 const VALUE_COUNT: u64 = 5;
@@ -330,8 +331,9 @@ impl Workload for LinKv {
             .collect();
 
         probes.push(Probe::write(WRITE, "a write"));
-        // Probe a cas only if the history has one. `uses_cas` does not tell, because a schedule can
-        // list a cas despite `--no-cas`, or list none without that option.
+        // Probe a cas only if the history has one. `uses_cas` is not a reliable sign of that,
+        // because a schedule file can list a cas despite `--no-cas`, or list none without that
+        // option.
         if history.operations.iter().any(|each| each.f == CAS) {
             probes.push(Probe {
                 f: CAS,

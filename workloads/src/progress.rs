@@ -221,8 +221,8 @@ pub fn has_worked(probe: &Probe, workload: &dyn Workload, history: &History) -> 
     })
 }
 
-/// Returns `true` if an operation shows that the cluster works: it is `ok`, or its error describes
-/// the state in this workload.
+/// Returns `true` if an operation shows that the cluster works. It must be `ok`, or have an error
+/// that this workload counts as a read of the state, such as `key-does-not-exist`.
 #[must_use]
 pub fn is_success(operation: &Operation, workload: &dyn Workload) -> bool {
     operation.outcome == Outcome::Ok || workload.role(operation) == Role::NegativeRead

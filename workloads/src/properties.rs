@@ -27,7 +27,7 @@ pub struct Properties {
     /// `Some` if the nodes are expected to work without talking to each other. It is then normal
     /// that a partition affects no message, and there is no warning about that.
     pub independence: Option<Independence>,
-    /// The hints for a hunt.
+    /// The hints for `swelkie hunt`.
     pub search: SearchHints,
 }
 
@@ -111,8 +111,8 @@ pub enum Keys {
     PerClientGroup,
     /// All clients share `--key-count` keys.
     ///
-    /// Each list has the values that a hunt draws for an option. A repeated value is more likely,
-    /// and an empty list leaves the option alone.
+    /// Each list has the values from which a hunt chooses an option at random. A repeated value is
+    /// more likely, and an empty list leaves the option alone.
     Shared {
         /// The values of `--max-writes-per-key`.
         max_writes_per_key: &'static [u64],

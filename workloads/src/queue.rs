@@ -33,8 +33,8 @@ use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 /// The share of operations that are enqueues. It is above one half so that the queue holds items
 /// when a fault strikes.
 const ENQUEUE_SHARE: f64 = 0.6;
-/// Limits the drain of a node that returns duplicates forever. Once a node has returned this many
-/// items per enqueue, it gets only one dequeue in each round of the drain.
+/// Limits the drain of a node that returns duplicates forever. Once a node has returned more than
+/// this many items per enqueue, it gets only one dequeue in each round of the drain.
 const MAX_DRAINED_PER_ENQUEUE: usize = 4;
 
 const ENQUEUE_OK: ReplyFormat = ReplyFormat {

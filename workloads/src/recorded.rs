@@ -247,7 +247,7 @@ impl KeyLayout {
 /// Decoder for the events of one history, in order.
 pub struct Decoder {
     schema: Schema,
-    /// The initial value of the registers of transactions, unless it is null.
+    /// The initial value of the registers that transactions access, or `None` if it is null.
     initial: Option<CompactString>,
     reads: ReadTracker,
     layout: Option<KeyLayout>,
@@ -358,7 +358,8 @@ impl Decoder {
         Ok(Value::ReadDiff(self.reads.observe(node, &elements)))
     }
 
-    /// Checks that the completion of an add has no value, or that of its invocation.
+    /// Checks that the completion of an add or an enqueue has no value, or repeats the value of its
+    /// invocation.
     fn add_output(
         &mut self,
         add: &Operation,
@@ -429,7 +430,8 @@ impl Decoder {
 
         let (layout, [key, value]) = match (fields.key, tuple(raw)) {
             (Some(key), _) => (KeyLayout::Field, [key, raw]),
-            // The pair of a cas is `[from, to]`, unless its second item is a list.
+            // A pair is `[key, argument]`, except in a cas, where it is `[from, to]` unless its
+            // second item is a list.
             (None, Some([key, value])) if !is_cas || value.starts_with('[') => {
                 (KeyLayout::InValue, [key, value])
             }

@@ -244,7 +244,8 @@ impl Workload for SetWorkload {
         self.check_final_reads(history, &self.audiences)
     }
 
-    /// Checks the final reads or, if there are none, applies Maelstrom's pooled rule.
+    /// Checks the final reads. If there are none, applies Maelstrom's rule, which checks only the
+    /// last read of the whole history.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
         let audiences = stated_audiences(imported);
         if audiences.any_restricted() && imported.nodes.is_empty() {

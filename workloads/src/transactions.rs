@@ -9,7 +9,8 @@
 //! long-lived key, to expose bugs that only affect long lists or old keys. In the final phase,
 //! every key is read once, with the keys distributed round-robin over the nodes. If an acknowledged
 //! append has not been returned by any node, later rounds read its key through every node. The
-//! progress phase retries the keys whose reads failed, and then writes and reads a new key.
+//! progress phase, which then tests that the cluster works again, retries the keys whose reads
+//! failed, and writes and reads a new key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,14 +69,15 @@ pub(crate) struct Transactions {
     frontends: Vec<usize>,
     /// The number of writes that the progress phase has attempted.
     probe_writes: u64,
-    /// The number of keys that probes have used in addition to the first unused one.
+    /// The number of extra keys that `probe_other_key` has used, beyond the one from `unused_key`.
     other_keys: u64,
-    /// The keys of adopted transactions, which replace the pools, and the values written to each.
+    /// The keys of the transactions that a schedule file lists, with the values written to each. If
+    /// there are any, they are used instead of the pools.
     adopted: BTreeMap<u64, BTreeSet<u64>>,
     /// The acknowledged appends that no final read has returned, as keys and values.
     unread: BTreeSet<(u64, u64)>,
     /// The keys that the current round of final reads asks of every node. If there are none, the
-    /// round distributes all keys.
+    /// round divides all keys among the nodes.
     rereads: Vec<u64>,
 }
 

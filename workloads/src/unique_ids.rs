@@ -92,7 +92,7 @@ impl Workload for UniqueIds {
         GENERATE_OK.field
     }
 
-    /// A request that timed out may have consumed an id.
+    /// Returns `false`, because a request that timed out may have consumed an id.
     fn is_read_only(&self, _invocation: &Invocation) -> bool {
         false
     }

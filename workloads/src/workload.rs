@@ -43,8 +43,9 @@ impl Invocation {
 pub struct GeneratorContext<'a> {
     /// The idle process.
     pub process: u64,
-    /// The client slot of the process, in `0..slots`. A slot gets a new process after an `info`. It
-    /// stays with the same node, unless the membership of the cluster changes.
+    /// The client slot of the process, in `0..slots`. A slot runs one process at a time, and gets a
+    /// new one after an operation completes as `info`. It stays with the same node, unless the
+    /// membership of the cluster changes.
     pub slot: usize,
     /// The index of the node that the slot is bound to.
     pub node: usize,
@@ -235,15 +236,15 @@ pub trait Workload: Send {
     }
 
     /// Returns `false` if the final reads must be repeated although the cluster has
-    /// [recovered](Workload::recovered), because a replica may only be behind. Maelstrom does not
-    /// wait for that.
+    /// [recovered](Workload::recovered), because a replica still lacks data and may yet catch up.
+    /// Maelstrom does not wait for that.
     fn has_caught_up(&self, history: &History) -> bool {
         let _ = history;
         true
     }
 
-    /// Returns the nodes whose reads succeeded to the end of recovery, but without data that other
-    /// reads had returned in an earlier round. The workload's checker accepts such nodes.
+    /// Returns the nodes that answered reads until the end of recovery, but still lacked data that
+    /// other reads had returned in an earlier round. The workload's checker accepts such nodes.
     fn lagging_nodes(&self, history: &History) -> Vec<LaggingNode> {
         let _ = history;
         Vec::new()

@@ -17,7 +17,8 @@ const FORGOTTEN_WARNING: &str = "forgotten-commits";
 /// reply may just be stale.
 const MIN_FORGOTTEN: usize = 2;
 
-/// The extent of an operation, as the numbers of completions before its invocation and its completion.
+/// The extent of an operation in real time. `start` and `end` are the numbers of operations that
+/// had completed before it was invoked and before it completed.
 #[derive(Clone, Copy)]
 struct Span {
     start: usize,
@@ -68,8 +69,9 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
         forgotten.clear();
     }
     verdict.metrics.count(FORGOTTEN_COMMITS, forgotten.len());
-    // Prefer an example in which a client's own commit is missing. If there is one, the remark that
-    // all clients share their commits would be misleading.
+    // Prefer an example in which a client's own commit is missing. The text for another client's
+    // commit adds that all clients share their commits, which would point to the wrong cause if the
+    // node also forgets a client's own.
     if let Some(example) = forgotten
         .iter()
         .min_by_key(|each| each.is_of_other_client(history))
@@ -116,7 +118,8 @@ fn collect(history: &History) -> (Commits, Vec<Listing>) {
             }
         }
 
-        // Only an `assign` of a list of keys asks the node.
+        // Only an `assign` with a list of keys sends `list_committed_offsets`. One with explicit
+        // offsets sends no request.
         if operation.f == ASSIGN
             && let Some(keys) = parse(&operation.input)
             && let Some(offsets) = parse(&operation.output)
@@ -239,8 +242,9 @@ fn describe_reply(history: &History, listing: &Listing, key: &str) -> String {
     )
 }
 
-/// Returns the last commit that was acknowledged before `request`, if `reported` is below every
-/// commit that may have been the last one during `request`.
+/// Returns the last commit that was acknowledged before `request`, if the `reported` offset shows
+/// that the node has forgotten it. That is the case if the offset is below every commit that may
+/// have been the latest one at some time during `request`.
 fn missed_commit(reported: i64, request: Span, commits: &[Commit]) -> Option<&Commit> {
     let earlier = &commits[..commits.partition_point(|commit| commit.span.precedes(request))];
     let last = earlier.iter().rfind(|commit| commit.is_acknowledged)?;

@@ -13,9 +13,9 @@ use super::{Messages, Offsets, PolledLog};
 /// Logs are added to a poll until it has this size. Each log and each expected message counts as 1.
 const POLL_SIZE: usize = 32;
 
-/// The number of consecutive failed polls that end a round. It is one more than is needed to prove
-/// a hang, because the first failure may not count: a simulation can send that poll at the same
-/// instant as one that was answered.
+/// The number of consecutive failed polls that end a round, once the node has answered a poll in
+/// it. It is one more than is needed to prove a hang, because the first failure may not count: a
+/// simulation can send that poll at the same instant as one that was answered.
 pub(super) const MAX_ATTEMPTS: usize = MIN_UNANSWERED + 1;
 
 /// The progress of the final polls of one node.
@@ -25,7 +25,7 @@ pub(super) struct FinalReader {
     positions: Offsets,
     /// The keys that this round has yet to read. Each poll asks for the first few.
     queue: VecDeque<String>,
-    /// The number of consecutive failed polls after which the round ends.
+    /// The number of further failed polls after which the round ends.
     attempts_left: usize,
     /// The messages that the node has returned, in all rounds.
     returned: Messages,

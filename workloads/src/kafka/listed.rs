@@ -28,8 +28,9 @@ impl Kafka {
         }
     }
 
-    /// Returns a poll of all keys of `process`, from its own positions. The keys in `value` that it
-    /// lacks are added at offset 0, as after a failed `assign`.
+    /// Returns a poll of all keys that are assigned to `process`, from the offsets that it has
+    /// reached. Any other key in `value` is first assigned to it at offset 0, as after a failed
+    /// `assign`.
     pub(super) fn adopt_poll(
         &mut self,
         value: &str,

@@ -94,8 +94,8 @@ type Messages = BTreeMap<String, BTreeSet<i64>>;
 /// A workload that appends to logs and polls them.
 pub(crate) struct Kafka {
     keys: KeyPool,
-    /// The key and message of each `send` that the schedule lists. If there are any, they are used
-    /// instead of `keys`.
+    /// The key and message of each `send` that a schedule file lists in place of generated ones. If
+    /// there are any, they are used instead of `keys`.
     adopted: BTreeSet<(u64, u64)>,
     /// The highest message that was sent to each key, acknowledged or not.
     highest_messages: BTreeMap<u64, u64>,
@@ -103,7 +103,7 @@ pub(crate) struct Kafka {
     clients: FxHashMap<u64, Offsets>,
     /// The highest offset of each key that any client has sent a commit for, acknowledged or not.
     commits: Offsets,
-    /// For each key, the acknowledged offsets that no poll has returned since.
+    /// For each key, the acknowledged offsets that no poll has returned since their acknowledgment.
     unpolled: Messages,
     /// The messages that every node should return: those that were acknowledged, and the others of
     /// the same keys that a final poll has returned.
@@ -151,7 +151,8 @@ impl Kafka {
         invocation(SEND, &json!([[SEND, write.key.to_string(), write.value]]))
     }
 
-    /// Returns a `send` of a new message to `key`. The pool must not be used afterwards.
+    /// Returns a `send` of a new message to `key`. `self.keys` must not generate writes afterwards,
+    /// because it could choose the same message again.
     fn probe_send(&mut self, key: u64) -> Invocation {
         let value = self.highest_messages.get(&key).map_or(1, |last| last + 1);
         self.send(Write { key, value })
@@ -260,7 +261,8 @@ impl Kafka {
         for log in &polled {
             self.mark_polled(log);
 
-            // Once a node has returned a message that was never acknowledged, all should.
+            // Once a node has returned a message that was never acknowledged, expect it from all
+            // nodes.
             if let Some(expected) = self.expected.get_mut(&log.key)
                 && log.offsets.iter().any(|offset| !expected.contains(offset))
             {

@@ -65,7 +65,7 @@ fn sample_regular(n: usize, degree: usize, rng: &mut Rng) -> Links {
 #[derive(Default)]
 struct Pairing {
     links: Links,
-    /// The same links in a list, from which a random one can be drawn.
+    /// The same links in a list, from which one can be chosen at random.
     list: Vec<Edge>,
 }
 
@@ -147,7 +147,8 @@ pub(super) fn small_world(n: usize, nearest: usize, shortcuts: f64, rng: &mut Rn
             continue;
         }
 
-        // Draw until the link is new. The check above ensures that such a link exists.
+        // Choose random nodes until the link is new. The check above ensures that such a link
+        // exists.
         let end = loop {
             let end = rng.random_range(0..n);
             if end != node && links.insert(link(node, end)) {
