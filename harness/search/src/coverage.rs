@@ -22,8 +22,8 @@ pub struct Coverage {
     /// The number of completed runs that tried to inject a fault. An undecided run counts even if
     /// it ended before its faults started.
     pub runs_with_faults: u64,
-    /// The number of planned runs with only one kind of fault, such as kills, that were not
-    /// completed.
+    /// The number of runs with a single kind of fault, such as only kills, that the hunt planned
+    /// but did not complete.
     pub missing_single_runs: u64,
     /// The runs that were neither valid nor invalid.
     pub undecided: Undecided,

@@ -43,7 +43,7 @@ impl SearchOptions {
         self.budget.unwrap_or(Duration::from_secs(60 * minutes))
     }
 
-    /// Returns the limit of a search. `max` applies unless the user has set a budget.
+    /// Returns the time limit of a search. `max` applies unless the user has set a budget.
     pub(super) fn limit(&self, spec: &RunSpec, max: Duration) -> Limit {
         Limit {
             min: self.nominal_budget(spec),

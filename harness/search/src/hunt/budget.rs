@@ -1,5 +1,9 @@
 //! Divides the wall time of a hunt among profiling, the search and shrinking, and bounds the cost
 //! of one run.
+//!
+//! Cost is counted in the engine's events. A *storm* is a run whose nodes send far more messages
+//! than they did without faults, when they were profiled. A *confirmation* repeats a failing run
+//! with longer waits, in case its nodes were only slow.
 
 use std::time::Duration;
 
@@ -18,7 +22,8 @@ const MAX_EVENTS: f64 = 600_000.0;
 /// The limit on the events of one run, per minute of budget, for nodes that run inside this
 /// process. Their events are much cheaper than those of programs.
 const IN_PROCESS_EVENTS: f64 = 12_000_000.0;
-/// The factor by which a run may have more events than its profile predicts.
+/// The factor by which a run may have more events than profiling predicts, before it counts as a
+/// storm.
 const TOLERANCE: f64 = 5.0;
 const EVENTS_PER_OPERATION: f64 = 100.0;
 /// The number of recovery times that it takes to show that a cluster makes no progress.
@@ -94,8 +99,8 @@ pub(super) fn long_recovery(failed: &Report, event_limit: u64) -> Duration {
 /// Returns the number of events that a hunt may spend on confirming failures, when its runs have
 /// had `total_events` so far. `run` is any of those runs, and tells whether programs are simulated.
 pub(super) fn confirmation_allowance(run: &RunSpec, total_events: u64) -> u64 {
-    // Add a constant, because early in a hunt the share is so small that confirmations would exceed
-    // it by chance.
+    // Add a constant to the confirmations' share of all events. Early in a hunt, that share is so
+    // small that confirmations would exceed it by chance.
     let slack = if run.simulates_programs() {
         MIN_EVENTS
     } else {

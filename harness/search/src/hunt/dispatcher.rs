@@ -6,9 +6,9 @@
 //! ```
 //!
 //! The results of earlier runs decide whether a run is omitted, and whether its failure needs a
-//! confirmation. Both decisions become final only when the run is the oldest pending one, so they
-//! come out the same as with a single job. Additional jobs only work ahead, and their results are
-//! discarded if they turn out not to be needed.
+//! *confirmation*, which repeats the run with longer waits. Both decisions become final only when
+//! the run is the oldest pending one, so they come out the same as with a single job. Additional
+//! jobs only work ahead, and their results are discarded if they turn out not to be needed.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -44,7 +44,8 @@ const MAX_PENDING_PER_JOB: usize = 64;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Searching,
-    /// The time is up, and there is no finding yet. Confirmations may use the time for shrinking.
+    /// The time is up, and there is no finding yet. Confirmations may continue, and use the time
+    /// that shrinking would otherwise get.
     Confirming,
     /// All jobs are canceled.
     Stopping,
@@ -285,8 +286,8 @@ impl<'a> Dispatcher<'a> {
         None
     }
 
-    /// Returns `true` if the runs in the tally have made this run unnecessary. Such a run is
-    /// omitted, and not given other faults, so that a seed always stands for the same run.
+    /// Returns `true` if the runs in the tally have made this run unnecessary. The hunt omits such
+    /// a run instead of giving it other faults, so that a seed always stands for the same run.
     fn is_omitted(&self, id: RunId, draw: &Draw) -> bool {
         let swarm = self.worker.swarm;
         let has_finding = !self.tally.groups.is_empty();

@@ -3,7 +3,9 @@
 //! A bug that shows in every run must not hide a rare one. Each safety violation is therefore
 //! reported, whatever else went wrong in its run. A violation is merged with another failure only
 //! if both describe the same anomaly or occur in the same runs, and the merged finding still names
-//! both. Lost data is merged only with other lost data.
+//! both. Lost data is listed as a symptom only of other lost data.
+//!
+//! An *optional fault* is one that a correct node need not tolerate, such as a duplicated message.
 
 use std::time::Duration;
 
@@ -47,7 +49,8 @@ pub(super) struct Failure {
     pub key: String,
     /// The position among the causes of the run, of which the first is the most important.
     pub rank: usize,
-    /// `true` if the cause was proved, and is not only a kind of anomaly.
+    /// `true` if the analysis has explained why the anomalies occurred, and has not only named
+    /// their kind.
     pub is_explained: bool,
     /// `true` if acknowledged data is gone.
     pub is_loss: bool,
@@ -108,7 +111,8 @@ impl Failure {
         self.is_dead_thread() || self.is_violation(ViolationKind::NotServing)
     }
 
-    /// Returns the specification of a single run that shows the failure, given that of its `trial`.
+    /// Returns the specification with which a run outside the hunt shows the failure. `trial` is
+    /// the specification with which the hunt has seen it.
     pub(super) fn reproducing(&self, trial: &RunSpec) -> RunSpec {
         // A hunt reports partial failures by default, but a single run needs `--strict` to fail on
         // them.
@@ -273,7 +277,8 @@ impl Failure {
         Failure::all(report).any(|other| self.resembles(&other))
     }
 
-    /// Returns `true` if another run has this failure too, but with an excuse.
+    /// Returns `true` if another run has the same kind of anomaly, but the anomaly was excused and
+    /// did not make that run invalid.
     pub(super) fn is_excused_in(&self, report: &Report) -> bool {
         report.excused.iter().any(|anomaly| {
             self.family == Family::Kind(anomaly.kind.clone()) && self.assertion == anomaly.assertion
@@ -353,7 +358,8 @@ pub(crate) fn is_safety_violation(report: &Report, key: &str) -> bool {
     Failure::all(report).any(|failure| failure.key == key && failure.is_proved_unsafe())
 }
 
-/// Returns `true` if a run shows the cause with this `key` only by waiting out its recovery time.
+/// Returns `true` if a run has to wait until its recovery time is over before it shows the cause
+/// with this `key`.
 pub(crate) fn waits_out_recovery(report: &Report, key: &str) -> bool {
     Failure::all(report)
         .any(|failure| failure.key == key && (failure.may_be_late || failure.is_loss))
@@ -374,8 +380,8 @@ fn anomalies_of<'a>(cause: &'a Cause, report: &'a Report) -> impl Iterator<Item 
         .filter_map(|&index| report.anomalies.get(index))
 }
 
-/// Returns the class of a cause. That is a liveness class only if all anomalies of the cause have
-/// liveness classes.
+/// Returns the class of a cause. That is a liveness class only if all conclusive anomalies of the
+/// cause have liveness classes.
 fn class_of(cause: &Cause, report: &Report) -> Class {
     anomalies_of(cause, report)
         .filter(|anomaly| !anomaly.inconclusive)

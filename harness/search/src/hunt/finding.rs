@@ -1,4 +1,7 @@
 //! The last phase of a hunt: shrinks one run for each cause, and stores the minimized run.
+//!
+//! A run is *confirmed* once it has failed with the full waits, which the search shortens. An
+//! *optional fault* is one that a correct node need not tolerate, such as a duplicated message.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -62,7 +65,7 @@ pub struct Finding {
     /// run that shows it. If the minimized run is not confirmed, its own cause is listed too.
     pub symptoms: BTreeMap<String, PathBuf>,
     /// How often the minimized run failed when it was repeated. `None` for a deterministic
-    /// simulation, or if the repetitions were canceled.
+    /// simulation, or if the repetitions could not be completed.
     #[doc(hidden)]
     pub reproduction: Option<Reproduction>,
 }
@@ -127,7 +130,8 @@ impl Investigator<'_> {
     /// Shrinks the group at `index` within the `limit`, stores the minimized run, and adds the
     /// finding to `hunt` unless the group turns out to repeat another one.
     ///
-    /// Returns an error only if there is no regression test. Other errors are recorded in `hunt`.
+    /// Returns an error only if the regression test cannot be made or saved. Other errors are
+    /// recorded in `hunt`.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub(super) fn investigate(
         &self,

@@ -31,7 +31,7 @@ pub(super) struct FailureGroup {
     pub first_run: RunId,
     /// The report of the first run.
     pub report: Report,
-    /// The trial that has confirmed the failure of the first run.
+    /// The execution of the first run that has confirmed the failure, with its files.
     pub evidence: Option<Arc<Evidence>>,
     /// The time until any run showed this cause.
     pub found_after: Duration,
@@ -47,7 +47,8 @@ pub(super) struct Occurrence {
     pub report: Report,
     /// The time from the start of the search to the end of the run.
     pub after: Duration,
-    /// The trials of the run that have failed, in order.
+    /// The executions (trials) of the run that have failed, in order. A run has several if it was
+    /// repeated, for example with a longer wait.
     pub evidence: Vec<Arc<Evidence>>,
 }
 
@@ -128,8 +129,9 @@ pub(super) trait Group {
     fn absorb(&mut self, other: Self);
 }
 
-/// Keeps one group per bug, as far as that can be told. Returns lost data first, then the others
-/// by severity, and otherwise in the order of their first runs. Expected failures come last.
+/// Keeps one group per bug, as far as that can be told. Returns lost data first, then the others by
+/// severity, and otherwise in the order of their first runs. The expected failures of a node that
+/// crashes and stores nothing come last.
 pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
     // The best description of a bug comes first, so that it absorbs the others.
     groups.sort_by_key(|group| {
@@ -175,7 +177,8 @@ pub(super) fn merge<G: Group>(mut groups: Vec<G>) -> Vec<G> {
     merged
 }
 
-/// Returns `true` if `group` occurs in the runs of `head`, and can be filed under it.
+/// Returns `true` if most runs of `group` are also runs of `head`, and `group` can be listed as a
+/// symptom of `head`.
 fn accompanies(group: &impl Group, head: &impl Group) -> bool {
     // Do not merge a failure of the fault-free run with one that first occurred under faults. The
     // former is in every run, so the two would share runs even if they are unrelated.

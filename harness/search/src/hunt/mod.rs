@@ -4,8 +4,9 @@
 //!   profile the node ─► search: draw and execute runs ─► group by cause ─► shrink each ─► findings
 //! ```
 //!
-//! The search has stages: a few simple runs, and then one run per seed until the budget is
-//! exhausted.
+//! *Profiling* measures how the nodes behave. Each run is then *drawn*, which means that its
+//! options and faults are chosen at random from a seed. The search has stages: a few simple runs,
+//! and then one run per seed until the budget is exhausted.
 //!
 //! A failure that may only be due to a lack of time is *confirmed* by repeating its run with longer
 //! waits. A *storm* is a run whose nodes send far more messages than they do without faults.
@@ -165,9 +166,9 @@ impl Hunt {
     /// its findings are stored.
     ///
     /// # Errors
-    /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
-    /// Any other error is recorded in the outcome, and ends only the search or the shrinking during
-    /// which it occurs.
+    /// Returns an error if the node cannot be profiled, or if the first finding or its directory
+    /// cannot be saved. Any other error is recorded in the outcome, and ends only the search or the
+    /// shrinking during which it occurs.
     #[expect(clippy::disallowed_methods, reason = "budgets are wall time")]
     pub fn run(
         &self,
@@ -309,7 +310,8 @@ impl Hunt {
             .try_fold(0, |sum, index| seeds.count(index)?.checked_add(sum))
     }
 
-    /// Returns the number of runs of a [`Stage::Single`] that belong to this shard.
+    /// Returns the number of runs with a single kind of fault ([`Stage::Single`]) for which `seeds`
+    /// has a seed. A shard of a hunt may have only some of them.
     fn single_runs(&self, seeds: &dyn Seeds) -> u64 {
         self.stages
             .iter()

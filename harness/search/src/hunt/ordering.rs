@@ -39,8 +39,9 @@ impl OrderExperiment<'_> {
         let setup = &self.failing.setup;
         let plan = &setup.faults.plan;
 
-        // Skip the experiment for a live run, which may pass by chance, and for a run with
-        // duplicates, which `--fifo` would remove as well.
+        // Skip the experiment for a live run, which may pass by chance, and for a run whose links
+        // are already ordered. Also skip it for a run with duplicates, because `--fifo` would
+        // remove those as well.
         let is_comparable =
             setup.spec.sim() && plan.network.fifo != Some(true) && !plan.has_duplication();
         let seed = setup.spec.seed();
@@ -97,8 +98,8 @@ impl OrderExperiment<'_> {
         Ok(report.is_some_and(|report| self.failure.is_ruled_out_by(&report)))
     }
 
-    /// Returns the report of a repetition, or `None` if it was interrupted or its options are
-    /// invalid.
+    /// Returns the report of a repetition, or `None` if it was interrupted, the harness failed
+    /// during it, or its options are invalid.
     fn run(&mut self, setup: &Setup, seed: Seed) -> Result<Option<Report>, RunError> {
         let spec = RunSpec {
             seed: Some(seed),

@@ -1,8 +1,9 @@
 //! Decides the outcome of one run of a hunt, and repeats the run with other options if necessary.
 //!
-//! The hunt has guessed the run's length, recovery time and latency, and must not blame the nodes for
-//! a bad guess. It therefore repeats some runs with other values. It never changes a verdict: the
-//! result is the report of one of those trials, as `swelkie test` would have judged it.
+//! The hunt has guessed the run's length, recovery time and latency, and must not blame the nodes
+//! for a bad guess. It therefore repeats some runs with other values. Each execution of a run is
+//! called a *trial*. The hunt never changes a verdict: the result is the report of one of the
+//! trials, as `swelkie test` would have judged it.
 
 use std::time::Duration;
 
@@ -52,8 +53,8 @@ pub(super) fn settle(
     max_events: Option<u64>,
     mut execute: impl FnMut(RunSpec, Option<u64>) -> Result<Report, RunError>,
 ) -> Result<(Report, Vec<Failure>), RunError> {
-    // A shortened trial proves nothing, so repeat it with the full waits. If it failed, allow more
-    // events, because the rerun will probably have to sit through those waits.
+    // A trial whose waits were shortened proves nothing, so repeat it with the full waits. If it
+    // failed, allow more events, because the rerun will probably have to sit through those waits.
     let has_failed = report.exit_status == ExitStatus::Failure;
     if report.run.was_shortened && (has_failed || !is_cut_short(&report)) {
         let factor = if has_failed { CONFIRMATION_GROWTH } else { 1 };
@@ -73,7 +74,8 @@ pub(super) fn settle(
         let mut repeated = execute(spec, Some(limit))?;
         reruns.push(rerun);
 
-        // Of two runs with the same failure, the shorter one counts, which is faster to shrink.
+        // If two trials have the same failure, return the shorter one, because it is faster to
+        // shrink.
         match rerun {
             Rerun::LongerRecovery(recovery) => {
                 let remaining = Failure::reportable(&repeated);
@@ -255,7 +257,8 @@ fn warn_of_event_limit(report: &mut Report, limit: u64, cost: Cost) {
     report.warnings = vec![Warning::new(WarningKind::EventLimit, text)];
 }
 
-/// Returns a `drawn` run with the changes under which the search has produced its `report`.
+/// Returns the `drawn` run with the time limit, recovery time and latency of its `report`. They
+/// differ from the drawn values if the report is that of a rerun.
 pub(super) fn as_judged(drawn: RunSpec, report: &Report) -> RunSpec {
     RunSpec {
         time_limit: report.spec.time_limit,

@@ -1,5 +1,8 @@
 //! Accumulates the results of a hunt's runs, and decides from them which later runs and
 //! confirmations are worthwhile.
+//!
+//! The first execution (*trial*) of a run has short waits. A *confirmation* repeats a failing run
+//! with longer waits, in case its nodes were only slow.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -110,8 +113,9 @@ impl Tally {
             }
         }
 
-        // If the control run was canceled, record the failures only as unconfirmed. They may be
-        // known failures that need an optional fault, and would wrongly appear as new findings.
+        // A control run repeats a run without an optional fault, to see if the failures need that
+        // fault. If it was canceled, record the failures only as unconfirmed. They may be known
+        // failures that need an optional fault, and would wrongly appear as new findings.
         if run.lacks_control && !self.groups.is_empty() {
             let spec = as_judged(draw.spec.clone(), &run.report);
             for failure in &run.failures {

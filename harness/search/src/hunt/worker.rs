@@ -1,8 +1,9 @@
 //! Executes one run of a hunt, with all its reruns. A worker knows nothing about other runs.
 //!
-//! The first trial of a run is [shortened](Rules::is_shortened). Some of its failures, such as a
-//! stall or a lost value, may be due to a lack of time. Confirming one can cost more than a hundred
-//! ordinary runs, so that is a separate step, which the dispatcher may leave out.
+//! Each execution of a run is called a *trial*. The first trial has
+//! [shortened](Rules::is_shortened) waits. Some of its failures, such as a stall or a lost value,
+//! may be due to a lack of time. Confirming such a failure with longer waits can cost more than a
+//! hundred ordinary runs, so that is a separate step, which the dispatcher may leave out.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -226,7 +227,8 @@ impl Worker<'_> {
             | WarningKind::UnstartedFaults
             | WarningKind::UntestedRecovery => given.faults.is_some(),
             // A fault that this run lacks occurs in other runs of the hunt. Keep the warning only
-            // if the user set spares, but the nodes list no action to add one.
+            // if the user has asked for spare nodes, but the nodes list no operator action that
+            // adds a member.
             WarningKind::MissingFault => {
                 let mut actions = self.swarm.profile.actions.iter();
                 given.spares.is_some() && actions.all(|each| each.change() != Some(Change::Add))

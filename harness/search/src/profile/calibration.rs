@@ -53,7 +53,8 @@ const MIN_FAILOVER_OPERATIONS: usize = 2;
 /// for a timeout.
 const CLIENTS_PER_NODE: usize = 16;
 
-/// The number of operations in the run that measures recovery.
+/// The number of operations in the simulation that measures recovery, unless the user has set the
+/// rate.
 pub(crate) const BACKLOG_OPERATIONS: f64 = 400.0;
 /// The factor by which the run that measures recovery is shorter than the fault-free run.
 const RECOVERY_RUN_TIME_DIVISOR: u32 = 4;
@@ -340,9 +341,9 @@ impl<'a> Calibration<'a> {
     /// Measures how long the cluster takes to recover. One node is isolated while the clients are
     /// active. The result is the time from the end of that partition until the final reads agree.
     ///
-    /// Returns zero if the workload has no final reads, or if the nodes never agree. The
-    /// measurement is also skipped if runs are expensive and the workload orders its operations,
-    /// because such nodes have little to catch up on.
+    /// Returns zero if the workload has no final reads, or if the nodes do not agree before the run
+    /// ends. The measurement is also skipped if runs are expensive and the workload orders its
+    /// operations, because such nodes have little to catch up on.
     pub(super) fn measure_recovery(&mut self, profile: &Profile) -> Result<Duration, RunError> {
         let mut spec = self.fault_free.clone();
         let is_ordered = spec.workload_properties().search.orders_operations;
@@ -477,8 +478,9 @@ impl Records {
         }
     }
 
-    /// Returns the time until the cluster served its clients, and none of them was still waiting
-    /// for an earlier request.
+    /// Returns the time from the start of operations until the cluster had begun to serve its
+    /// clients and all earlier requests had completed. An answer counts as served only if it came
+    /// within `patience`.
     fn startup_time(&self, patience: Duration) -> Duration {
         let ready = match Outage::find(&self.attempts, patience) {
             Outage::None => None,

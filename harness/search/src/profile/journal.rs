@@ -77,7 +77,8 @@ impl Traffic {
         Ok(traffic)
     }
 
-    /// Adds the segments to the counts of messages.
+    /// Moves the segments (the data on sockets) into the counts of messages. `offsets` says where
+    /// the type of a segment is in its data.
     pub(super) fn classify(&mut self, offsets: &TagOffsets) {
         for segment in std::mem::take(&mut self.segments) {
             self.count_between_nodes(offsets.classify(&segment).as_ref(), segment.transmission);
@@ -96,8 +97,8 @@ impl Traffic {
         }
     }
 
-    /// Returns the longest regular interval at which timers send one type of message, or any
-    /// message. Returns zero if there is none.
+    /// Returns the longest regular interval between the sends of timers. Intervals are measured for
+    /// each type of message, and for all types together. Returns zero if there is none.
     pub(super) fn longest_period(&self) -> Duration {
         let mut periods = Vec::from_iter(regular_period(&self.timer_intervals));
         for sent in self.node_messages.values() {
@@ -117,8 +118,8 @@ impl Traffic {
         periods.into_iter().max().unwrap_or_default()
     }
 
-    /// Returns `true` if the largest message has grown by half from the first third of the run to
-    /// the last.
+    /// Returns `true` if the largest message in the last third of the messages is more than 1.5
+    /// times as large as the largest in the first third.
     pub(super) fn has_growing_messages(&self) -> bool {
         let third = self.sizes.len() / 3;
         let sizes = self.sizes.iter().map(|&(_, size)| size);
@@ -131,8 +132,8 @@ impl Traffic {
     pub(super) fn roles(&self) -> BTreeMap<MessageKind, MessageRole> {
         let mut roles = BTreeMap::new();
         for (kind, sent) in &self.node_messages {
-            // Require two thirds of the messages to be responses. Up to half of a broadcast goes
-            // back to the node that prompted it, and so looks like a response.
+            // Require more than two thirds of the messages to be responses. Up to half of a
+            // broadcast goes back to the node that prompted it, and so looks like a response.
             let responses = sent.iter().filter(|sent| sent.is_response).count();
             let role = if 3 * responses > 2 * sent.len() {
                 MessageRole::Response
@@ -181,7 +182,8 @@ struct NodeActivity {
     /// The time of the last delivery, or of the last send to a node or service.
     last_event: Time,
     last_timer: Option<Time>,
-    /// The node that sent the last delivered message, if a node did.
+    /// The node that sent the last delivered message. `None` if no node sent it, or if a timer has
+    /// fired since.
     last_sender: Option<usize>,
 }
 
@@ -324,7 +326,8 @@ impl JournalReader {
     }
 }
 
-/// Returns the type of a message, unless it would need escaping in a schedule.
+/// Returns the type of a message, unless it has none, or the type is too long or would need
+/// escaping in a schedule.
 fn plain_type(body: &[u8]) -> Option<String> {
     let Header { kind, .. } = serde_json::from_slice(body).ok()?;
     let is_plain = (1..=MAX_TYPE_LENGTH).contains(&kind.len())

@@ -226,8 +226,8 @@ fn has_tag_at(segments: &[&Segment], offset: usize) -> bool {
     let count: usize = by_link.values().map(Vec::len).sum();
     let has_few_values = (2..=MAX_TAGS.min(count / SEGMENTS_PER_TAG)).contains(&tags.len());
     let is_number = by_link.values().flatten().any(u8::is_ascii_digit);
-    // Require some value to come back after a different one. That rules out addresses, incarnations
-    // and terms, which never return to an earlier value.
+    // Require some value to come back after a different one. That rules out fields such as an
+    // address, a restart count or a Raft term, which never return to an earlier value on one link.
     let recurs = by_link
         .values()
         .any(|values| !values.iter().dedup().all_unique());

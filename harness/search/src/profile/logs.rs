@@ -52,9 +52,9 @@ impl Logs {
         }
     }
 
-    /// Returns the regular expressions of the rare lines. A line is rare if this run logged it only
-    /// a few times, at least once since `first_fault`, and at least as often as the fault-free
-    /// `baseline` did.
+    /// Returns the regular expressions of the rare lines. A line is rare if this run logged it
+    /// between two and `MAX_OCCURRENCES` times, at least once since `first_fault`, and at least as
+    /// often as the fault-free `baseline` did.
     pub(super) fn rare(&self, first_fault: Time, baseline: &Logs) -> Vec<String> {
         let mut rare = Vec::new();
         for (regex, times) in &self.0 {

@@ -61,8 +61,8 @@ pub(super) struct Profile {
     /// The time in which the cluster reacts to a fault, such as an election timeout or a gossip
     /// interval.
     pub time_scale: Duration,
-    /// The time within which nodes may expect to hear from each other. It is shorter than the time
-    /// scale if a failover takes many heartbeats.
+    /// The time within which nodes may expect to hear from each other, estimated as a few periods
+    /// of their timers. It is shorter than the time scale if a failover takes many heartbeats.
     pub message_scale: Duration,
     /// The median time of an operation, but at most the time scale.
     pub response_time: Duration,
@@ -82,8 +82,9 @@ pub(super) struct Profile {
     pub rejects_requests: bool,
     /// `true` if messages grow with the number of operations, so that a run's cost is quadratic.
     pub has_growing_messages: bool,
-    /// The time that the nodes took to agree after a partition during [`BACKLOG_OPERATIONS`], or
-    /// zero if they did not. This reveals slow retries and small batches.
+    /// The time that the nodes took to agree after a partition that lasted for
+    /// [`BACKLOG_OPERATIONS`] operations, or zero if they did not agree or it was not measured.
+    /// This reveals slow retries and small batches.
     pub recovery_time: Duration,
     /// The number of messages of each type that nodes sent to other nodes or services in a run
     /// without faults. It is zero for a type that appeared only under faults.
@@ -234,8 +235,8 @@ impl Profile {
             timing.failover = pause_results.failover;
         }
 
-        // Infer the tags of socket data from the run that pauses each node, because it has the most
-        // kinds of traffic.
+        // Infer where socket data has its type (its tag) from the run that pauses each node,
+        // because that run has the most kinds of traffic.
         let varied = pause_results.traffic.first().unwrap_or(&baseline.traffic);
         let offsets = TagOffsets::infer(varied.segments.iter());
         profile.uses_sockets = !varied.segments.is_empty();
@@ -305,7 +306,8 @@ impl Profile {
             .collect()
     }
 
-    /// Returns the types of the requests between nodes, or none if no type of message answers them.
+    /// Returns the types of the requests between nodes. The list is empty if the nodes send each
+    /// other no responses at all.
     pub(super) fn requests(&self) -> Vec<&MessageKind> {
         if !self
             .roles

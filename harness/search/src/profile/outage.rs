@@ -15,13 +15,14 @@ use itertools::Itertools as _;
 use swelkie_protocol::{ErrorCode, Time};
 use swelkie_store::archive::{Completion, StoredOperation};
 
-/// The number of served operations that one disturbed operation outweighs.
+/// The number of served operations that it takes to cancel out one *disturbed* operation, which is
+/// one that failed or was answered late.
 const DISTURBANCE_WEIGHT: i64 = 3;
 /// An outage has ended only if at least this many operations are served after it. Each later
 /// disturbed operation requires this many more.
 const CONFIRMING_OPERATIONS: usize = 8;
 
-/// The errors with which a working cluster answers.
+/// The errors that even a working cluster returns, so that they count as service.
 const ANSWERS: [ErrorCode; 3] = [
     ErrorCode::NotSupported,
     ErrorCode::KeyDoesNotExist,

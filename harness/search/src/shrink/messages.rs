@@ -1,8 +1,9 @@
 //! A step of shrinking that replaces link faults and random latencies with faults on the individual
 //! messages that they affected.
 //!
-//! A random fault draws once per message, so removing any message changes the fate of all later
-//! ones. A fault on one message is independent of the others, and shows which message matters:
+//! A random fault makes one random choice per message, so removing any message changes the fate of
+//! all later ones. A fault on one message is independent of the others, and shows which message
+//! matters:
 //!
 //! ```text
 //!   kind = "loss"                    kind = "loss"
@@ -33,20 +34,21 @@ const MAX_NEW_FAULTS: usize = 1000;
 /// With exponential latency, 5% of the messages do.
 const OUTLIER_FACTOR: u32 = 3;
 
-/// The faults and network conditions of a setup that are to be replaced with faults on single
-/// messages.
+/// The faults and network conditions that are to be replaced with faults on single messages. They
+/// are the *sources* of the drops, duplicates and delays in a run.
 #[derive(Default)]
 pub(super) struct Sources {
     /// The names of scheduled link faults.
     pub faults: BTreeSet<String>,
     /// `true` to replace the conditions that last for the whole run.
     pub permanent: bool,
-    /// `true` to replace the drawn latency between nodes with its mean.
+    /// `true` to replace the random latency between nodes with its mean.
     pub latency: bool,
 }
 
 impl Sources {
-    /// Returns the random link faults of `setup`, or `None` if it has none.
+    /// Returns the random link faults and the permanent network conditions of `setup`, or `None` if
+    /// it has neither.
     pub(super) fn random_faults(setup: &Setup) -> Option<Sources> {
         let faults = setup.scheduled_faults().iter();
         let random = faults.filter(|fault| effect_of(fault).is_some_and(is_random));
@@ -66,8 +68,8 @@ impl Sources {
         })
     }
 
-    /// Returns `fault` as a source, or `None` if it is not a link fault or is already limited to a
-    /// number of messages.
+    /// Returns `fault` as a source, or `None` if it is not a link fault, is a reset, or is already
+    /// limited to a number of messages.
     pub(super) fn broad_fault(fault: &Fault) -> Option<Sources> {
         effect_of(fault)?;
         let filter = fault.reactive.filter.as_ref();
@@ -120,9 +122,9 @@ pub(super) fn is_drawn(latency: Latency) -> bool {
 
 /// Returns the setups in which faults on single messages replace `sources`, smallest first.
 ///
-/// The journal does not say which fault delayed a message, so every transit time that differs from
-/// the network's mean latency is treated as a delay. If the latency is random, the first candidate
-/// keeps only the delays that are far above the mean.
+/// The journal does not say which fault delayed a message. Wherever a source may have caused a
+/// delay, every transit time that differs from the network's mean latency is treated as a delay. If
+/// the latency is random, the first candidate keeps only the delays that are far above the mean.
 pub(super) fn replace(
     failing: &FailingRun,
     recording: &Recording,

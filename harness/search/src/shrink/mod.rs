@@ -214,9 +214,10 @@ pub struct Shrunk {
     /// `false` if shrinking stopped early, so that a smaller run may exist.
     pub is_complete: bool,
     /// `false` if there was no time to repeat the minimized run with as long a wait as the original
-    /// had, so that its nodes may only be slow. The regression test has the full wait.
+    /// had, in which case its nodes may only be slow. The regression test has the full wait.
     pub is_confirmed: bool,
-    /// The number of runs that shrinking needed, which is the same for any number of jobs.
+    /// The number of runs that shrinking needed. Unless a time limit ended shrinking, it is the
+    /// same for any number of jobs.
     pub runs: u64,
 }
 
@@ -236,8 +237,9 @@ impl Shrunk {
         if let Some(run) = &mut smaller {
             match trials.confirm(run) {
                 Confirmation::Confirmed(evidence) => {
-                    // Keep the trial's report if the confirmation had a longer recovery. Its
-                    // additional final reads would inflate the number of operations that we report.
+                    // Keep the candidate's own report if the run that confirmed it had a longer
+                    // recovery. The additional final reads of that run would inflate the number of
+                    // operations that we report.
                     if trials.long_recovery.is_none() {
                         run.report = evidence.report.clone();
                     }

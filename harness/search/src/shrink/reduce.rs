@@ -1,5 +1,5 @@
-//! Reductions of the faults and options of a failing run. Each returns candidate setups, smallest
-//! first.
+//! Reductions of the faults and options of a failing run. Most return candidate setups (the inputs
+//! of a run), smallest first.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -102,7 +102,7 @@ pub(super) fn remove_random_faults(failing: &FailingRun) -> Vec<Setup> {
     Vec::from_iter(sources.map(|sources| sources.remove_from(failing)))
 }
 
-/// Tries no latency, and then constant latency. With drawn latency, removing a message changes the
+/// Tries no latency, and then constant latency. With random latency, removing a message changes the
 /// latencies of all later messages.
 pub(super) fn simplify_latency(FailingRun { setup, .. }: &FailingRun) -> Vec<Setup> {
     let mut candidates = Vec::new();

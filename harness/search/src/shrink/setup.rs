@@ -53,7 +53,7 @@ impl Setup {
         Ok(Setup { spec, faults })
     }
 
-    /// Returns the specification of a trial.
+    /// Returns the specification of a trial, which is a run that tests this setup.
     ///
     /// The trial reads the very schedule file that would be saved for the user, so a failure that
     /// shrinking has seen is one that the file reproduces.
@@ -187,7 +187,7 @@ impl FailingRun {
         (kept.len() < all.len()).then(|| self.with_faults(kept))
     }
 
-    /// Returns the setup with only some of its `faults`.
+    /// Returns the setup of this run with only the given `faults`, which replace its own.
     ///
     /// If a fault was to start after a fault that is now removed, it starts by the clock instead,
     /// counting from the time at which the removed fault ended in this run. A fault that targets

@@ -28,9 +28,11 @@ const MAX_NARROWED_FAULTS: usize = 6;
 /// One way to make a run smaller.
 #[derive(Clone, Copy)]
 enum Step {
-    /// Takes the first of some candidates that fails, for as long as there is one.
+    /// Replaces the run with the first of the function's candidates that fails, and repeats that
+    /// until none fails.
     Reduce(fn(&FailingRun) -> Vec<Setup>),
-    /// Like [`Step::Reduce`], for candidates that may leave too little time for any operation.
+    /// Like [`Step::Reduce`], but makes the run shorter. It is skipped if the failure is that no
+    /// operation succeeded.
     Shorten(fn(&FailingRun) -> Vec<Setup>),
     RemoveFaults,
     RemoveNodes,
@@ -38,7 +40,8 @@ enum Step {
     RemoveOperations,
     /// Replaces repeating triggers with the activations that are needed.
     SplitTriggers,
-    /// Replaces random effects with faults on the messages that are needed.
+    /// Replaces random drops, duplicates and delays with faults on the individual messages that the
+    /// failure needs.
     Isolate(fn(&Setup) -> Option<Sources>),
     /// Narrows a link fault to one burst of messages of one type on one link, if the failure needs
     /// no more than that.
@@ -214,7 +217,8 @@ impl List<'_> {
     }
 }
 
-/// Applies steps to a run. Each method returns `true` if it has replaced the run.
+/// Applies steps to a run. The methods that implement a step return `true` if they have replaced
+/// the run.
 #[derive(Clone, Copy)]
 struct Shrinker<'a> {
     trials: &'a Trials<'a>,

@@ -1,4 +1,7 @@
 //! Runs the candidates of shrinking, in parallel and within a budget.
+//!
+//! To save time, candidates wait only briefly for the cluster to recover. The smallest failing
+//! candidate is then *confirmed*: it is repeated with the full waits, in case it was only slow.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -36,13 +39,14 @@ const RECOVERY_DIVISOR: u32 = 10;
 /// because their nodes are slow.
 const MIN_RECOVERY: Duration = Duration::from_secs(10);
 
-/// The time by which a confirmation may outlast an interrupt.
+/// The time for which a confirmation may continue after an interrupt.
 const INTERRUPT_GRACE: Duration = Duration::from_millis(300);
 
 /// The runs of one search for a smaller run that fails with a given cause.
 ///
-/// The results do not depend on the number of jobs. Parallel jobs only try later candidates in
-/// advance, and those attempts are forgotten if an earlier candidate fails.
+/// Unless the time limit ends the search, the results do not depend on the number of jobs. Parallel
+/// jobs only try later candidates in advance, and those attempts are forgotten if an earlier
+/// candidate fails.
 pub(crate) struct Trials<'a> {
     /// The key of the cause that every candidate must show.
     pub cause: &'a str,
@@ -103,8 +107,9 @@ pub(super) enum Goal {
     /// Fail, and also [exercise the workload](exercises_workload).
     FailAndExercise,
     /// Fail before the final heal, which ends the faults. Without this goal, shrinking a run
-    /// without clients could move the failure into the recovery phase. Faults on single messages
-    /// end before that phase, so they could not replace the network's random behavior.
+    /// without clients could move the failure into the recovery phase. A later step could then not
+    /// replace the network's random behavior with faults on single messages, because such faults do
+    /// not apply during recovery.
     FailBeforeHeal,
 }
 
@@ -280,7 +285,8 @@ impl<'a> Trials<'a> {
     /// Repeats the `failing` result of shrinking with the full waits and recovery time, unless its
     /// trial already had them.
     ///
-    /// This run may outlast the limit by the [`GRACE`], and an interrupt by the [`INTERRUPT_GRACE`].
+    /// This run may continue for the [`GRACE`] after the time limit, and for the
+    /// [`INTERRUPT_GRACE`] after an interrupt.
     pub(super) fn confirm(&self, failing: &FailingRun) -> Confirmation {
         if self.long_recovery.is_none()
             && let Some(evidence) = &failing.evidence
@@ -368,7 +374,8 @@ impl<'a> Trials<'a> {
 
     /// Returns the messages and operations of `failing`, for which the run is repeated.
     ///
-    /// Returns `None` for a live run, which would not repeat itself.
+    /// Returns `None` for a live run, which would not repeat itself, and also if the search has
+    /// stopped or the repetition cannot be executed.
     pub(super) fn record(&self, failing: &FailingRun) -> Option<Arc<Recording>> {
         if !failing.setup.spec.sim() || self.should_stop() {
             return None;
@@ -531,8 +538,8 @@ fn fails_before_heal(report: &Report) -> bool {
 /// Returns `true` if so many operations succeeded that the run would probably be valid, rather than
 /// undecided, once the node is fixed.
 ///
-/// Every kind of operation must have succeeded either always or at least twice. A rejected
-/// precondition counts as a success, as it does for the verdict.
+/// Some operation must have succeeded, and every kind of operation must have been served either
+/// always or at least twice. A rejected precondition counts as served, as it does for the verdict.
 fn exercises_workload(report: &Report) -> bool {
     let functions = stats::function_counts(&report.metrics);
     let has_success = functions.iter().any(|counts| counts.ok > 0);

@@ -1,4 +1,6 @@
-//! Draws the length of a run, and the load that its clients generate. All times are in seconds.
+//! Draws the length of a run, and the load that its clients generate. All times are in seconds,
+//! unless they are given in *time scales*. A time scale is the time in which the cluster reacts to
+//! a fault, as measured by profiling.
 
 use std::time::Duration;
 
@@ -29,7 +31,8 @@ const TYPICAL_PACES: f64 = 30.0;
 const MAX_LENGTHENING: f64 = 4.0;
 
 const MIN_OPERATIONS: f64 = 25.0;
-/// The number of operations of a saturated run, unless they are transactions.
+/// The usual number of operations in a *saturated* run, which invokes operations so quickly that
+/// several are always in progress.
 const SATURATED_OPERATIONS: f64 = 400.0;
 /// The highest latency between adapters and servers. It is low because we do not know the timeouts
 /// of the adapters' client libraries.
@@ -93,7 +96,8 @@ impl Swarm<'_> {
         self.extent(paces * self.pace(), operations, latency)
     }
 
-    /// Returns the extent of a simple stage, in which nothing is drawn.
+    /// Returns the extent of a run whose `length` and number of `operations` are fixed, and not
+    /// drawn.
     pub(super) fn simple_extent(self, length: f64, operations: f64) -> Extent {
         self.extent(length, operations, self.message_scale() / 20.0)
     }
@@ -116,7 +120,8 @@ impl Swarm<'_> {
         }
     }
 
-    /// Returns the whole factor by which a run is longer, so that less of a hunt goes into startups.
+    /// Returns the whole number by which to multiply the length of a run. If starting the nodes is
+    /// expensive, longer runs spend a smaller share of the hunt on startups.
     fn lengthening(self) -> f64 {
         let is_adjustable = self.given.sim() && self.given.time_limit.is_none();
         let cost = self.profile.cost;
@@ -210,7 +215,8 @@ impl Swarm<'_> {
         }
 
         // Sometimes dequeue only in the final drain. A fault that loses an item tends to make a
-        // dequeue time out too, and that dequeue would excuse the loss.
+        // dequeue time out too. The checker would have to assume that this dequeue took the item,
+        // and could not report the loss.
         if self.hints().has_destructive_reads && rng.random_bool(DRAIN_ONLY_CHANCE) {
             options.drain_only = Some(true);
         }

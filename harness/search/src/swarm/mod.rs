@@ -20,7 +20,8 @@
 //!
 //! Drawing a run is a pure function, so a seed means the same run for any `--jobs` and `--shard`.
 //! Each row has its own random streams, so adding or removing a row changes only the runs that have
-//! it. All times are in seconds, and are multiples of the node's [time scale](Profile::time_scale).
+//! it. All times are in seconds, and most are derived from the node's [time
+//! scale](Profile::time_scale).
 //!
 //! A correct node must pass every run. Conditions that outlast the final heal (latency and disk
 //! latency) therefore stay far below the time scale, link faults spare clients other than adapters,
@@ -310,8 +311,9 @@ impl<'a> Swarm<'a> {
             end: extent.time_limit - (4.0 * self.scale()).min(extent.time_limit / 3.0),
         };
 
-        // Keep the quiet time at the end if a focused pattern may leave the cluster without a
-        // leader for as long as its faults last.
+        // Faults usually end a little before the time limit. Keep that quiet time if the pattern is
+        // focused on one scenario and the cluster has a leader, because there may be no leader for
+        // as long as such faults last.
         let needs_quiet_time = pattern.is_focused && self.profile.has_failover;
         let is_late = rng.random_bool(LATE_FAULTS_CHANCE) && stage == Stage::Swarm;
         if is_late && self.given.has_final_reads() && !needs_quiet_time {
@@ -650,8 +652,9 @@ impl<'a> Swarm<'a> {
         // Retries with exponential backoff can pause for about as long as the faults have lasted.
         recovery += 2.0 * extent.time_limit;
 
-        // Under other faults, a value may need several retries, or one on each of several hops. A
-        // node that sends batches of a limited size needs more time for a larger backlog.
+        // Allow several times the recovery time that profiling measured after one partition. Under
+        // other faults, a value may need several retries, or one on each of several hops. A node
+        // that sends batches of a limited size needs more time for a larger backlog.
         let backlogs = extent.rate * extent.time_limit / BACKLOG_OPERATIONS;
         recovery += (5.0 + 3.0 * backlogs) * self.profile.recovery_time.as_secs_f64();
 
@@ -701,7 +704,8 @@ impl<'a> Swarm<'a> {
         self.profile.rejects_requests && !is_measured
     }
 
-    /// Draws the options that vary only in the swarm stage.
+    /// Draws the options of the clients, the shape of the latency, the disk latency and
+    /// `--explore`. Simple runs leave these fixed.
     fn vary_options(self, options: &mut RunSpec, load: &Load, extent: &Extent, rng: &mut Rng) {
         self.vary_clients(options, load, extent, rng);
 

@@ -1,8 +1,9 @@
 //! The types that describe a row of the [table](super::table) from which most runs of a hunt are
 //! drawn.
 //!
-//! Times are in [time scales](crate::profile::Profile::time_scale). Ranges are sampled
-//! log-uniformly, and an entry that a list repeats is more likely.
+//! Times are in [time scales](crate::profile::Profile::time_scale). A fault is *armed* at its
+//! scheduled time, and starts when its trigger next fires. Ranges are sampled log-uniformly, and an
+//! entry that a list repeats is more likely.
 
 use std::ops::Range;
 
@@ -56,7 +57,7 @@ pub(super) struct Load {
     pub grouped_clients: &'static [usize],
     /// The numbers of nodes, with relative weights. Five nodes cost twice as much as three.
     pub nodes: &'static [(usize, f64)],
-    /// `true` if the load depends on a rate at which live nodes could be overloaded.
+    /// `true` if the load needs so high a rate that it could overload live nodes.
     pub is_heavy: bool,
 }
 
@@ -67,7 +68,7 @@ pub(super) enum Length {
     Scales(Range<f64>),
     /// A number of paces, or of quarters of the slowest timer's period if those are longer.
     Timers(Range<f64>),
-    /// The time for as many operations as the checker can take, one per latency.
+    /// The time that it takes to invoke a large number of operations, one per mean latency.
     Saturated,
 }
 
@@ -110,12 +111,12 @@ pub(super) enum Trigger {
     Delivered(Message),
     /// A line that nodes rarely log.
     Log,
-    /// A crash point that any write reaches.
+    /// A disk call, or another step that occurs whenever a node writes to its disk.
     Disk,
     /// The creation, renaming, truncation or removal of a file. Unlike appends, these calls mark
     /// the steps of snapshots and compactions, which are too rare for a profile to show.
     Maintenance,
-    /// A request or a reply between two tiers.
+    /// A request or a reply between two tiers of a system, such as a frontend and a backend.
     Call(Tier),
 }
 
@@ -154,7 +155,7 @@ pub(super) enum Target {
     /// The subject, and in a large cluster some random nodes. Usually, these form the largest
     /// possible minority.
     Minority,
-    /// The subject and the spares.
+    /// The subject and the spare nodes, which are not members at first.
     SubjectAndSpares,
     /// All nodes but the subject, or their links to the subject.
     Others,
@@ -207,7 +208,8 @@ pub(super) enum Period {
     Times(Range<f64>),
     /// A time between starts.
     Scales(Range<f64>),
-    /// A time between starts, in durations of the earlier fault. Each link has its own period.
+    /// A time between starts, as a multiple of the earlier fault's duration. With `Target::Link`,
+    /// it is divided by the number of links, so that it applies to each link on average.
     Durations(Range<f64>),
     /// One fault per spare, each as soon as the previous one has ended.
     PerSpare,

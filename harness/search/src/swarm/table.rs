@@ -76,7 +76,8 @@ const CONDITION: Series = Series {
     ..OUTAGE
 };
 
-/// Over slow links, a restarted node acts on its own state before its peers can correct it.
+/// Slow links throughout the run. Over such links, a restarted node acts on its own state before
+/// its peers can correct it.
 const SLOW_LINKS: Series = Series {
     chance: 0.4,
     kinds: &[(Slow, 1.0)],
@@ -383,7 +384,7 @@ pub(super) const PATTERNS: &[Pattern] = &[
         ],
     },
     // A bridge that comes and goes, for systems without a leader. Operations on both sides compete
-    // for the victim's promise. An operation that needs both halves stays unfinished, and completes
+    // for the victim's vote. An operation that needs both halves stays unfinished, and completes
     // when the partition next heals.
     Pattern {
         name: "flapping-bridge",
@@ -406,8 +407,8 @@ pub(super) const PATTERNS: &[Pattern] = &[
         ],
     },
     // A node crashes a few times, and may forget a counter or a value. More crashes would leave so
-    // many indeterminate operations that any result is excused. Systems with a leader do not get
-    // this pattern, because the other nodes would hide the loss.
+    // many indeterminate operations that the checker would have to accept any result. Systems with
+    // a leader do not get this pattern, because the other nodes would hide the loss.
     Pattern {
         name: "crash-loop",
         weights: [0.0, 6.0, 32.0, 32.0],
@@ -592,8 +593,8 @@ pub(super) const PATTERNS: &[Pattern] = &[
             },
         ],
     },
-    // The other nodes restart as a deposed leader returns. Only what they have stored tells them
-    // that it is stale.
+    // The other nodes restart as a deposed leader returns. They can tell that this leader is stale
+    // only from what they have stored.
     Pattern {
         name: "leader-returns",
         weights: [5.0, 0.0, 0.0, 0.0],
@@ -722,8 +723,8 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             },
         ],
     },
-    // A handshake is cut short, which is how ZooKeeper loses writes. Resets do not disturb other
-    // faults, so they are just as likely in a focused pattern.
+    // A connection is reset during a handshake, which is how ZooKeeper loses writes. Resets do not
+    // disturb other faults, so they are just as likely in a focused pattern.
     Background {
         name: "resets",
         chances: [0.35, 0.35],

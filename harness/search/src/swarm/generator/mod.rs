@@ -1,5 +1,9 @@
 //! Turns a row of the hunt's table (a pattern or a background) into the scheduled faults of one
 //! run. All times are in seconds.
+//!
+//! A row consists of *series*, each of which repeats one kind of fault. A fault is *armed* at its
+//! scheduled time, and starts when its trigger next fires. A series can *follow* an earlier one, in
+//! which case it adds one fault for each fault of that series.
 
 mod parameters;
 mod target;
@@ -35,7 +39,7 @@ pub(super) struct Cluster<'a> {
     pub swarm: Swarm<'a>,
     pub seed: Seed,
     pub nodes: &'a [String],
-    /// The number of the `nodes`, at their end, that are spares.
+    /// The number of spare nodes, which are not members at first. They come last in `nodes`.
     pub spares: usize,
 }
 
@@ -157,14 +161,16 @@ struct SeriesDraws<'a> {
     event: Event,
     target: Target,
     is_one_way: bool,
-    /// The factor in the series' range of durations.
+    /// The number drawn from the series' range of durations, in time scales or as a share of the
+    /// period.
     duration: f64,
 }
 
 /// The time of one fault.
 #[derive(Clone, Copy, Default)]
 struct Slot {
-    /// The time of arming, if all triggers fire at once.
+    /// The time at which the fault is armed. For a fault that follows another one, this is an
+    /// estimate that assumes that no trigger has to wait.
     at: f64,
     duration: f64,
     /// The time until the next fault of the series.
@@ -430,7 +436,8 @@ impl Generator<'_> {
                 }
             };
 
-            // The fault may reach into the quiet time, in case the followed one lasts until then.
+            // Let the fault last for up to one time scale after `end`, because the followed fault
+            // may itself last until `end`.
             let limit = (end + scale).min(self.run.time_limit);
             if at < limit {
                 slots.push(Slot {

@@ -24,7 +24,8 @@ const MAX_SERVICE_DELAY: Duration = Duration::from_secs(8);
 const ONE_TYPE_CHANCE: f64 = 0.3;
 
 impl<'a> Cluster<'a> {
-    /// Returns the request for the change of a `series`, if it has one that the nodes list.
+    /// Returns the request for the change of a `series`, if the series asks for a change of
+    /// membership and the nodes list an operator action for it.
     pub(super) fn request(self, series: &Series) -> Option<&'a Request> {
         let change = series.change?;
         let mut actions = self.swarm.profile.actions.iter();
@@ -99,7 +100,8 @@ impl Generator<'_> {
                     fault.behind = Some(HumanDuration(step));
                 }
             }
-            // The messages arrive around the end of the fault, when the others have moved on.
+            // Delay the messages until about the end of the fault, so that they arrive when the
+            // other nodes have moved on.
             FaultKind::Slow if !is_condition => {
                 let delay = slot.duration * rng.random_range(0.55..1.0);
                 fault.delay = Some(Latency::constant(round_time(delay.max(0.001))));

@@ -1,4 +1,7 @@
 //! Draws the nodes and links that faults affect.
+//!
+//! The *subject* of a fault is the node at which its trigger fires, or else the busiest node. The
+//! *victim* is one node that stays the same throughout a run.
 
 use itertools::Itertools as _;
 use rand::RngExt as _;
@@ -37,8 +40,9 @@ impl Cluster<'_> {
     }
 
     /// Returns the victim (see [`Target::Victim`]), and the other nodes of its quorum group in
-    /// random order. The nodes of other groups are left out, because those groups must keep working
-    /// for any quorum to use the victim.
+    /// random order. A quorum group is a set of nodes of which a majority must work. The nodes of
+    /// other groups are left out, because faults on them could stop the cluster before it ever
+    /// depends on the victim.
     ///
     /// If possible, the victim is in a group that can spare a node. The first `corrupt` fault uses
     /// the same ranking to choose among the nodes that have something to damage.
@@ -65,7 +69,7 @@ impl Cluster<'_> {
         (group.remove(0), group)
     }
 
-    /// Returns half the number of pairs of a directed link and a type of message.
+    /// Returns half the number of streams. A *stream* is one type of message on one directed link.
     pub(super) fn streams(self) -> usize {
         self.nodes.len() * (self.nodes.len() - 1) * self.swarm.profile.roles.len() / 2
     }

@@ -1,4 +1,8 @@
 //! Draws the events that start faults.
+//!
+//! A *call* trigger waits for a request from one tier of a system to another: from an adapter to
+//! its server, or from the nodes of one role to those of another. Its fault then disturbs the
+//! reply.
 
 use rand::RngExt as _;
 use rand::seq::index;
@@ -12,8 +16,9 @@ use crate::profile::{MessageKind, MessageRole};
 use crate::swarm::pattern::{Message, Target, Tier, Trigger};
 use crate::swarm::random::{pick, pick_weighted};
 
-/// The factor by which a response is more likely to be a trigger than another message. A response
-/// is a promise, which its sender must keep and on which its recipient acts.
+/// The factor by which a response is more likely to be a trigger than another message. A response,
+/// such as a vote, is something that its sender must remember and that its recipient relies on. A
+/// fault at that moment tests whether both do so correctly.
 const RESPONSE_WEIGHT: f64 = 3.0;
 
 /// The event that the faults of a series wait for.
@@ -22,7 +27,7 @@ pub(super) struct Event {
     /// The trigger in the schedule, or `None` for a [`Trigger::Time`].
     table: Option<TriggerTable>,
     pub is_rare: bool,
-    /// The links to cut, if the event is a call.
+    /// For a call trigger, the links that the fault must affect to disturb the reply.
     pub call: Option<Selection>,
 }
 
@@ -68,10 +73,11 @@ impl<'a> Cluster<'a> {
                 Message::Response | Message::RareResponse => is_response,
             };
             let weight = match class {
-                // The most frequent exchange is the one that a node relies on.
+                // These two classes are meant to catch the protocol's main exchange, such as
+                // heartbeats and their acknowledgments, so prefer the frequent types.
                 Message::Request | Message::Response => 1.0 + count as f64,
-                // Prefer responses only if the workload orders its operations. Without quorums, a
-                // response promises no more than any other message.
+                // Prefer responses only if the workload orders its operations. Such nodes usually
+                // count responses toward a quorum, whereas other nodes treat them like any message.
                 _ if is_response && self.swarm.hints().orders_operations => RESPONSE_WEIGHT,
                 _ => 1.0,
             };
@@ -102,7 +108,8 @@ impl Generator<'_> {
         let cluster = self.run.cluster;
         let profile = cluster.swarm.profile;
         let nodes = Some(NameList::from(ALL_NODES).into());
-        // A fault of the victim waits for an event at the victim.
+        // If the fault targets the victim (one node that is fixed for the whole run), wait for an
+        // event at that node.
         let subjects = match target {
             Target::Victim => Some(NameList::from(vec![cluster.victim().0]).into()),
             _ => nodes.clone(),
@@ -159,7 +166,11 @@ impl Generator<'_> {
         }
     }
 
-    /// Makes `table` wait for a call by a `tier`, and returns the links on which its reply is lost.
+    /// Makes `table` wait for a call, and returns the links that a fault must affect to disturb the
+    /// reply to that call.
+    ///
+    /// With `Tier::Adapters`, the callers are the adapters, which a schedule names `clients`. With
+    /// `Tier::Role`, the callers and the callees are the nodes of two random roles.
     fn draw_call(&mut self, tier: Tier, kind: FaultKind, table: &mut TriggerTable) -> Selection {
         let cluster = self.run.cluster;
         let mut callers = NameList::from("clients");
@@ -215,8 +226,8 @@ impl Generator<'_> {
         table.skip = Some(slot.occurrence.unwrap_or(skipped));
         if shared.event.is_rare && !shared.kind.targets_processes() && shared.target != Target::Peer
         {
-            // Let a few messages pass too, so that a new leader can be cut off at any step of its
-            // first exchange.
+            // Let a few messages pass before the link fault takes effect. A rare event often marks
+            // an election, and this cuts off the new leader at varying steps of its first exchange.
             fault.skip = Some(self.rng.random_range(0..8)).filter(|&count| count > 0);
         }
 
