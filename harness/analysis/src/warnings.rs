@@ -42,7 +42,8 @@ impl Coverage {
         }
     }
 
-    /// Returns the escaped lists of the assertions that were `never true` and `never reached`.
+    /// Returns the labels `never true` and `never reached`, each with the escaped list of such
+    /// assertions. A label without assertions is left out.
     #[must_use]
     pub fn gaps(&self) -> Vec<(&'static str, String)> {
         let mut never_true = Vec::new();

@@ -29,7 +29,8 @@ pub(super) struct WrongSum<'a> {
 }
 
 impl<'a> WrongSum<'a> {
-    /// Returns `None` if `anomaly` is not a listed `wrong-sum`.
+    /// Returns `None` unless `anomaly` is a `wrong-sum` that cites its read. An anomaly that only
+    /// counts further wrong sums cites none.
     pub(super) fn of(anomaly: &Anomaly, history: &'a History) -> Option<WrongSum<'a>> {
         if anomaly.kind != AnomalyKind::WrongSum {
             return None;
@@ -160,7 +161,8 @@ fn failed_cas(sum: &WrongSum, records: &Records) -> Option<String> {
     let (node, location, first) = lost.iter().min_by_key(|(_, _, cas)| cas.sent)?;
     let total: i128 = lost.iter().map(|(_, _, cas)| cas.step).sum();
 
-    // Also try the sum without stale values, because the node may have both bugs.
+    // Also try the sum that the node would have returned without its stale reads, because the node
+    // may have both bugs.
     let (_, corrected) = stale_values(sum, records);
     let is_explained = [sum.returned, corrected].into_iter().any(|base| {
         i64::try_from(base + total).is_ok_and(|right| counter::is_possible_sum(history, right))
@@ -217,8 +219,8 @@ fn unrepeated_failures<'a>(
     failures
 }
 
-/// Another node that may have sent its adds to the node with the wrong sum. It has neither failed
-/// nor restarted.
+/// A node that may have sent its adds to the node with the wrong sum. It has neither failed nor
+/// restarted.
 struct Peer<'a> {
     name: &'a str,
     /// Its messages to the node before the end of the final read.
@@ -373,7 +375,8 @@ fn has_converged(sum: &WrongSum, history: &History) -> bool {
     nodes > 1 && (0..nodes).all(|node| final_sum(history, node) == Some(sum.returned))
 }
 
-/// Returns the result of the final read of `node`, unless the node has restarted.
+/// Returns the result of the last final read of `node`, or `None` if it has no result or the node
+/// has restarted.
 fn final_sum(history: &History, node: usize) -> Option<i128> {
     let mut operations = history.operations.iter();
     let read = operations.rfind(|read| read.node == node && read.phase == Phase::Final)?;

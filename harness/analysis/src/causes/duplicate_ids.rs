@@ -16,7 +16,7 @@ const KIND: AnomalyKind = AnomalyKind::DuplicateId;
 /// by chance.
 const MIN_ROUNDED_IDS: usize = 8;
 
-/// An event between two requests to one node that can make it repeat an ID.
+/// An event that can make a node repeat an ID, if it occurs between two requests to that node.
 #[derive(Clone, Copy)]
 enum Reset<'a> {
     /// The node restarted. Contains the fault that killed it, if the records show one.
@@ -101,14 +101,16 @@ pub(super) fn find(verdict: &Verdict, records: &Records) -> Vec<Cause> {
                 let text = describe(id, requests, reset, records.history);
                 causes.push(new_cause(index, reset, text));
             }
-            // Only a listed duplicate can start a cause, because it serves as the example.
+            // A new cause needs a duplicate that the verdict lists, because that anomaly serves as
+            // its example.
             (None, None) => {}
         }
     }
     causes
 }
 
-/// Returns the cause of all duplicates, if the IDs have lost their low bits to a double.
+/// Returns the cause of all duplicates, if the IDs have lost their low bits in a conversion to a
+/// 64-bit float (a double).
 fn rounding(
     verdict: &Verdict,
     by_id: &BTreeMap<ValueId, Vec<&Operation>>,

@@ -88,7 +88,7 @@ impl Records<'_> {
     }
 }
 
-/// The records that link one listed anomaly to a reason.
+/// The evidence that links one anomaly of the verdict to a reason.
 struct Explanation {
     /// The index of the anomaly.
     anomaly: usize,
@@ -112,9 +112,9 @@ pub(crate) fn find_causes(verdict: &Verdict, records: &Records) -> Vec<Cause> {
     causes.extend(unread_replies::find(anomalies, records, &causes));
     causes.extend(find_wrong_state(anomalies, records));
 
-    // Discard the causes so far if an anomaly is excused, because they blame the nodes and would be
-    // shown instead of the excuse. Also discard them if a fault has damaged files, because they
-    // assume that a node reads back what it has stored.
+    // Discard each cause so far that covers an excused anomaly, because the cause blames the nodes
+    // and would be shown instead of the excuse. Discard all of these causes if a fault has damaged
+    // files, because they assume that a node reads back what it has stored.
     let has_damage = records
         .faults
         .iter()

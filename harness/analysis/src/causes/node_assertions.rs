@@ -1,4 +1,5 @@
-//! Makes each failed node assertion a cause of its own.
+//! Makes each node assertion that failed a cause of its own. Failures with the same name share a
+//! cause.
 
 use std::collections::BTreeMap;
 

@@ -22,12 +22,12 @@ use super::counter::WrongSum;
 use super::requests::services::{KeyLog, Location, Read, ServiceLog, Write};
 use super::{Explanation, group_explained};
 
-/// A key is treated as a counter if at least this percentage of its writes are [`Increment`]s. A
-/// few writes of any key look like increments by chance. A few real increments are not recognized,
-/// because their client had already given up.
+/// A key is treated as a counter if at least this percentage of its writes are [`Increment`]s. The
+/// threshold is high because a few writes of any key look like increments by chance. It is below
+/// 100 because an increment is not recognized if its client had already given up.
 const MIN_INCREMENT_PERCENT: usize = 90;
 
-/// A message of a log or a value of a transaction, after the name of its key.
+/// The name of a key, and a log message or a transaction's value that was written to it.
 type Item = (String, i64);
 
 /// A plain write (not a `cas`) that applied an `add`, or allocated the offset of a `send`.
@@ -88,7 +88,7 @@ pub(super) fn find(
 
     let cause = group_explained(Reason::Overwritten, &explanations, anomalies)?;
     Some(Cause {
-        // The key omits the anomaly kind, which varies from run to run.
+        // The key of the cause omits the anomaly kind, which varies from run to run.
         key: Reason::Overwritten.name().to_owned(),
         kind: None,
         ..cause
@@ -303,7 +303,8 @@ fn removals<'a>(services: &'a ServiceLog, operations: &Operations) -> BTreeMap<I
     removals
 }
 
-/// Returns the first read of the key within the transaction or send that made `write`, if there is one.
+/// Returns the read of the key that saw the oldest version within a transaction or send that may
+/// have made `write`, if there is such a read.
 fn modified_read<'a>(log: &'a KeyLog, write: &Write, operations: &Operations) -> Option<&'a Read> {
     let served = operations.during(write).filter(|operation| {
         let items = written_items(operation);
@@ -369,7 +370,8 @@ fn subjects<'a>(anomaly: &Anomaly, history: &'a History) -> impl Iterator<Item =
 
 /// Returns the time by which `anomaly` had become visible to the clients.
 fn shown_at(anomaly: &Anomaly, history: &History) -> Nanos {
-    // An anomaly of the final state need not cite the final reads.
+    // Set no bound for an anomaly of the final state, because it may not cite the final reads that
+    // show it.
     if anomaly.class == Class::Convergence {
         return Nanos::MAX;
     }

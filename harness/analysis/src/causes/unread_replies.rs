@@ -7,7 +7,8 @@ use swelkie_store::report::{Cause, Reason};
 
 use super::Records;
 
-/// Returns the cause of such timeouts, without the anomalies of the `known` causes.
+/// Returns the cause of such timeouts. It leaves out the anomalies that one of the `known` causes
+/// already explains.
 pub(super) fn find(anomalies: &[Anomaly], records: &Records, known: &[Cause]) -> Option<Cause> {
     let mut cause = None;
     for (index, anomaly) in anomalies.iter().enumerate() {

@@ -14,7 +14,8 @@ const MAX_NAMES: usize = 8;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Signature<'a> {
     Crash(&'a Crash),
-    /// The outline of an anomaly that involves no crash, without numbers.
+    /// The first and last lines of an anomaly that involves no crash, with numbers and the node's
+    /// name masked.
     Outline(String),
 }
 

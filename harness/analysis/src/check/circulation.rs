@@ -11,7 +11,8 @@ const MAX_QUOTED_MESSAGE: usize = 120;
 /// Returns a warning about a circulating message. The warning does not call it a bug, because a
 /// token ring works like that on purpose.
 pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
-    // The anomaly of a storm already shows the message, and gives the same advice.
+    // Do not warn if a storm of messages ended the run. Its anomaly already shows the message, and
+    // gives the same advice.
     if matches!(run.end_reason, EndReason::Storm(_)) {
         return None;
     }

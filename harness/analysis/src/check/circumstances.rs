@@ -25,7 +25,8 @@ pub(super) fn of_run(run: &FinishedRun, requirements: &Requirements) -> Vec<Circ
     }
 
     // A node that responds to its peers but not to clients is usually excused, because it may be a
-    // follower. Remove that excuse for a stuck member, which used to answer such requests.
+    // follower. Remove that excuse for a *stuck* member, which has stopped answering a kind of
+    // request that it used to answer.
     if let Some(stuck) = run.stuck_member() {
         circumstances.retain(|each| {
             each.kind != CircumstanceKind::RespondsToPeers || each.node != Some(stuck.node)
@@ -58,8 +59,8 @@ pub(super) fn until(run: &FinishedRun, end: Time) -> RangeInclusive<Nanos> {
     start.min(end.nanos())..=end.nanos()
 }
 
-/// Returns a warning about throttling after the startup, unless an anomaly has reported it or
-/// the warning about circulating messages explains it.
+/// Returns a warning if the simulator throttled (slowed down) a busy node after the startup, unless
+/// an anomaly has reported it or the warning about circulating messages explains it.
 pub(super) fn throttling_warning(run: &FinishedRun, verdict: &Verdict) -> Option<Warning> {
     let is_reported = verdict.anomalies.iter().any(|anomaly| {
         anomaly.excuse == Some(CircumstanceKind::Throttled)

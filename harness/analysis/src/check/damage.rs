@@ -47,8 +47,9 @@ pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
         ));
     }
 
-    // There is no such excuse with `--availability majority`, which requires the remaining nodes to
-    // route around the failed ones.
+    // Next, check whether the topology had no other path for the missing data. That is no excuse
+    // with `--availability majority`, which requires the remaining nodes to route around the failed
+    // ones.
     let topology = run.topology.as_ref().filter(|_| run.majority.is_none())?;
     let stopped = run
         .write_offs
@@ -69,7 +70,8 @@ pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
     Some(Circumstance::new(CircumstanceKind::NoPath, WHOLE_RUN, text).with_help(help))
 }
 
-/// Returns the history without the acknowledgments and the reads of the nodes that were written off.
+/// Returns the history in which the writes and the read-only operations of the nodes that were
+/// written off are indeterminate.
 fn without_answers(run: &FinishedRun) -> History {
     let mut history = run.history.clone();
     history.make_indeterminate(|operation| {

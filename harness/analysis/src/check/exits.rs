@@ -1,5 +1,5 @@
 //! Reports the exits of nodes that did not count as crashes during the run, such as the exit of a
-//! node that was being removed, or that `--restart` started again.
+//! node that was being removed, or of a node that `--restart` started again.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

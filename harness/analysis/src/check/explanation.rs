@@ -1,4 +1,5 @@
-//! Explains a ruling: adds evidence to its anomalies, and groups them by cause.
+//! Explains a ruling, which is the decision on a run's validity. Adds evidence to its anomalies,
+//! and groups them by cause.
 
 use std::fmt::Write as _;
 
@@ -151,8 +152,8 @@ fn describe(
     anomaly.excuse = Some(circumstance.kind);
     anomaly.inconclusive = true;
 
-    // Do not repeat the excuse in the placeholder for unlisted anomalies. The listed ones before it
-    // already give the reason.
+    // Do not repeat the excuse in an anomaly that only counts further anomalies of its kind. The
+    // ones that are listed before it already give the reason.
     if anomaly.omitted.is_none() {
         let reason = &circumstance.text;
         let _ = write!(
@@ -201,8 +202,8 @@ fn add_stall_evidence(
     }
 }
 
-/// Adds the stacks of one node to the anomaly `no-progress`, if no attempt got a reply. All nodes run
-/// the same code, so they usually hang in the same place.
+/// Adds the stacks of one node to the anomaly `no-progress`, if no request of the final check for
+/// progress got a reply. All nodes run the same code, so they usually hang in the same place.
 fn add_hang_evidence(run: &FinishedRun, journal: &JournalAnalysis, anomaly: &mut Anomaly) {
     let Some(hang) = run
         .progress

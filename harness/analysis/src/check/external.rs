@@ -202,8 +202,9 @@ fn evidence(stdout: &str) -> String {
 
 /// Derives an anomaly kind from the first line of output, or returns `None` if it has no words.
 ///
-/// The kind is a cause key, so it must be safe as a file name and the same in every run. It
-/// consists of the words before the first colon, without numbers and the ids of nodes and clients.
+/// The kind identifies the cause of a failure across runs, so it must be safe as a file name and
+/// the same in every run. It consists of the words before the first colon, without numbers and the
+/// ids of nodes and clients.
 fn anomaly_kind(line: &str, nodes: &[NodeId]) -> Option<String> {
     let title = line.split(':').next()?;
     let words: Vec<&str> = title

@@ -52,7 +52,8 @@ pub(super) fn is_unanimous(history: &History, workload: &dyn Workload) -> bool {
         } else if operation.phase == Phase::Final && role.reads() {
             readers.insert(operation.node);
 
-            // The reads of sets are stored as differences, which cannot be compared.
+            // Skip the reads of sets, which are stored as differences from the previous read. They
+            // are compared below, through `final_sets`.
             if !matches!(operation.output, Value::ReadDiff(_)) {
                 let invocation = Invocation {
                     f: operation.f,
@@ -78,9 +79,9 @@ fn are_equal<T: PartialEq>(mut items: impl Iterator<Item = T>) -> bool {
     items.all(|item| Some(item) == first)
 }
 
-/// Edits the final reads of a set, so that the checker does not miss the values that could not have
-/// reached a node. These are the values that other nodes have, but for which every path in
-/// `topology` leads through one of the `stopped` nodes.
+/// Edits the final reads of a set, so that the checker does not report a value as missing on a node
+/// that it could not have reached. These are the values that other nodes have, but for which every
+/// path in `topology` leads through one of the `stopped` nodes.
 pub(super) fn add_cut_off_values(
     history: &mut History,
     topology: &Topology,
@@ -110,7 +111,7 @@ pub(super) fn add_cut_off_values(
         if let Value::ReadDiff(diff) = &mut history.operations[own.read].output {
             for &value in cut_off.difference(&within_reach) {
                 diff.len += 1;
-                // The node may have had the value until this read.
+                // If the node had the value until this read, undo its removal. Otherwise, add it.
                 match diff.removed.binary_search(&value) {
                     Ok(position) => _ = diff.removed.remove(position),
                     Err(_) => diff.added.push(value),

@@ -65,8 +65,8 @@ pub(super) fn check(
     Err((validity, anomaly))
 }
 
-/// Describes the stale read behind a stable latency. The sentence comes right after the measured
-/// latency, and refers to it as "that long".
+/// Describes the stale read behind a stable latency, which is the time until every read returns a
+/// value. The sentence comes right after the measured latency, and refers to it as "that long".
 fn describe_stale_read(history: &History, stale: &StaleRead) -> String {
     let known = if stale.was_acknowledged {
         "was acknowledged"

@@ -96,8 +96,9 @@ pub(super) fn warning(run: &FinishedRun) -> Option<Warning> {
     Some(Warning::new(WarningKind::Outage, text))
 }
 
-/// Returns `true` if each frontend in `majority` had a client's request during each third of
-/// `outage`. All frontends must be tried, because any of them may be the leader.
+/// Returns `true` if each frontend (a node that serves clients) in `majority` had a client's
+/// request during each third of `outage`. All frontends must be tried, because any of them may be
+/// the leader.
 fn was_tried_throughout(run: &FinishedRun, outage: &Range<Nanos>, majority: &Nodes) -> bool {
     let frontends = majority & &run.frontends.iter().copied().collect();
     let third = length(outage) / 3;
@@ -173,8 +174,8 @@ fn windows_of(run: &FinishedRun) -> Vec<Window> {
         }
 
         for choice in choices {
-            // Drop an alternative that names a service or a client, because a majority cannot do
-            // without those.
+            // Drop an alternative that would leave out a service or a client, because a majority
+            // cannot do without those.
             let alternatives = choice
                 .iter()
                 .filter_map(|names| {

@@ -48,7 +48,7 @@ pub(super) fn warnings(run: &FinishedRun) -> impl Iterator<Item = Warning> {
     .flatten()
 }
 
-/// Warns about the spares that no operator asked to add.
+/// Warns about the spare nodes that no `operator` fault asked to add to the cluster.
 fn unused_spares(run: &FinishedRun) -> Option<Warning> {
     let mut spares: Vec<&str> = (0..run.nodes.len())
         .filter(|&node| !run.membership.is_founder(node))
@@ -76,7 +76,8 @@ fn unused_spares(run: &FinishedRun) -> Option<Warning> {
     Some(Warning::new(WarningKind::MissingFault, text).about("spares"))
 }
 
-/// Warns about the new members whose state should have been read, but that served nothing.
+/// Warns about the first new member whose state should have been read, but on which no read
+/// succeeded.
 fn unread_joiners(run: &FinishedRun) -> Option<Warning> {
     if run.workload.properties().final_state.is_none() || run.end_reason != EndReason::Complete {
         return None;

@@ -71,7 +71,8 @@ fn has_finished_recovery(run: &FinishedRun) -> bool {
 }
 
 /// Returns `true` if the nodes converged before the recovery period was over, and the run ended
-/// while they were still gossiping. Maelstrom would have counted messages for the entire period.
+/// while they were still gossiping. The counts of messages are then lower bounds, because Maelstrom
+/// would have counted for the entire period.
 pub(super) fn is_still_sending(run: &FinishedRun) -> bool {
     let ended_early = has_finished_recovery(run) && !run.recovery_expired;
     let end = run.milestones.end_of_recovery();

@@ -88,7 +88,8 @@ pub struct Requirements {
     pub operation_source: Source,
 }
 
-/// The results of the programs with which the user checks a run. They can only worsen its verdict.
+/// The results of the programs with which the user checks a run. They never outweigh an anomaly
+/// that another check has found.
 #[derive(Clone, Debug, Default)]
 pub struct OwnChecks {
     /// The result of `--checker`.
@@ -134,7 +135,8 @@ pub struct CheckResult {
     pub propagation: Option<ValueSource>,
     /// `true` if the metrics of the traffic between nodes are only lower bounds.
     pub still_sending: bool,
-    /// The times of the last gossip before the progress phase.
+    /// The times of the last gossip before the progress phase, which checks at the end of a run
+    /// that the cluster still works.
     pub last_gossip: LastGossip,
 }
 

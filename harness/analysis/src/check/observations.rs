@@ -37,7 +37,8 @@ pub(super) struct Observations {
     pub remark: Option<String>,
     /// What the user's model has shown, if it accepted the history.
     pub model_remark: Option<String>,
-    /// The indices of the `anomalies` of the workload's checker, or `None` if it never started.
+    /// The indices of the `anomalies` that the workload's checker found, or `None` if the workload
+    /// never started.
     pub of_workload: Option<Range<usize>>,
     pub journal: JournalAnalysis,
 }
@@ -103,8 +104,8 @@ impl Observations {
             }
         }
 
-        // If a warning or a violation is the example of a failed `--assert`, do not also list it as
-        // if it were harmless.
+        // If a failed `--assert` quotes a warning or a violation as its example, do not also list
+        // that warning or violation as if it were harmless.
         let mut quoted_violations = Vec::new();
         for example in &found.examples {
             let mut failed_metrics = found.anomalies.iter().flat_map(|each| &each.metric);
@@ -157,7 +158,8 @@ fn check_node_assertions(run: &FinishedRun) -> Verdict {
     verdict
 }
 
-/// Returns a gap (see [`Gaps`]) if no node was left to show that the cluster still works.
+/// Returns a *gap*, which is a way in which the run tested less than it should (see [`Gaps`]), if
+/// no node was left to show that the cluster still works.
 fn no_survivor(run: &FinishedRun) -> Option<Anomaly> {
     let has_survivor = run.history.nodes.iter().any(|node| node.checked);
     if has_survivor || run.end_reason != EndReason::Complete {

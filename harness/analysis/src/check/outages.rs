@@ -1,5 +1,8 @@
 //! Finds earlier outages from which a cluster recovered by itself. If the cluster makes no progress
 //! at the end of the run, a long earlier outage suggests that it may only be slow.
+//!
+//! The *progress phase* is that last part of a run. It sends *probes*, which are requests of each
+//! kind and for particular keys, until they succeed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -58,8 +61,8 @@ struct Stuck<'a> {
 impl<'a> Stuck<'a> {
     /// Returns what was stuck at the end of the run, given the probes that never succeeded.
     fn at_end(unfinished: &[Probe], workload: &'a dyn Workload) -> Stuck<'a> {
-        // If even the probe that may write anywhere has failed, treat no particular key as stuck.
-        // The failures on those keys may well belong to an earlier outage.
+        // If even the probe that may write to any key has failed, treat no particular key as stuck.
+        // Earlier failures on the probed keys may well belong to an earlier outage.
         let are_writes_stuck = unfinished
             .iter()
             .any(|probe| probe.kind == ProbeKind::Write);

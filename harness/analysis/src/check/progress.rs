@@ -1,8 +1,12 @@
 //! Checks that the cluster worked again after its faults, and in the majority phase.
 //!
+//! The *progress phase* follows the faults. It repeats *probes*, which are requests of each kind
+//! and for particular keys, until they succeed. The *majority phase* does the same while one
+//! minority after another is impaired. A probe that never succeeds has *stalled*.
+//!
 //! A finite run cannot prove that a cluster is stuck forever. The cluster's own past can therefore
-//! excuse a stall: if it has already recovered from a long outage without a fault, it might recover
-//! again.
+//! excuse a stall: if it has already recovered from an outage that went on for long while no fault
+//! was active, it might recover again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -104,7 +108,7 @@ pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
         .filter_map(|operation| operation.completed)
         .min()?;
 
-    // This is the time for which the cluster was ready, but no client sent a request.
+    // Subtract the time for which the cluster was ready, but no client sent a request.
     let idle = since_heal.first()?.invoked.saturating_sub(settled);
     Some(first_success - healed - idle)
 }
@@ -250,7 +254,8 @@ impl<'a> Stall<'a> {
             };
         }
 
-        // A generic probe is redundant if an item already says that such operations stalled.
+        // Leave out a probe without a key if the list already names keys whose reads (or writes, if
+        // the probe writes) stalled.
         let mut descriptions = BTreeSet::new();
         for probe in &self.record.stalled {
             let keys = if probe.kind.writes() {
@@ -291,7 +296,8 @@ impl<'a> Stall<'a> {
         )
     }
 
-    /// Says when the first node hung, if no attempt got a reply and no fault can have caused that.
+    /// Returns a sentence about the time at which a node first hung, if no attempt got a reply and
+    /// no fault can have caused that.
     fn describe_hang_without_fault(&self) -> Option<String> {
         let index = self.record.hang.as_ref()?.first_ignored?;
         let request = self.run.timed_out.get(&index)?;
@@ -318,7 +324,8 @@ impl<'a> Stall<'a> {
             .min()?;
 
         // A request that was sent just before the fault may have needed a message that the fault
-        // dropped. It must therefore have timed out, or have waited much longer than any reply took.
+        // dropped. Rule the fault out only if, before it began, the request had already timed out
+        // or had waited much longer than any reply took.
         let slowest_reply = requests(self.run)
             .filter(|(other, operation)| {
                 !self.run.timed_out.contains_key(other) && Time(operation.end_time()) < next_fault

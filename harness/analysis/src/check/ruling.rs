@@ -13,7 +13,8 @@ pub(super) struct Gaps {
     /// The checks that had nothing to judge. They are reported only if nothing else went wrong,
     /// because another anomaly may be the reason.
     pub untested: Vec<Anomaly>,
-    /// The faults that never fired. They do not matter once a bug has been found without them.
+    /// The required faults that never fired. They do not matter if the run has found a bug without
+    /// them.
     pub unfired: Vec<Anomaly>,
 }
 

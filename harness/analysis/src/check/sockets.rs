@@ -27,7 +27,7 @@ const LOOKUP_ERRORS: [&str; 9] = [
     "unknownhostexception",
     "unresolvedaddressexception",
 ];
-/// The words in which they report that a port is taken.
+/// The words in which C libraries and runtimes report that a port is taken.
 const BIND_ERRORS: [&str; 3] = ["address already in use", "address in use", "eaddrinuse"];
 
 /// Returns the warnings about the use of sockets in a run with this final `verdict`.
@@ -50,7 +50,8 @@ pub(super) fn warnings(
         warnings.push(Warning::new(WarningKind::UnreachableAddress, text));
     }
 
-    // Nodes may try ports that their peers do not need, so only a failure makes this worth a warning.
+    // Warn about closed ports only if the run is not valid. A working node may try a port that it
+    // does not need.
     if verdict.validity != Validity::Valid
         && let Some(text) = describe_closed_ports(run)
     {
@@ -82,7 +83,8 @@ pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
 /// Returns a circumstance for each process that could not reach an address, unless a fault had any
 /// effect. A node that works without faults has shown that it does not need the address.
 pub(super) fn circumstances(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
-    // The network's baseline loss has no record.
+    // Check the dropped messages too, because a loss rate that lasts for the whole run has no fault
+    // record.
     let had_faults = run.faults.iter().any(|fault| fault.affected > 0)
         || run.traffic.dropped.contains_key(&DropReason::Loss);
     if had_faults {
@@ -104,8 +106,8 @@ pub(super) fn circumstances(run: &FinishedRun, requirements: &Requirements) -> V
         .collect();
 
     // Excuse a wrong final state only if the nodes may disagree. An unreachable address can keep
-    // nodes apart, but does not explain a wrong state that they all share. Backends have no final
-    // reads, so we never know whether several of them agree.
+    // nodes apart, but does not explain a wrong state that they all share. Backends (nodes that
+    // serve no clients) have no final reads, so we never know whether several of them agree.
     let has_hidden_replicas = run.nodes.len() - run.frontends.len() > 1;
     if let Some(first) = circumstances.first()
         && (has_hidden_replicas || !final_state::is_unanimous(&run.history, &*run.workload))

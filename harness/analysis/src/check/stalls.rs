@@ -75,8 +75,8 @@ pub(super) fn describe_faults(anomaly: &Anomaly, node: usize, run: &FinishedRun)
 }
 
 /// Returns a sentence saying that the node of `anomaly` stopped reading its `input`. Returns `None`
-/// unless the input was unread for at least half of the time from the anomaly to the `end` of the
-/// run. Otherwise, the node may only be slow, or the input may be recent.
+/// if the input was unread for less than half of the time from the anomaly to the `end` of the run,
+/// because the node may then only be slow, or the input may be recent.
 pub(super) fn describe_unread_input(
     anomaly: &Anomaly,
     input: &UnreadInput,

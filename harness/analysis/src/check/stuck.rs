@@ -7,7 +7,8 @@ use swelkie_checkers::{Anomaly, AnomalyKind, MAX_EXAMPLES, Verdict};
 use swelkie_engine::{FinishedRun, StuckMember};
 use swelkie_protocol::units::timestamp;
 
-/// Returns the `stopped-answering` anomaly, if the progress phase has found such a member.
+/// Returns the `stopped-answering` anomaly, if such a member was found in the progress phase, which
+/// checks after the faults that the cluster still works.
 ///
 /// A member that answers nothing at all is left to the workload's `verdict`, if that already calls
 /// it unresponsive.
@@ -38,12 +39,14 @@ pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
     let mut circumstances = run.circumstances.iter();
     let live = circumstances.find(|each| each.kind == CircumstanceKind::Live)?;
 
-    // A request of any kind counts, because its retries may hold a lock that the others need.
+    // Consider unanswered requests of any kind. While the node retries one, it may hold a lock that
+    // its other requests need.
     let mut unanswered = run.timed_out.values().filter(|request| {
         request.late_reply.is_none() && run.history.operation(request.operation).node == stuck.node
     });
     let first = unanswered.clone().next();
-    // The very first may be unrelated, such as one that was dropped before the first election.
+    // Also consider the first one since the node's last answer. The very first may be unrelated,
+    // for example if it was dropped before the first election.
     let first_since_answer =
         unanswered.find(|request| request.operation > stuck.last_answer.operation);
 

@@ -48,7 +48,8 @@ pub(super) fn describe(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
         .map(|operation| operation.invoked)
         .min()?;
     let end = operations.map(Operation::end_time).max()?;
-    // A failure of liveness is about the final state, which depends on the whole run.
+    // For a failure of liveness, list the faults of the whole run. Such a failure is about the
+    // final state, which any of them may have affected.
     let (period, introduction) = if anomaly.class.is_liveness() {
         (Time::ZERO..=Time::MAX, "During the run")
     } else {

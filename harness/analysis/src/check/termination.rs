@@ -12,7 +12,8 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
     let end = run.milestones.end;
     let mut verdict = Verdict::valid();
     match &run.end_reason {
-        // A failed start is reported as a violation, and a violation of safety by its checker.
+        // Add nothing for these. A failed start is already reported as a protocol violation, and a
+        // violation of safety is reported by the checker that found it.
         EndReason::Complete
         | EndReason::SpawnFailed { .. }
         | EndReason::StartFailed { .. }

@@ -22,10 +22,11 @@ use swelkie_workloads::progress::is_success;
 
 /// The number of requests of one type that a node must ignore to count for [`NEVER_ANSWERING`].
 const MIN_IGNORED: usize = 3;
-/// A request must have waited this many times as long as the slowest reply of its node took.
+/// A request is overdue once it has waited this many times as long as the slowest reply of its node
+/// took.
 const PATIENCE: u32 = 2;
-/// The duration from which a `hold` can look like a partition to the nodes. It is about an election
-/// timeout.
+/// The shortest `hold` (a fault that holds messages back) that can look like a partition to the
+/// nodes. It is about an election timeout.
 const LONG_HOLD: Duration = Duration::from_millis(150);
 /// The number of characters of a request that are quoted.
 const MAX_QUOTED_REQUEST: usize = 120;
@@ -124,7 +125,9 @@ pub(super) fn find(run: &FinishedRun) -> Vec<Ignored> {
                 continue;
             };
 
-            // A node may serve reads before it has a leader, so the same type counts if it can.
+            // Take the first success of this type of request as the time since which the node
+            // worked, and a success of another type only if there is none. A node may serve reads
+            // before it has a leader.
             let successes = requests.iter().filter_map(|request| request.success_time());
             let working_since = successes.min().or(first_success).unwrap_or(Time::ZERO);
             let has_answered = requests.iter().any(|each| each.reply_time().is_some());
@@ -210,7 +213,8 @@ fn requests_by_node(run: &FinishedRun) -> Vec<Vec<Request<'_>>> {
 
     let operations = run.history.operations.iter().chain(&run.history.probes);
     for (index, operation) in operations.enumerate() {
-        // The workload does not know the operations of client programs, which all send a request.
+        // Skip operations that send no request. Those of client programs always send one, and the
+        // workload does not know them.
         if !run.client_programs && workload.role(operation) == Role::Local {
             continue;
         }
@@ -229,7 +233,8 @@ fn requests_by_node(run: &FinishedRun) -> Vec<Vec<Request<'_>>> {
         };
 
         // The reply to the main request has caused the follow-up. Its time is recorded only if the
-        // follow-up has timed out. Otherwise each request gets the duration of both.
+        // follow-up has timed out. Otherwise, treat each of the two requests as lasting for the
+        // whole operation.
         let sent = timed_out.map(|request| request.sent);
         requests.push(Request {
             kind: kinds.main,
@@ -270,8 +275,9 @@ fn last_fate<'a>(
     }
 }
 
-/// Returns the time up to which a node should have answered its `requests` by `now`, judging by its
-/// slowest reply. Returns `None` if the node may still be working through a backlog.
+/// Returns the latest time at which a request can have been sent if it is to be overdue at `now`,
+/// judging by the node's slowest reply to its `requests`. Returns `None` if the node may still be
+/// working through a backlog.
 fn overdue_before(requests: &[Request], now: Time) -> Option<Time> {
     let mut slowest = Duration::ZERO;
     let mut last_late_reply = None;

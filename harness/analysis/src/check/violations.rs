@@ -68,9 +68,9 @@ fn scope(run: &FinishedRun, violation: &Violation) -> Scope {
     Scope::of_node(violation.node, circumstances::until(run, end))
 }
 
-/// Returns the violations to list in the report, whether or not they fail the run. Only violations
-/// of liveness that the table of excuses expects are left out. An error that a node has raised is
-/// always listed.
+/// Returns the violations to list in the report, whether or not they fail the run. A violation is
+/// left out only if it is one of liveness, and is to be expected in the run's `circumstances`. An
+/// error that a node has raised is always listed.
 fn listed<'a>(
     run: &'a FinishedRun,
     circumstances: &'a [Circumstance],

@@ -64,7 +64,8 @@ pub(super) fn of_run(
         warnings.extend(untested_recoveries(run, requirements.operation_source));
     }
 
-    // This warning says that Maelstrom may reject the node, which is news only if the run passed.
+    // Warn that Maelstrom may reject the node only if the run passed. The user of a failed run
+    // expects that anyway.
     if verdict.validity == Validity::Valid
         && super::suits_maelstrom(run)
         && let Some(warning) = late_convergence(run)
@@ -375,7 +376,8 @@ fn untested_recoveries(run: &FinishedRun, source: Source) -> impl Iterator<Item 
 
 /// Returns a warning if Maelstrom's single final read might have come before the nodes converged.
 fn late_convergence(run: &FinishedRun) -> Option<Warning> {
-    // Maelstrom's other workloads have no final reads, or repeat them too.
+    // Warn only for workloads with one final read per node. In the others, Maelstrom has no final
+    // reads, or repeats them as we do.
     if run.workload.properties().final_state != Some(FinalState::PerNode) {
         return None;
     }

@@ -33,8 +33,8 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     if run.end_reason == EndReason::SafetyViolated {
         counted.anomalies.clear();
     } else if !run.has_skipped_progress {
-        // Check coverage only if the progress phase was not skipped. Its probes may be the first
-        // operations of their kind to succeed.
+        // Check coverage only if the progress phase was not skipped. The requests of that phase may
+        // be the first operations of their kind to succeed.
         counted = counted.merge(check_coverage(run, requirements.operation_source));
     }
     end_with_recovery(run, &mut counted);
@@ -64,8 +64,9 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
 /// might have refuted are removed, or get a class that can be excused.
 fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     if run.end_reason == EndReason::SafetyViolated {
-        // Keep the losses of a shortened trial, by treating them as violations of safety. A hunt
-        // needs to see them, so that it can confirm them with a full run.
+        // If a hunt has shortened the waits of this run, keep its losses by treating them as
+        // violations of safety. The hunt needs to see them, so that it can confirm them with a full
+        // run.
         for anomaly in &mut verdict.anomalies {
             if run.was_shortened && anomaly.kind.is_loss() {
                 anomaly.class = Class::Safety;

@@ -10,7 +10,8 @@ use swelkie_checkers::canonical;
 
 /// The deepest nesting that is converted, which bounds the recursion.
 const MAX_DEPTH: usize = 100;
-/// The depth charged for a map key. Quoting a key within a key doubles its backslashes.
+/// The number of levels of nesting that a map key counts as. It is high because quoting a key
+/// within a key doubles its backslashes, so the output grows exponentially.
 const KEY_DEPTH: usize = 10;
 
 /// An EDN syntax error.

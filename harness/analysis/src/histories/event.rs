@@ -91,7 +91,8 @@ impl<'a> Event<'a> {
             .map_err(|_| unexpected("incarnation", self.incarnation, "a non-negative integer"))
     }
 
-    /// Returns the cause in `error`: a string, or a list that starts with one.
+    /// Returns the cause in `error`. Its kind is empty unless `error` is a string, or a list that
+    /// starts with one.
     pub(super) fn cause(&self) -> Cause {
         let json = self.error.unwrap_or("null");
         let parts: Vec<&RawValue> = serde_json::from_str(json).unwrap_or_default();

@@ -128,7 +128,7 @@ pub(super) fn check(
         combined.metrics.0.extend(stats::metrics(&all).0);
     }
 
-    // Keys with too few operations only cause a warning, unless all keys are like that. The last
+    // A key with too few operations causes only a warning, unless all keys have too few. The last
     // keys of a test are usually cut short, which casts no doubt on the others.
     let (untested, mut tested): (Vec<_>, Vec<_>) = verdicts
         .into_iter()

@@ -1,4 +1,5 @@
-//! The lag of each send of a stored `kafka` run.
+//! The lag of each send of a stored `kafka` run, which is how long polls took to return its
+//! message.
 
 use swelkie_checkers::{Nanos, logs};
 use swelkie_store::archive::Archive;

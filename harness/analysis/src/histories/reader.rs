@@ -151,7 +151,8 @@ impl Recording {
             .or_insert_with(|| add_node(&mut self.history, format!("process {process}")))
     }
 
-    /// Applies the markers of `event` to the phase of the operation `index`.
+    /// Sets the phase of the operation at `index` from the fields `recovery`, `final` and
+    /// `progress` of `event`.
     fn mark_phase(&mut self, index: usize, event: &Event) -> Result<(), EventError> {
         let phase = &mut self.history.operations[index].phase;
         let recovery = flag("recovery", event.recovery)?;

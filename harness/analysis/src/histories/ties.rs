@@ -79,7 +79,8 @@ struct Line<'a> {
     /// `None` for the nemesis.
     process: Option<u64>,
     is_invocation: bool,
-    /// `true` in the progress phase, which follows the final reads even in a tie.
+    /// `true` for a *probe*, which is a request that checks at the end of a run that the cluster
+    /// still works. Probes follow the final reads, even in a tie.
     is_probe: bool,
 }
 
@@ -90,8 +91,8 @@ pub(super) fn check(
     has_final_state: bool,
     mut check_text: impl FnMut(&[u8], Order) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
-    // Accept the order of the file if it passes, unless the workload has final reads. Only with
-    // final reads can one order of a tie check less than another.
+    // Accept the order of the file if it shows no violation, unless the workload has final reads.
+    // Only with final reads can one order of a tie check less than another.
     let as_written = check_text(bytes, Order::Exact)?;
     if as_written.validity != Validity::Invalid && !has_final_state {
         return Ok(as_written);
@@ -139,8 +140,8 @@ fn search_orders(
     let mut rng = Seed(0).rng();
     let ambiguous = reorder(&mut lines, ties, &mut rng);
 
-    // Check again, and relax only the ambiguous ties. The others now keep the order within each
-    // process, which may be all that a violation depends on.
+    // Check again, and treat operations as concurrent only in the ambiguous ties. The others now
+    // keep the order within each process, which may be all that a violation depends on.
     let mut verdict = check_text(&join(&lines), Order::Overlapping(&ambiguous))?;
     if verdict.validity == Validity::Invalid {
         verdict.warn(

@@ -97,7 +97,8 @@ pub(super) fn check_recording(
     verdict
 }
 
-/// Adds the statistics and caveats of `recording` to its verdict, and removes what was made up.
+/// Adds the statistics and caveats of `recording` to its verdict. Removes the nodes and times that
+/// the reader made up because the history did not state them.
 pub(super) fn add_facts(recording: &Recording, verdict: &mut Verdict) {
     if recording.clock.decreased {
         verdict.warn(
@@ -216,7 +217,8 @@ impl Check<'_> {
         FinalReads::NamedNodes { read, unread }
     }
 
-    /// Returns UNKNOWN unless a write and a read succeeded.
+    /// Returns an unknown verdict if too few operations succeeded to test the workload, for example
+    /// if no write or no read did.
     fn check_coverage(&self) -> Verdict {
         let history = &self.recording.history;
         if history.operations.is_empty() {

@@ -30,8 +30,8 @@ impl Propagation {
             limit,
         };
 
-        // Stop reading before the progress phase. Its messages may deliver a value that a final
-        // read lacks.
+        // Stop reading before the progress phase, which follows the final reads. Its messages may
+        // deliver a value that a final read lacks.
         let size = archive.report.milestones.journal_size_before_probes();
         Propagation::read(&query, &|| Ok(Box::new(archive.journal()?.take(size))))
     }
@@ -55,8 +55,9 @@ pub fn added_history(archive: &Archive, operations: &Operations) -> History {
 
     let mut has_final_reads_begun = false;
     for add in &operations.all {
-        // Skip the adds of the progress phase, whose values need not spread. The adds of the
-        // majority phase have the same marker, but come before the final reads, and are kept.
+        // Skip the adds of the progress phase, whose values need not spread. The adds that test
+        // `--availability majority` have the same marker, but come before the final reads, and are
+        // kept.
         let is_late = add.progress && has_final_reads_begun;
         has_final_reads_begun |= add.recovery;
         if is_late || !matches!(&*add.f, "broadcast" | "add") {

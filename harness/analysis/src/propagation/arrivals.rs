@@ -39,7 +39,8 @@ pub(super) struct MessageCounts {
 pub(super) struct Arrivals {
     nodes: usize,
     endpoints: usize,
-    /// `(time + 1) << 12 | hops`, or 0 if the value never arrived. Untouched pages use no memory.
+    /// `(time + 1) << 12 | hops`, or 0 if the value never arrived. With that encoding the vector
+    /// starts out zeroed, so its untouched pages use no memory.
     cells: Vec<u64>,
     /// For each cell, the total time that the value spent in flight, in microseconds.
     in_flight_micros: Vec<u32>,
@@ -54,7 +55,7 @@ struct Samples {
     time_to_node: Vec<Nanos>,
     time_to_ninety_percent: Vec<Nanos>,
     time_to_all: Vec<Nanos>,
-    /// The same times, by the class of the value, such as `urgent`.
+    /// The times of `time_to_all`, by the class of the value, such as `urgent`.
     time_to_all_by_class: BTreeMap<&'static str, Vec<Nanos>>,
     hops: Vec<u64>,
     /// The number of values that reached any node, and their redundant deliveries.
@@ -79,7 +80,7 @@ impl Samples {
         self.redundant += u64::from(redundant);
         self.time_to_node.extend_from_slice(times);
 
-        // The value has reached 90% of the nodes with its arrival at the node of that rank.
+        // The value has reached 90% of the nodes once it has arrived at `rank` of them.
         let rank = (node_count * 9).div_ceil(10);
         if times.len() >= rank {
             let (_, &mut time, _) = times.select_nth_unstable(rank - 1);

@@ -28,7 +28,8 @@ pub struct Path {
     pub losses: Vec<Loss>,
 }
 
-/// The first delivery of a value to one incarnation of a node or service.
+/// The first delivery of a value to one incarnation of a node or service. Each restart begins a new
+/// incarnation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Arrival {
     /// The actual sender, regardless of the `src` it claims.

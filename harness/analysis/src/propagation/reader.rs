@@ -158,7 +158,7 @@ struct PropagationReader<'a> {
     query: Query<'a>,
     added: AddedValues,
     endpoints: Endpoints,
-    /// The inferred carriers, or `None` for built-in nodes.
+    /// The message fields that were inferred to carry values, or `None` for built-in nodes.
     carriers: Option<Carriers>,
     arrivals: Arrivals,
     message_counts: MessageCounts,
@@ -374,7 +374,8 @@ impl Observer for PropagationReader<'_> {
         }
         let dest = self.endpoints.index_of(&message.dest)?;
         let Some(body) = message.body else {
-            // A journal at its size limit records new values on delivery instead of on send.
+            // A missing body is a defect unless the journal has reached its size limit. From then
+            // on, it records a body only when the message delivers a new value.
             self.defects.bodies_missing |= self.defects.omitted.is_none();
             return None;
         };

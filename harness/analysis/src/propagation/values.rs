@@ -49,8 +49,8 @@ impl AddedValues {
 
             let slot = &mut added.adds[id as usize];
             if let Some(times) = slot {
-                // A value that was added several times failed only if every add did, and was
-                // acknowledged when the first add was.
+                // A value that was added several times failed only if every add did, and counts as
+                // acknowledged from the earliest acknowledgment on.
                 times.failed &= failed;
                 times.acked = [times.acked, acked].into_iter().flatten().min();
             } else {
@@ -124,7 +124,8 @@ impl AddedValues {
         self.others.get(&canonical(json).ok()?).copied()
     }
 
-    /// Appends the ids of the values in a JSON array to `found`. Returns `false` for other JSON.
+    /// Appends the ids of the values in a JSON array to `found`. `null` counts as an empty array.
+    /// Returns `false` for other JSON.
     pub fn find_all(&self, list: &str, found: &mut Vec<ValueId>) -> bool {
         // Integers are the common case, and need no canonicalization.
         if let Ok(integers) = serde_json::from_str::<Option<Vec<u64>>>(list) {

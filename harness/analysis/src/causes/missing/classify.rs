@@ -64,7 +64,8 @@ pub(super) struct Evidence<'a> {
     pub arrival: Option<usize>,
     /// The invocation time of the node's last read that returned the value.
     pub last_returned: Option<Nanos>,
-    /// `true` if the node got the value from a peer, and no read shows that it processed it.
+    /// `true` if a peer's message with the value was delivered to the node, but no read shows that
+    /// the node processed that message.
     pub is_unconfirmed: bool,
     /// The endpoint to which the relevant dropped messages were addressed.
     pub dropped_at: Option<usize>,
@@ -105,7 +106,8 @@ struct Read {
     incarnation: u32,
 }
 
-/// A connected set of endpoints that were up but lack a value. See the module's documentation.
+/// A connected set of endpoints (nodes and services) that were up but never received a value. See
+/// the module's documentation.
 struct Gap {
     members: BTreeSet<usize>,
     /// The endpoints that could have sent the value into the gap, or that stayed down.
@@ -226,8 +228,9 @@ impl<'a> Classifier<'a> {
         let outages = self.outages_that_can_have_lost(arrival, last_read_index);
         let has_restarted = !outages.is_empty();
 
-        // Only a read proves that a node has processed a value from a peer. Without one, the node
-        // may have been killed before it read the message, and the dropped retries are to blame.
+        // Only a read proves that a node has processed a value from a peer. Without such a read,
+        // the node may have been killed before it read the message. If later messages with the
+        // value did not arrive, blame those instead of the restart.
         let is_from_peer = arrival.hops > 0;
         let is_unconfirmed = is_from_peer && last_read_index.is_none();
         if has_restarted && is_unconfirmed && path.endpoints[node].has_undelivered() {
@@ -262,8 +265,9 @@ impl<'a> Classifier<'a> {
         self.final_read_times[node].is_some_and(|invoked| invoked <= time)
     }
 
-    /// Returns the restarts between the last sign that a node had a value and its next read.
-    /// `last_read_index` identifies the node's last read that returned the value, if any did.
+    /// Returns the outages whose restart lies between the last sign that a node had a value and the
+    /// node's next read, which lacked the value. `last_read_index` identifies the node's last read
+    /// that returned the value, if any did.
     fn outages_that_can_have_lost(
         &self,
         arrival: &Arrival,
@@ -435,7 +439,8 @@ impl<'a> Classifier<'a> {
 
     /// Classifies a value for a gap whose whole border stayed down.
     fn classify_cut_off(&self, path: &Path, node: usize, gap: &Gap) -> Evidence<'a> {
-        // A relay is to blame only if the value was sent to it.
+        // A node on the border could have relayed the value, but blame its outage only if the value
+        // was sent to it.
         let relay = gap.border.iter().copied().find(|&peer| {
             path.endpoints[peer].latest.is_some() || path.endpoints[peer].has_undelivered()
         });

@@ -355,7 +355,8 @@ impl<'a> Group<'a> {
 
     /// Formats `n1 acknowledged value 0 at 1.194 s, was killed by kill-1 at 2.422 s, ...`.
     fn describe_lost_on_restart(&self) -> String {
-        // Prefer a certain loss with one possible culprit, on the node that acknowledged it.
+        // As the example, prefer a value that the node is known to have had, with only one restart
+        // that can have lost it, and on the node that acknowledged it.
         let loss = self.example(|loss| {
             let hops = loss.arrival().map(|arrival| arrival.hops);
             (

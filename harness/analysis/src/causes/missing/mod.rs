@@ -69,7 +69,8 @@ pub(super) fn find(
 }
 
 /// Explains each of the `missing` values on its own, in one paragraph for each of its causes. The
-/// later paragraphs may follow from the first. A value without a path has none.
+/// later paragraphs may follow from the first. A value whose path through the cluster was not
+/// traced gets no paragraph.
 pub(crate) fn explain_values(
     missing: &[&MissingValue],
     propagation: &Propagation,
@@ -210,8 +211,9 @@ fn has_working_sender(case: &Case, failed: &BTreeSet<usize>) -> bool {
         })
 }
 
-/// Removes the `LostOnRestart` cause if no read confirms any such loss, and other values show a bug
-/// that needs no restart of the recipient. The affected values are left unexplained.
+/// Removes the `LostOnRestart` cause if no recipient is known to have processed such a value before
+/// its restart, and other values show a bug that needs no restart of the recipient. The affected
+/// values are left unexplained.
 fn discard_unconfirmed_restarts(groups: &mut Groups) {
     let mut has_confirmed_loss = false;
     let mut has_other_bug = false;
@@ -220,8 +222,9 @@ fn discard_unconfirmed_restarts(groups: &mut Groups) {
             if evidence.cause == LossCause::LostOnRestart {
                 has_confirmed_loss |= !evidence.is_unconfirmed;
             } else {
-                // Count this as another bug only if the value arrived at most once. A second
-                // arrival would mean that the node had restarted.
+                // Count this as another bug only if the evidence is about the value's first arrival
+                // at the node, or if the value never arrived. A second arrival would mean that the
+                // node had restarted.
                 has_other_bug |= case.path.first_arrival(evidence.node) == evidence.arrival;
             }
         }

@@ -9,7 +9,8 @@ use swelkie_protocol::units::timestamp;
 
 use crate::propagation::{Arrival, Propagation};
 
-/// The time between two incarnations of a node, or after the last one.
+/// The time between two incarnations of a node, or after the last one. An incarnation lasts from
+/// one start of the node's process until its end.
 pub(super) struct NodeOutage<'a> {
     pub node: usize,
     /// The faults that took the node down or undid its disk writes, earliest first.
@@ -47,7 +48,8 @@ impl NodeOutage<'_> {
     }
 }
 
-/// The outages of each endpoint, in order. The outage at index `i` ends incarnation `i + 1`.
+/// The outages of each endpoint (node or service), in order. Incarnations count from 1, so the
+/// outage at index `i` ends incarnation `i + 1`.
 pub(super) struct NodeOutages<'a> {
     by_endpoint: Vec<Vec<NodeOutage<'a>>>,
     history: &'a History,

@@ -33,7 +33,8 @@ pub fn explain_stored_value(
     for (node, name) in report.nodes().iter().enumerate() {
         let mut reads = Vec::from_iter(&operations.all);
         reads.retain(|read| read.node == *name && read.f == "read");
-        // The reads after the last final one belong to the progress phase.
+        // Ignore the reads after the last final read. They belong to the progress phase, which only
+        // checks that the cluster still works.
         let count = reads
             .iter()
             .rposition(|read| read.recovery)
@@ -94,7 +95,8 @@ pub fn explain_stored_value(
     explain_values(&[&missing], propagation, &history, &report.faults).concat()
 }
 
-/// Returns `true` if a node without a final read must have stayed down.
+/// Returns `true` if every node that was up at the end got a final read, so that a node without one
+/// must have stayed down. That is not so if there are spares, backends or changes of membership.
 fn reads_all_live_nodes(report: &Report) -> bool {
     let mut requests = report
         .faults

@@ -109,7 +109,8 @@ fn constant_shift(records: &LogRecords, sightings: &[Sighting]) -> Option<Diagno
     with_evidence(records, OffsetMistake::OffsetShifted, summary, sightings)
 }
 
-/// Detects that polls start at the requested message, but always give it the same offset.
+/// Detects that every poll numbers its messages from the same offset, such as 0, whichever offset
+/// was requested.
 fn relative_offsets(records: &LogRecords, sightings: &[Sighting]) -> Option<Diagnosis> {
     let first_offsets: BTreeSet<i64> = records
         .polls

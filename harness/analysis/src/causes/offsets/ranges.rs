@@ -84,7 +84,8 @@ fn starts_late(records: &LogRecords) -> Option<Diagnosis> {
     })
 }
 
-/// Returns `true` if the poll starts with the message after the omitted one, which was in the log.
+/// Returns `true` if the omitted message was acknowledged before the poll began, and is the only
+/// acknowledged message that the poll skipped at its start.
 fn is_off_by_one(records: &LogRecords, omission: &Omission) -> bool {
     let Omission { sent, poll } = omission;
     let Some(first) = poll.entries.first() else {

@@ -13,7 +13,7 @@ use super::message::{RequestId, RpcMessage};
 /// The maximum number of nodes to list by name.
 const MAX_NAMES: usize = 5;
 
-/// An unanswered request, after which the sender never replied to a client again.
+/// An unanswered request whose sender has not replied to any client since it sent the request.
 #[derive(Clone, Debug)]
 pub(super) struct PendingRequest {
     recipient: String,
@@ -27,7 +27,7 @@ pub(super) struct PendingRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Fate {
     NoReply,
-    /// One of them was dropped, by the named fault if there is one.
+    /// The request or its reply was dropped, by the named fault if there is one.
     Dropped {
         fault: Option<String>,
     },
@@ -163,9 +163,10 @@ pub(super) fn causes(
 /// Returns `true` if the request that `node` sent at `time` can be the reason why it stopped
 /// answering clients.
 ///
-/// That requires two things. First, no client's request may have timed out in the silence before
-/// `time`, or the node was already hanging. Second, some client must have sent a request afterward,
-/// or this may be just a retry from shortly before the end of the run.
+/// That requires two things. First, no client's request may have timed out between the node's last
+/// service and `time`, because the node would then have been hanging already. Second, some client
+/// must have sent a request after `time`, because the node's request could otherwise be just a
+/// retry from shortly before the end of the run.
 fn began_silence(history: &History, node: &str, time: Nanos) -> bool {
     let mut operations = history
         .operations

@@ -42,7 +42,8 @@ impl LinkLog {
         LinkPosition { link, message }
     }
 
-    /// Records the fault that dropped a message, or with `None` that a copy of it arrived.
+    /// Records the fault that dropped a message. `None` means that a copy of the message arrived,
+    /// or that no fault caused its drop.
     pub(super) fn set_fault(&mut self, position: LinkPosition, fault: Option<&str>) {
         self.links[position.link][position.message].dropped_by = fault.map(Box::from);
     }

@@ -94,7 +94,7 @@ struct RequestReader<'a> {
     is_service: &'a dyn Fn(&str) -> bool,
     is_incomplete: bool,
     waits: WaitTracker,
-    /// These two grow with the journal, so they exist only if an anomaly needs them.
+    /// This tracker and `links` grow with the journal, so each exists only if an anomaly needs it.
     services: Option<ServiceTracker>,
     links: Option<LinkLog>,
 }

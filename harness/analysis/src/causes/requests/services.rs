@@ -267,7 +267,7 @@ impl KeyState {
     }
 }
 
-/// Returns the sum of the integers in a JSON text, or 0 if there is none.
+/// Returns the sum of the integers in a JSON text, or 0 if the text is missing or has no integers.
 fn sum(json: Option<&str>) -> i128 {
     let value = serde_json::from_str(json.unwrap_or("null")).unwrap_or_default();
     let mut counts = BTreeMap::new();

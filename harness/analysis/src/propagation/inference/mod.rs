@@ -25,7 +25,8 @@
 //!    ranked by arrival, the mean rank in the field is at least `k / 4`. This is measured once
 //!    `k` reaches 8.
 //!
-//! Only the first rule is a proof. The inference is *ambiguous* if it has relied on the others.
+//! Only the first rule can prove that a field is no carrier. The inference is *ambiguous* if it has
+//! relied on the others.
 //!
 //! The inference has two limits. An acknowledgment that repeats values counts as a carrier, and
 //! values embedded in longer strings are not found.
@@ -258,7 +259,8 @@ impl Learner {
         let fields = self.counts.values();
         let candidates: Vec<&FieldCounts> = fields.filter(|counts| counts.is_causal()).collect();
         candidates.iter().any(|counts| {
-            // While there are few values, a counter next to the real carrier looks just like it.
+            // If too few values have arrived for rule 3, a counter cannot be told from the real
+            // carrier. That matters only if several fields are candidates.
             let is_untested = counts.ranked == 0 && candidates.len() > 1;
             !counts.is_carrier() || counts.others > 0 || is_untested
         })
