@@ -21,7 +21,8 @@ pub enum Action {
         nodes: Vec<usize>,
         /// The effect on the processes of the target nodes.
         fault: ProcessFault,
-        /// `true` if the nodes stay down after the final heal. Such nodes are not checked.
+        /// `true` if the nodes stay down even after the final heal, which ends all other faults at
+        /// the time limit. Such nodes are not checked.
         forever: bool,
         /// `true` to empty the nodes' data directories before they restart, `false` to keep them,
         /// and `None` to follow the run's options.
@@ -29,8 +30,8 @@ pub enum Action {
     },
     /// An operator's request.
     Operator {
-        /// The indices of the nodes that each get the request. If there are none, the members are
-        /// asked in turn until one does not refuse.
+        /// The indices of the nodes that each get the request. If the list is empty, the members of
+        /// the cluster are asked in turn until one does not refuse.
         nodes: Vec<usize>,
         /// The request, or `None` for one of the actions that the nodes list.
         request: Option<Request>,
@@ -47,7 +48,8 @@ impl Action {
         }
     }
 
-    /// Returns the kind of fault. A partition is `one-way` if its senders are not its recipients.
+    /// Returns the kind of fault. A partition is `one-way` if it is given as the links from one set
+    /// of endpoints to a different set.
     pub(crate) fn kind(&self) -> FaultKind {
         match self {
             Action::Link {

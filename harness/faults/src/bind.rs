@@ -1,4 +1,8 @@
 //! Resolves the dynamic targets of a fault when it starts.
+//!
+//! A *dynamic* name, such as `sender` or `busiest`, stands for endpoints that are known only during
+//! the run. A *selector* is the part of a fault that names its nodes or links. Each start of a
+//! fault is one *activation*.
 
 use swelkie_network::{EndpointSet, Links};
 
@@ -173,7 +177,8 @@ fn select_links(
         DynamicTargets::Targets(_) => cluster.around(sets[0].clone()),
         DynamicTargets::Between(..) => Links::Both(sets[0].clone(), sets[1].clone()),
         DynamicTargets::FromTo(from, to) => {
-            // `sets` has an element only for each end that is present.
+            // `sets` has no element for a missing `from` or `to`, so take the senders from its
+            // start and the recipients from its end.
             let senders = from.as_ref().and(sets.first());
             let recipients = to.as_ref().and(sets.last());
             cluster.directed(senders.cloned(), recipients.cloned())

@@ -1,4 +1,7 @@
 //! The cluster that a schedule is resolved against, and sets of its endpoints and links.
+//!
+//! An *endpoint* is a node, a service or a client. Nodes have the lowest endpoint indices, and
+//! services follow them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

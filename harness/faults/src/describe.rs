@@ -16,7 +16,8 @@ use crate::reactive::{Reactive, Trigger};
 /// The maximum number of names in a description. Longer lists of names are abbreviated.
 const MAX_LISTED_NAMES: usize = 8;
 
-/// The maximum number of recipients in the description of a grudge. Longer lists are abbreviated.
+/// The maximum number of recipients in the description of a grudge, which lists the blocked senders
+/// of each recipient. Longer lists are abbreviated.
 const MAX_LISTED_RECIPIENTS: usize = 5;
 
 /// The number of elements that remain of an abbreviated list.
@@ -34,7 +35,8 @@ pub(crate) fn fault(action: &Action, reactive: &Reactive, cluster: &Participants
         text += &format!(" after {after}");
     }
     for (key, trigger) in [("on", &reactive.on), ("until", &reactive.until)] {
-        // Leave out a trigger with `within`, because it only adjusts the start time.
+        // Leave out a trigger with `within`. Such a fault starts even if the trigger never fires,
+        // so the trigger only adjusts the start time.
         if let Some(trigger) = trigger
             && trigger.within.is_none()
         {

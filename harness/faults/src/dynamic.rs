@@ -8,15 +8,16 @@ use crate::pattern::Pattern;
 /// A name whose endpoints are known only during a run.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Reference {
-    /// The sender of the message, or the writer of the log line, that started the fault.
+    /// The sender of the message that started the fault, or the node whose log line or disk call
+    /// started it.
     Sender,
     /// The recipient of the message that started the fault.
     Receiver,
     /// The node that recently sent the most messages to other nodes.
     Busiest,
-    /// The node that all random corruptions of a run strike. They share one node because no restart
-    /// undoes their damage, and a single node stays a minority however an operator changes the
-    /// membership.
+    /// The node that all random corruptions of a run strike. No restart undoes their damage, so
+    /// they must stay within a minority of the cluster. A single node remains a minority even if an
+    /// operator changes the membership.
     ///
     /// The first corruption with this target that can damage something chooses the node. See
     /// [`victim_rank`].
@@ -68,7 +69,7 @@ pub fn victim_rank(seed: Seed, node: &str) -> u64 {
 pub struct Members {
     /// The endpoints that are known in advance.
     pub fixed: EndpointSet,
-    /// The names of the others.
+    /// The names of the endpoints that are known only during a run.
     pub dynamic: Vec<Reference>,
 }
 

@@ -25,7 +25,8 @@ pub(crate) struct Entries {
 }
 
 impl Entries {
-    /// Returns `true` if nothing is said about faults, operations, latency or the network.
+    /// Returns `true` if the schedule has no faults, no operations and no network conditions other
+    /// than a latency of zero.
     pub(crate) fn is_empty(&self) -> bool {
         let network = &self.network;
         let mut latencies = network.latency.iter().chain(&network.client_latency);

@@ -9,9 +9,9 @@
 //! | `all` | n |
 //! | `random` | a uniformly random number from 1 to n |
 //!
-//! A partition needs nodes on both sides. For partitions, `majority` is a random bisection and
-//! `random` excludes at least one node. With `majorities-ring`, every node receives from a
-//! different majority.
+//! A partition needs nodes on both sides. For partitions, `majority` therefore splits the nodes
+//! into two random halves, and `random` leaves out at least one node. With `majorities-ring`, every
+//! node receives from a different majority.
 
 use rand::RngExt as _;
 use rand::seq::SliceRandom;
@@ -80,7 +80,8 @@ pub fn is_reserved(name: &str) -> bool {
     Keyword::parse(name).is_some() || SET_KEYWORDS.contains(&name)
 }
 
-/// Chooses nodes from `0..n` for `keyword`, in ascending order. The ring selects all nodes.
+/// Chooses nodes from `0..n` for `keyword`, in ascending order. `majorities-ring` selects all
+/// nodes.
 pub(crate) fn choose(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
     let size = match keyword {
         Keyword::One => 1,
@@ -126,8 +127,8 @@ pub(crate) fn majorities_ring(n: usize, rng: &mut Rng) -> Vec<Vec<usize>> {
 
     let mut grudge = vec![Vec::new(); n];
     for start in 0..n {
-        // Each window of `majority` neighbors in the ring belongs to the node in its middle, which
-        // receives from that window and from nobody else.
+        // Take `majority` consecutive nodes of the ring. The node in their middle receives from
+        // those nodes, and from nobody else.
         let middle = ring[(start + majority / 2) % n];
         let mut blocked: Vec<usize> = (majority..n).map(|step| ring[(start + step) % n]).collect();
         blocked.sort_unstable();

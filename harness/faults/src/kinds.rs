@@ -152,9 +152,9 @@ impl ProcessFault {
         }
     }
 
-    /// Returns `true` if the fault accepts `wipe` and `forever`, which delete the nodes' data or
-    /// keep the nodes down. Every fault that ends processes does, except for a corruption, whose
-    /// damage either key would hide.
+    /// Returns `true` if the fault accepts `wipe`, which deletes the nodes' data. Every fault that
+    /// ends processes does, except for a corruption, whose damage a wipe would hide. The same
+    /// faults accept `forever`, unless they are instantaneous.
     #[must_use]
     pub fn can_wipe(&self) -> bool {
         self.termination().is_some() && !matches!(self, ProcessFault::Corrupt(_))
@@ -302,7 +302,7 @@ const DEFAULT_DISK_ERRORS: ProcessFault = ProcessFault::DiskError(DiskErrors {
     probability: DEFAULT_PROBABILITY,
 });
 /// Random corruptions prefer to flip a bit in synced data. A correct node may mistake any other
-/// damage for a torn write, and discard the data.
+/// damage for a write that a crash cut short, and discard the data.
 const DEFAULT_CORRUPTION: ProcessFault = ProcessFault::Corrupt(Corruption {
     mode: DamageMode::Flip,
     file: None,
@@ -615,7 +615,8 @@ impl fmt::Display for FaultKind {
 }
 
 impl FaultEffect {
-    /// Returns the kind. A one-way partition yields `Partition`: direction is part of the links.
+    /// Returns the kind. A one-way partition yields `Partition`, because its direction is a
+    /// property of its links, and not of its effect.
     pub(crate) fn kind(&self) -> FaultKind {
         match self {
             FaultEffect::Link(LinkFault::Partition) => FaultKind::Partition,

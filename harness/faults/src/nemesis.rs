@@ -15,11 +15,11 @@ pub const DEFAULT_INTERVAL: Duration = Duration::from_secs(10);
 pub struct RandomOptions {
     /// The random faults to generate in addition to those of the schedule.
     pub nemesis: Nemesis,
-    /// The longest time between two operations. Random faults leave room for an operation before,
-    /// during and after a fault.
+    /// The longest time between two client operations. It is used to place at least one random
+    /// fault of each kind so that operations can occur before, during and after it.
     pub operation_gap: Duration,
-    /// If `true`, most random kills and power failures wait briefly for a crash point. Only
-    /// simulated programs have crash points.
+    /// If `true`, most random kills and power failures wait briefly for a crash point, such as a
+    /// write to the disk. Only simulated programs have crash points.
     pub prefer_crash_points: bool,
 }
 

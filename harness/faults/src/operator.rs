@@ -24,10 +24,11 @@ const MAX_NAME_LEN: usize = 64;
 #[schemars(extend("required" = ["type"]))]
 pub struct Request(Pattern);
 
-/// An action that changes the membership of the node in its request's `node` field.
+/// An action that adds a node to the cluster or removes one. The request names that node in its
+/// `node` field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// `add-node`: a spare becomes a member.
+    /// `add-node`: a spare node, which is not yet part of the cluster, becomes a member.
     Add,
     /// `remove-node`: a member leaves for good.
     Remove,

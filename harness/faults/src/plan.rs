@@ -49,8 +49,9 @@ pub struct NetworkPlan {
     pub client_latency: Option<Latency>,
     /// `true` if each link delivers in order and at most once. `None` defers to the command line.
     pub fifo: Option<bool>,
-    /// Link conditions that apply from before time zero to the end of the run, even after the final
-    /// heal. They must be applied in this order.
+    /// Link conditions that apply from before time zero (the start of operations) to the end of the
+    /// run. The final heal, which ends the other faults, leaves them in place. They must be applied
+    /// in this order.
     pub permanent: Vec<PermanentFault>,
 }
 
@@ -58,7 +59,8 @@ impl NetworkPlan {
     /// Drops messages between nodes with this `probability`, as `loss` in `[network]` does.
     pub fn add_loss(&mut self, probability: f64, cluster: &Participants) {
         let loss = LinkFault::Loss(probability);
-        // The keys of `[network]` come first, and `loss` is the first of them.
+        // Insert the loss at the front, where a schedule file would put it. The keys of `[network]`
+        // come before other conditions, and `loss` is the first of them.
         self.permanent.insert(
             0,
             PermanentFault::new(cluster.between_nodes(), loss, cluster),
@@ -135,7 +137,7 @@ pub enum FaultEdge {
 pub struct FaultStep {
     /// The time in nanoseconds since time zero.
     pub at: u64,
-    /// The change.
+    /// Whether the fault starts or ends.
     pub edge: FaultEdge,
     /// The index of the fault in the schedule.
     pub fault: usize,
@@ -211,9 +213,11 @@ pub struct Fault {
     pub name: String,
     /// The part of the schedule that the fault comes from.
     pub origin: Origin,
-    /// The time at which the fault is armed, relative to time zero or to [`Reactive::after`].
+    /// The time at which the fault starts or, if it has a trigger, begins to wait for that trigger.
+    /// It counts from time zero, or from the end of the fault [`Reactive::after`].
     pub at: Duration,
-    /// The duration. `None` means until the final heal. Ignored for `restart`.
+    /// The duration. With `None`, the fault lasts until the final heal, unless its `until` or
+    /// `count` ends it. Ignored for an instantaneous fault, such as `restart`.
     pub duration: Option<Duration>,
     /// The effect and its targets. It has no targets if [`Reactive::targets`] is set.
     pub action: Action,

@@ -42,7 +42,7 @@ impl Reactive {
             && self.triggers().next().is_none()
     }
 
-    /// Returns the maximum number of activations of the fault.
+    /// Returns the maximum number of times that the fault starts.
     #[must_use]
     pub fn times(&self) -> u32 {
         self.on.as_ref().map_or(1, |trigger| trigger.times)
@@ -79,7 +79,8 @@ impl Reactive {
     }
 }
 
-/// The `match`, `skip` and `count` of a link fault. Each activation counts over all of its links.
+/// The `match`, `skip` and `count` of a link fault. Each time the fault starts, it counts the
+/// messages on all of its links together.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MessageFilter {
     /// The pattern that a message must match.
@@ -104,8 +105,8 @@ pub struct Trigger {
     pub skip: u64,
     /// The maximum number of times that the trigger fires. At least 1.
     pub times: u32,
-    /// The longest wait for an [`TriggerEvent::Disk`], after which the fault starts anyway. There is no
-    /// wait at all if none of the nodes in `from` has made a disk call yet.
+    /// The longest wait for a [`TriggerEvent::Disk`], after which the fault starts anyway. There is
+    /// no wait at all if none of the nodes in `from` has made a disk call yet.
     pub within: Option<Duration>,
 }
 
@@ -125,7 +126,8 @@ pub enum TriggerEvent {
     Delivered(Pattern),
     /// A node writes a matching line to stderr.
     Log(LogPattern),
-    /// A simulated program reaches a crash point of this kind. The phase applies only to calls.
+    /// A simulated program reaches a crash point of this kind, such as a write to its disk. If the
+    /// crash point is a disk call, the phase says whether to fire before or after the call.
     Disk(CrashPoint, CallPhase),
 }
 

@@ -15,7 +15,7 @@ pub struct ResolvedFaults {
 
 impl ResolvedFaults {
     /// Returns the faults as a schedule file. `header` is the comment at its top, and `comment`
-    /// returns the comment above the fault with an index.
+    /// maps the index of a fault to the comment above that fault.
     pub fn to_toml(&self, header: &str, comment: impl Fn(usize) -> Option<String>) -> String {
         let plan = &self.plan;
         to_toml(

@@ -90,7 +90,8 @@ impl Restriction<'_> {
         }
     }
 
-    /// Returns `None` if the fault starts too late, or has no targets left.
+    /// Returns `None` if the fault starts too late, has no targets left, or asks to add or remove a
+    /// node that is gone.
     fn fault(&self, fault: &Fault) -> Option<Fault> {
         if fault.at >= self.cluster.time_limit {
             return None;

@@ -91,7 +91,8 @@ impl ScheduleSpec {
         }
     }
 
-    /// Returns `true` if the schedule specifies no faults, operations or latency.
+    /// Returns `true` if the schedule specifies no faults, operations, latency or other network
+    /// conditions.
     #[must_use]
     #[doc(hidden)]
     pub fn is_empty(&self) -> bool {

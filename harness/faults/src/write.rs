@@ -151,7 +151,8 @@ fn push_groups(text: &mut String, schedule: &Schedule) {
 
 /// Serializes `name = { … }`, with quotes around the name where necessary.
 fn serialize_key_value(name: &str, group: &DynamicGroupTable) -> String {
-    // Only whole tables can be serialized, so the braces around this one are removed.
+    // Only whole tables can be serialized, so wrap the entry in a table, and then remove that
+    // table's braces.
     let table = inline_toml(&BTreeMap::from([(name, group)]));
     table[1..table.len() - 1].trim().to_owned()
 }
@@ -206,8 +207,9 @@ fn network_table<'a>(
         ..NetworkTable::default()
     };
 
-    // The keys of `[network]` are applied first, in the order of their kinds. To preserve the order
-    // of the faults, only a prefix that is sorted by kind can use those keys.
+    // When the file is read, the keys of `[network]` are applied first, in the order of their
+    // kinds. To preserve the order of the faults, use those keys only for the leading faults that
+    // are already in that order.
     let all_links = cluster.between_nodes();
     let mut previous_kind = None;
     for (index, permanent) in network.permanent.iter().enumerate() {

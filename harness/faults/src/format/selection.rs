@@ -15,8 +15,8 @@ pub type Sides = Vec<Vec<Spanned<String>>>;
 pub type SendersByReceiver = BTreeMap<Spanned<String>, Spanned<NameList>>;
 
 impl NameList {
-    /// Returns the keyword for a random choice that the value consists of, if any. A string in a
-    /// list is always a name.
+    /// Returns the keyword, if the value is a single string that names a random choice such as
+    /// `majority`. A string in a list is always a name.
     pub(crate) fn keyword(&self) -> Option<Keyword> {
         match self {
             NameList::One(text) => Keyword::parse(text),
@@ -74,7 +74,8 @@ impl Selection {
         }
     }
 
-    /// Returns `true` if the selection contains a keyword for a random choice.
+    /// Returns `true` if the selection contains a keyword for a random choice. `all` does not
+    /// count, because it always selects the same nodes.
     pub(crate) fn is_random(&self) -> bool {
         match self {
             Selection::AllLinks | Selection::Sides(_) => false,

@@ -18,7 +18,8 @@ pub(super) fn suggest_synonym(error: Diagnostic, source: &Source) -> Diagnostic 
         return error;
     };
 
-    // Maelstrom has separate options for the distribution.
+    // Maelstrom has separate options for the distribution of latencies, but a schedule writes it in
+    // the value of `latency`.
     if matches!(written, "latency-dist" | "latency-sd" | "latency-alpha") {
         return error
             .with_help(r#"write latency = "100ms exponential", or "100ms normal sd=20ms""#);
@@ -94,7 +95,7 @@ pub(super) fn check_file(document: &Document, source: &Source) -> Result<(), Dia
 /// Like [`check_file`], for a document that was built in code.
 pub(super) fn check_value(document: &Document) -> Result<(), Diagnostic> {
     for table in &document.fault {
-        // Serialization yields the keys that are set.
+        // Serialize the table to find out which keys are set.
         let serialized = toml::Table::try_from(table)
             .map_err(|error| Diagnostic::error(format!("invalid fault: {error}")))?;
         for (key, _) in serialized {

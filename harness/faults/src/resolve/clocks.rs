@@ -83,7 +83,7 @@ impl<'a> SlowClock<'a> {
 fn find_stopped_clock(faults: &[Fault], node_count: usize) -> Option<StoppedClock<'_>> {
     let slow: Vec<SlowClock> = faults.iter().filter_map(SlowClock::new).collect();
 
-    // The total slowdown grows only when a slow clock starts, so only those moments matter.
+    // The total slowdown grows only when one of these faults starts, so check only those moments.
     for starting in &slow {
         let active: Vec<&SlowClock> = slow
             .iter()

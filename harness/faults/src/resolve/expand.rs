@@ -40,8 +40,8 @@ impl Resolver<'_> {
         // The first occurrence is resolved even if it never starts, to validate the table.
         let first = self.resolve_occurrence(entry, name, dependencies, seed, 0)?;
 
-        // Keep a fault that cannot start in time if it is reactive or another fault waits for it.
-        // The run then reports that it never fired.
+        // Drop a fault that cannot start before the time limit, unless it depends on events of the
+        // run or another fault waits for it. If it is kept, the run reports that it never fired.
         let must_stay = !first.reactive.is_static() || dependencies.awaited.contains(name);
         if count == 0 && !must_stay {
             return Ok(());
@@ -81,8 +81,8 @@ impl Resolver<'_> {
         let mut reactive = self.resolve_reactive(entry, name, dependencies, &mut rng)?;
         let action = self.resolve_action(entry, &reactive, &mut rng)?;
 
-        // Make the later occurrences optional if they may not fire, because the time limit may
-        // leave them no time to do so.
+        // Make the later occurrences optional if they depend on the course of the run, because the
+        // run may end before they can fire.
         let may_not_fire = !reactive.is_static() || matches!(action, Action::Operator { .. });
         if index > 0 && may_not_fire {
             reactive.optional = true;

@@ -114,14 +114,15 @@ impl Resolver<'_> {
             // must stay well ahead of the next start.
             reactive.on = draw_crash_point(&action, slot.gap_after / 2, self.cluster, rng);
         }
-        // Mark the faults that may never fire as optional. The membership may leave an operator
-        // nothing to ask for, and the nodes may have no files to corrupt.
+        // Mark the faults that may never fire as optional. An operator may have no member to add or
+        // remove, and the nodes may have no files to corrupt.
         let kind = action.kind();
         reactive.optional =
             reactive.on.is_some() || matches!(kind, FaultKind::Operator | FaultKind::Corrupt);
 
-        // Replace the drawn targets of a corruption with the run's single victim. That respects the
-        // keyword, which only limits the number of targets and always allows one node.
+        // Replace the drawn targets of a corruption with the run's single victim. The keyword for
+        // the targets, such as `minority`, is treated as an upper limit on their number, and always
+        // allows one node.
         if let (FaultKind::Corrupt, Action::Process { nodes, .. }) = (kind, &mut action) {
             nodes.clear();
             reactive.targets = Some(DynamicTargets::Targets(Members {
@@ -234,8 +235,9 @@ fn min_nodes(keyword: Keyword, kind: FaultKind) -> usize {
 /// Draws a trigger that delays a crash until a target reaches a crash point, such as a disk write.
 /// `slack` is the longest acceptable delay.
 ///
-/// Returns `None` if `action` is not a crash or cannot be delayed. A random quarter of the other
-/// crashes also get no trigger, so that some crashes happen at arbitrary times.
+/// Returns `None` unless `action` is a kill, a restart or a power failure, and `slack` is positive.
+/// A random quarter of those crashes also get no trigger, so that some crashes happen at arbitrary
+/// times.
 fn draw_crash_point(
     action: &Action,
     slack: Duration,
@@ -349,7 +351,8 @@ impl Timing {
         }
 
         // At least one fault should have client operations before, during and after it. Ensuring
-        // this may remove spans, so skip it if that could hide that there are too many.
+        // this may remove spans. Skip it if there are too many, so that the schedule is still
+        // rejected.
         if spans.len() <= MAX_FAULTS {
             self.ensure_full_cycle(&mut spans, operation_gap, rng);
         }
@@ -382,7 +385,8 @@ impl Timing {
         operation_gap: Duration,
         rng: &mut Rng,
     ) {
-        // The fault must lie in the middle of the window, with 10% to 40% of it on either side.
+        // The fault must lie in the middle of the window. The margin on each side is 10% to 40% of
+        // the window.
         let tenth = self.window.end.saturating_sub(self.window.start) / 10;
         let margin = operation_gap.clamp(tenth, tenth * 4);
         let middle = self.window.start + margin..self.window.end - margin;

@@ -50,7 +50,8 @@ impl Resolver<'_> {
             .any(|selected| self.references.contains_key(selected.get_ref()));
 
         // Another fault can use this fault's name to select the same nodes. The run records those
-        // nodes only for dynamic targets, so this fault then needs them even if its names are fixed.
+        // nodes only for dynamic targets, so treat this fault's targets as dynamic in that case,
+        // even if its names are fixed.
         let is_used_as_target = dependencies.targeted.contains(name);
         let targets = if has_dynamic_names || is_used_as_target {
             self.resolve_dynamic_targets(entry, rng)?
@@ -203,7 +204,7 @@ impl Resolver<'_> {
     ) -> Result<Members, Diagnostic> {
         let split = self.split(&names.to_list());
         let fixed = if split.dynamic.is_empty() {
-            // Only in this case can `names` be a keyword.
+            // Use `resolve_set`, because `names` may be a keyword if it has no dynamic names.
             self.resolve_set(kind, names, rng)?
         } else {
             self.resolve_list(&split.fixed)?
