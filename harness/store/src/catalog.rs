@@ -24,7 +24,8 @@ pub enum KeyMetric {
     MessagesPerOperation,
     /// [`BYTES_PER_OPERATION`].
     BytesPerOperation,
-    /// One of the [`Metrics::QUANTILES`] of the time for which reads lacked a known value.
+    /// One of the [`Metrics::QUANTILES`] of the stable latency: the time for which reads still
+    /// lacked a value after it was known to have been added.
     StableLatency(&'static str),
     /// One of the [`Metrics::QUANTILES`] of the time that a value took to be delivered to all
     /// nodes.
@@ -90,7 +91,7 @@ pub fn metric_catalog(workload: &dyn Workload) -> MetricCatalog {
     catalog
 }
 
-/// Adds the metrics that are derived from the paths of values.
+/// Adds the metrics that are derived from the paths that values took through the cluster.
 fn add_propagation_metrics(catalog: &mut MetricCatalog, workload: &str) {
     let prefix = format!("{workload}.propagation");
     for time in ["time-to-node", "time-to-90%", "time-to-all"] {

@@ -32,7 +32,7 @@ pub struct Cause {
     /// The names of the faults that contributed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
-    /// The listed anomalies, as indices into the report's anomalies.
+    /// The anomalies of this group that the report lists, as indices into the report's anomalies.
     pub anomalies: Vec<usize>,
 }
 
@@ -44,7 +44,8 @@ pub enum Reason {
     LostOnRestart,
     /// A node received a value, but its reads do not return it, and no restart explains that.
     NotStored,
-    /// The messages with a value or an add were dropped, and their sender stopped sending it.
+    /// The messages that carried a value or an `add` were dropped, and their sender did not keep
+    /// retrying.
     NotRetried,
     /// The sender restarted before the value had been delivered, and did not send it afterward.
     NotResumed,
@@ -81,7 +82,8 @@ pub enum Reason {
     MalformedReply,
     /// A node reported that one of its assertions failed.
     NodeAssertion,
-    /// A mistake with the offsets of a log. It is stored under its own name.
+    /// A mistake with the offsets of a log. It is serialized as the name of the mistake, such as
+    /// `offset-shifted`.
     #[serde(untagged)]
     Offsets(OffsetMistake),
 }
@@ -143,7 +145,8 @@ impl Cause {
         }
     }
 
-    /// Returns the kind of anomaly that represents the cause. Its other kinds are further symptoms.
+    /// Returns the kind of anomaly that represents the cause: the kind in its key, or else the kind
+    /// of its first listed anomaly.
     #[must_use]
     pub fn main_kind<'a>(&'a self, anomalies: &'a [Anomaly]) -> Option<&'a AnomalyKind> {
         match &self.kind {

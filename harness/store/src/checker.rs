@@ -1,4 +1,5 @@
-//! The results of a user's checker (`--checker`) and model (`--model`), as a driver records them.
+//! The results of a user's checker (`--checker`) and model (`--model`), as they are recorded when
+//! these programs run.
 
 use std::time::Duration;
 

@@ -54,8 +54,9 @@ fn check_version(version: u32) -> Result<(), ParseError> {
 
 /// The report of a run, which is serialized as `results.json`.
 ///
-/// The fields are the main results, and [`Report::to_json`] returns all of them. In simulation, they
-/// are deterministic for a given seed, except for the `run` object with its wall times and paths.
+/// The documented fields are the main results, and [`Report::to_json`] returns the complete report.
+/// In simulation, the results are deterministic for a given seed, except for the `run` object with
+/// its wall times and paths.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Report {
     /// The format version, [`VERSION`].
@@ -85,7 +86,7 @@ pub struct Report {
     pub planned_faults: usize,
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
-    /// The excused anomalies that have no bearing on the verdict.
+    /// The anomalies that were excused, and therefore do not affect the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excused: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.
@@ -110,15 +111,16 @@ pub struct Report {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub still_sending: bool,
-    /// The times of the last gossip before the progress phase. They are not stored.
+    /// The times of the last gossip before the progress phase, which follows the final reads. They
+    /// are not stored.
     #[serde(skip)]
     #[doc(hidden)]
     pub last_gossip: LastGossip,
     /// The planned faults and their effects.
     #[doc(hidden)]
     pub faults: Vec<FaultRecord>,
-    /// The kinds of fault that were tried, but tested nothing, each with the reason. A hunt combines
-    /// these across its runs. They are not stored.
+    /// The kinds of fault that were tried, but tested nothing, each with the reason. A hunt (a
+    /// search for failures over many runs) combines these across its runs. They are not stored.
     #[serde(skip)]
     #[doc(hidden)]
     pub ineffective_kinds: BTreeMap<FaultKind, String>,
@@ -295,11 +297,11 @@ pub enum FileChange {
     Modified,
 }
 
-/// The inputs of a simulation of programs that its specification does not determine.
+/// The inputs that simulated programs got from the host, and not from the run's specification.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostInputs {
-    /// The variables that the programs inherited. The value is `None` if `--env` named the variable,
-    /// because it may be a secret.
+    /// The environment variables that the programs inherited. The value is `None` if `--env` named
+    /// the variable, because it may be a secret.
     pub variables: BTreeMap<String, Option<String>>,
     /// The absolute paths in `variables` that did not exist.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -324,7 +326,8 @@ pub struct RunInfo {
     /// The command that runs the same test live, if the run reached a limit of the simulator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub live_command: Option<String>,
-    /// The program that executed the run, if it adds nodes of its own to the `swelkie` command.
+    /// The executable that performed the run, if it is a user's build of the `swelkie` command with
+    /// additional node implementations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<String>,
     /// `true` if `builtin` names a node that the user registered, and not one of Swelkie's.
@@ -363,7 +366,8 @@ pub struct RunInfo {
     /// `true` if the history, journal and node files were discarded because of `--keep`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub records_discarded: bool,
-    /// The last distinct lines that the nodes of the first anomaly logged up to that anomaly.
+    /// The last distinct log lines of the nodes that the first anomaly involves, up to the time of
+    /// that anomaly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub last_logs: Vec<LogLine>,
     /// Errors from rendering reports. They do not affect the verdict.
@@ -387,9 +391,10 @@ pub struct RunInfo {
 impl Report {
     /// Returns `true` if the values could be followed through the messages of the nodes.
     ///
-    /// The contents of a program's messages are only inferred, so the messages and the reads must
-    /// agree on the number of values that reached all nodes. A node can receive a value and then
-    /// drop it, so the messages may show more if their format is known, or if the run is valid.
+    /// Swelkie has to infer where a program's messages contain values. It trusts the result if the
+    /// messages and the reads agree on the number of values that reached all nodes. A node can also
+    /// receive a value and then drop it. A higher number from the messages is therefore accepted
+    /// too, if their format is known or the run is valid.
     #[must_use]
     #[doc(hidden)]
     pub fn has_followed_values(&self) -> bool {
@@ -409,9 +414,10 @@ impl Report {
         }
     }
 
-    /// Returns a `quantile`, such as `p50`, of the time in which messages took a value to all nodes,
-    /// for the values with this `priority` or for all. Returns `None` if no such value got there, or
-    /// if the values [could not be followed](Report::has_followed_values).
+    /// Returns a `quantile`, such as `p50`, of the time until messages had carried a value to all
+    /// nodes. If `priority` is set, only values with that priority count. Returns `None` if no such
+    /// value reached all nodes, or if the values [could not be
+    /// followed](Report::has_followed_values).
     #[must_use]
     #[doc(hidden)]
     pub fn time_to_all(&self, priority: Option<Priority>, quantile: &str) -> Option<Duration> {

@@ -44,7 +44,8 @@ pub enum WarningKind {
     TruncatedJournal,
     /// The run reached the maximum number of operations.
     OperationLimit,
-    /// A hunt cut the run short because it had too many events.
+    /// A hunt (a search for failures over many runs) cut the run short because the run had too many
+    /// events.
     EventLimit,
     /// The nodes recovered only when a hunt gave them more time.
     SlowRecovery,
@@ -71,7 +72,7 @@ pub enum WarningKind {
     FailedJoin,
     /// An uncaught error ended a node whose removal had been requested.
     FailedLeave,
-    /// A node stopped working after a file of it was damaged, and counts as down.
+    /// A node stopped working after one of its files was damaged, and counts as down.
     WrittenOff,
     /// The nodes passed one message around until the end of the run.
     Circulation,

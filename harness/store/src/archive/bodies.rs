@@ -14,7 +14,8 @@ pub struct Bodies<'a> {
     buffer: Vec<u8>,
     /// The file offset of the start of the buffer.
     buffer_start: u64,
-    /// A separate buffer for duplicates, whose bodies are stored with the originals, far back.
+    /// A separate buffer for duplicated messages. A duplicate shares the body of its original,
+    /// which may be much earlier in the file.
     duplicate: Vec<u8>,
 }
 

@@ -50,7 +50,7 @@ impl NameTable {
     }
 }
 
-/// The identity of a request.
+/// The fields that identify a request, by which a reply is matched to it.
 #[derive(PartialEq, Eq, Hash)]
 struct RequestKey {
     src: u32,
@@ -94,8 +94,8 @@ impl MessageReader {
         }
     }
 
-    /// Returns `true` if a message that is sent at `time` gets a row, and notes the end of the
-    /// window otherwise.
+    /// Returns `true` if a message that is sent at `time` gets a row. Sets `is_past_window` if the
+    /// message is too late for the window, or exceeds its limit on rows.
     fn admit(&mut self, time: Nanos) -> bool {
         if time < self.window.from || self.is_past_window {
             return false;

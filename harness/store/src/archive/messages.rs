@@ -28,7 +28,8 @@ pub struct Window {
     pub from: Nanos,
     /// The latest send time, exclusive.
     pub to: Nanos,
-    /// The maximum number of rows. The earliest messages are kept.
+    /// The number of rows after which further messages are skipped. Duplicates of the messages that
+    /// were kept still get rows, so the table can be longer.
     pub limit: usize,
 }
 
@@ -79,7 +80,7 @@ pub enum Role {
     Service,
     /// A client.
     Client,
-    /// The adapter of a server.
+    /// An adapter: a program that translates the clients' requests into a server's own protocol.
     Adapter,
     /// An id that belongs to no endpoint. Messages to it are dropped.
     Unknown,
@@ -106,8 +107,8 @@ pub struct Row {
     pub request: u32,
     /// The size of the body in bytes, or 0 if the body was not recorded.
     pub size: u32,
-    /// The size of the data of a TCP segment or a UDP datagram, whose body only describes it.
-    /// Equal to `size` for a message.
+    /// The size of the transmitted data in bytes. For a JSON message, this equals `size`. For a TCP
+    /// segment or a UDP datagram, it differs, because the body only describes the data.
     pub wire_size: u32,
     /// `true` if a fault created this message by duplicating another.
     pub is_duplicate: bool,

@@ -38,7 +38,7 @@ pub use messages::{MessageOutcome, Messages, NONE, Omissions, Role, Row, Window}
 pub use operations::{Completion, Operations, StoredOperation};
 pub use runs::{RunState, StoredRun, directories_with, names};
 
-/// The maximum length of the reason why `results.json` is malformed.
+/// The maximum number of characters to show of the parser's error for a malformed `results.json`.
 const MAX_PARSE_ERROR_CHARS: usize = 300;
 
 /// A stored run.

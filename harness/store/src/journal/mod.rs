@@ -7,8 +7,8 @@
 //!
 //! A `send` record contains the endpoints and the body. Deliveries, drops and duplicates refer to
 //! it by id. [`read`] keeps the state that an [`Observer`] needs of each message, so memory use
-//! depends on the number of messages in flight and not on the size of the file. The last line may
-//! be truncated, in which case it has no record.
+//! depends on the number of messages in flight and not on the size of the file. A truncated last
+//! line is skipped.
 
 mod reader;
 

@@ -23,7 +23,8 @@ pub struct Stamp {
 /// An analysis of the events of a journal.
 #[expect(unused_variables, reason = "the names document the parameters")]
 pub trait Observer {
-    /// The state that the analysis keeps for a message until its last copy has arrived.
+    /// The state that the analysis keeps for a message until its last copy has been delivered or
+    /// dropped.
     type Message;
 
     /// Observes a send. If this returns `None`, the later events of the message are skipped.
@@ -48,9 +49,10 @@ pub trait Observer {
     /// Observes that the journal omits some or all data from `time` on.
     fn on_omit(&mut self, time: Nanos, omitted: Omitted) {}
 
-    /// Observes the details that a delivery or a drop carries when the journal, at its size limit,
-    /// has abridged or omitted the send. `known` is the state from that send, if there is one. A
-    /// result other than `None` is used instead of `known` for this delivery or drop.
+    /// Observes a delivery or a drop that describes its message itself. This happens when the
+    /// journal has reached its size limit, and has shortened or omitted the `send` record. `known`
+    /// is the state from that record, if there is one. If this method returns a state, the delivery
+    /// or drop is observed with that state instead of `known`.
     fn on_description(
         &mut self,
         at: Stamp,
@@ -107,7 +109,8 @@ pub fn read(journal: impl BufRead, observer: &mut impl Observer) -> io::Result<P
     Ok(pass)
 }
 
-/// The messages in flight, for a caller that gets the lines of a journal one by one.
+/// A reader for a caller that gets the lines of a journal one by one. It keeps the state of the
+/// messages in flight.
 pub struct Reader<M> {
     in_flight: FxHashMap<u64, InFlight<M>>,
 }
@@ -187,7 +190,8 @@ impl<M> Reader<M> {
         true
     }
 
-    /// Calls `visit` with the state of the message `id`, of which one copy is no longer in flight.
+    /// Calls `visit` with the state of the message `id`, or with `None` if it has none. Then counts
+    /// one copy of the message as no longer in flight.
     fn complete(&mut self, id: u64, visit: impl FnOnce(Option<&mut M>)) {
         let Entry::Occupied(mut entry) = self.in_flight.entry(id) else {
             return visit(None);

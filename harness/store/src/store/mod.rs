@@ -12,7 +12,8 @@
 //! [`archive`](crate::archive) reads these files.
 //!
 //! If the disk fills up, the streams stop. The journal is truncated to leave room for the verdict
-//! and for the nodes' files, and records that it is incomplete. See [`Store::write_error`].
+//! and for the nodes' files. Its last record then says that it is incomplete. See
+//! [`Store::write_error`].
 //!
 //! A run whose records may be discarded at the end can be [buffered](Store::buffered) in memory
 //! instead. It has no directory until it ends or exceeds the buffer.
@@ -96,7 +97,8 @@ impl Store {
         }))
     }
 
-    /// Opens the `directory` of a run, only to replace its results. `None` discards them.
+    /// Opens the `directory` of a run, only to replace its results. If `directory` is `None`, the
+    /// new results are discarded.
     #[must_use]
     pub fn reopen(directory: Option<PathBuf>) -> Store {
         Store::new(directory.map_or(Files::Disabled, Files::Bare))
@@ -221,8 +223,8 @@ impl Store {
         for entry in fs::read_dir(source).map_err(|error| path_error("read", source, &error))? {
             let name = entry?.file_name();
             let target = directory.join(&name);
-            // Skip an entry that a checker has replaced with a link, or with a directory where this
-            // store has a file.
+            // Skip an entry that the user's checker program has replaced with a link, or with a
+            // directory where this store has a file.
             let entry = source.join(&name);
             let is_replaced = entry.is_symlink() || (entry.is_dir() && target.is_file());
             if name != RESULTS && !is_replaced {
@@ -254,8 +256,8 @@ impl Store {
     /// Adds the paths at which Maelstrom's users look for a run: `current` in the store `root`,
     /// and `node-logs/<node>.log`. Does nothing if there is no directory.
     ///
-    /// Call this before the nodes start. The logs are hard links to their empty stderr files,
-    /// because `grep -r` and archivers do not follow symbolic links.
+    /// Call this before the nodes start. It creates each node's stderr file, and makes the log a
+    /// hard link to that file, because `grep -r` and archivers do not follow symbolic links.
     ///
     /// # Errors
     /// Returns an error that names the path if a file or link cannot be created.

@@ -16,7 +16,7 @@ use crate::journal::{MessageEvent, Record};
 use crate::layout::{EVENTS, HISTORY, MESSAGES};
 use crate::regular_file;
 
-/// The number of bytes to leave free on the disk, capped at a sixteenth of its size.
+/// The reserve: the number of bytes to leave free on the disk, capped at a sixteenth of its size.
 const DISK_RESERVE: u64 = 16 << 20;
 
 /// The number of bytes that are searched for the start of a line when the journal is truncated.

@@ -43,7 +43,8 @@ pub enum EventKind {
     Duplicate {
         /// The original message.
         message: Arc<Message>,
-        /// The name of the fault that duplicated the message, unless the network's baseline did.
+        /// The name of the fault that duplicated the message, or `None` if the duplicate comes from
+        /// the network's permanent settings.
         fault: Option<String>,
     },
     /// A message was handed to its recipient, which may read it later.
