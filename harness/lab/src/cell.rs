@@ -1,4 +1,5 @@
-//! Cells: the individual combinations of conditions in an experiment.
+//! Cells: the individual combinations of conditions in an experiment. A cell is run for many
+//! *trials*. Each trial simulates one cluster, in which clients broadcast values, called *rumors*.
 
 use std::cmp::Reverse;
 use std::fmt::{self, Write as _};
@@ -167,7 +168,8 @@ pub(crate) const ROUND_MS: &str = "round-ms";
 /// The value that [`Cell::named_conditions`] gives to a limit that is not set.
 const UNLIMITED: &str = "inf";
 
-/// A trial with more messages or timer events than this is a message storm.
+/// A trial with more messages or timer events than this is stopped, and counts as a *message
+/// storm*.
 const MAX_EVENTS: u64 = 200_000_000;
 
 /// A trial is also a message storm if the number of messages in flight exceeds both this minimum
@@ -233,7 +235,8 @@ impl Cell {
     /// Returns a one-line string that identifies everything the cell's trials depend on.
     ///
     /// Trial seeds are derived from the key, so results do not depend on the other cells of the
-    /// experiment. Changing the spelling of the key changes all results.
+    /// experiment. Any change to the format of the key changes the seeds, and therefore all
+    /// results.
     #[must_use]
     pub fn key(&self) -> String {
         let clocks = match self.clocks {
@@ -394,7 +397,8 @@ impl Cell {
             .clamp(MIN_IN_FLIGHT_LIMIT, MAX_EVENTS)
     }
 
-    /// Builds the conditions of a trial, drawing any random topology and faults from `seed`.
+    /// Builds the conditions of a trial. `seed` determines the topology and the faults if they are
+    /// random.
     ///
     /// # Errors
     /// Returns an error if the topology or the faults do not fit the cluster.

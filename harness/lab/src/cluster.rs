@@ -144,7 +144,8 @@ impl Simulation {
 
         let end_reason = self.run_to_end(transport, stop);
         // Use the counters to detect messages in flight. The transport's queue is not enough: if a
-        // trial ends in the middle of a multicast, that multicast has already left the queue.
+        // trial ends while a multicast (one message to several nodes) is being delivered, that
+        // multicast has already left the queue.
         let traffic = &self.members.counters.trial.traffic;
         let is_in_flight = traffic.sent > traffic.received + traffic.dropped;
         // The trial was cut off if a message, timer or broadcast is pending. A pending fault does

@@ -17,7 +17,8 @@ pub struct Conditions {
     pub nodes: u32,
     /// The neighbor graph. `None` is the complete graph.
     pub neighbors: Option<Arc<Adjacency>>,
-    /// The broadcasts, sorted by time. Broadcast `i` starts rumor `i`.
+    /// The broadcasts, sorted by time. Broadcast `i` starts rumor `i`, a value that must reach all
+    /// nodes.
     pub broadcasts: Vec<Broadcast>,
     /// The message latency.
     pub latency: Latency,
@@ -33,7 +34,8 @@ pub struct Conditions {
     pub faults: Option<Arc<Plan>>,
     /// The time limit. Events that are due later do not run.
     pub horizon: Duration,
-    /// The limit on messages sent and on timers fired. Exceeding it is a message storm.
+    /// The limit on messages sent and on timers fired. A trial that exceeds it is stopped, and
+    /// counts as a *message storm*.
     pub max_events: u64,
     /// The limit on messages in flight. Exceeding it is a message storm.
     pub max_in_flight: u64,

@@ -1,8 +1,10 @@
-//! Measurements collected during a trial.
+//! Measurements collected during a trial. A *rumor* is a broadcast value, and the *audience* is the
+//! nodes that it must reach. A rumor passes a *milestone* when it has reached a certain percentage
+//! of the audience.
 //!
-//! The cost per message is kept low. A multicast is counted once when it is sent, and a rumor only
-//! when a node first learns it, which is rare among deliveries. Only node load is counted on every
-//! delivery, and only if it was requested.
+//! The cost per message is kept low. A message to several nodes is recorded in one step. The
+//! progress of a rumor is updated only when a node first learns it, which few deliveries cause. The
+//! load of each node is updated on every delivery, but only if it was requested.
 
 use std::num::NonZeroU64;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Detection of the conditions that an experiment sets, but that do not affect a cell.
+//! Detection of the conditions that an experiment sets, but that do not affect the trials of a cell
+//! (one combination of conditions).
 //!
 //! A result that is labeled with such a condition would be misread, so every table, sentence and
 //! chart marks the condition.
@@ -55,13 +56,14 @@ pub struct Ineffective {
 pub enum Reason {
     /// The strategy chooses its peers without regard to the topology.
     IgnoresTopology,
-    /// The strategy ignores the topology, which still decides which nodes are immune hubs.
+    /// The strategy ignores the topology. The topology still has one effect: it decides which nodes
+    /// have the highest degree, and are therefore taken down by `immune-hubs`.
     OnlyPicksHubs,
     /// The strategy does not declare whether it follows the topology, so the effect is unknown.
     UndeclaredTopology,
     /// No timer fired, so there were no rounds to synchronize.
     NoRounds,
-    /// The fraction of immune nodes rounds to none.
+    /// The fraction of immune nodes (those that are down from the start) rounds to zero nodes.
     NoNodes,
     /// A single broadcast has no interval.
     SingleBroadcast,
@@ -110,7 +112,8 @@ impl fmt::Display for Ineffective {
 }
 
 impl Cell {
-    /// Returns the written conditions that had no effect on trials with this `activity`.
+    /// Returns the conditions that the experiment sets, but that had no effect on trials with this
+    /// `activity`.
     pub(crate) fn ineffective_conditions(&self, activity: Activity) -> Vec<Ineffective> {
         let mut conditions = Vec::new();
         for (name, value) in &self.written {

@@ -25,7 +25,7 @@ use super::counters::Counters;
 pub(crate) struct MemberTimer {
     pub node: Peer,
     pub tag: Tag,
-    /// The incarnation of the node that set the timer.
+    /// The incarnation of the node that set the timer. Each restart begins a new incarnation.
     pub incarnation: u32,
 }
 
@@ -92,7 +92,8 @@ impl Members {
 
     /// Passes `event` to `nodes` in order. Stops at the first node with effects and returns it.
     ///
-    /// A rumor that the node delivers here has no sender, so it is attributed to the node itself.
+    /// If the node learns a rumor while it handles `event`, there is no sender, so the node itself
+    /// counts as the sender.
     pub(crate) fn handle(&mut self, nodes: Range<u32>, event: MemberInput) -> Option<Peer> {
         let active_node = self.nodes.handle(&mut self.shared, nodes, event)?;
         self.count_delivered(active_node, active_node);

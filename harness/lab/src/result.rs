@@ -118,7 +118,8 @@ impl CellResult {
         self.measurements.estimate(metric, self.scale, confidence)
     }
 
-    /// Returns `true` if `metric` counts messages, and some trials ended before its total was known.
+    /// Returns `true` if `metric` counts messages, bytes or copies of rumors, and some trials ended
+    /// before its total was known.
     pub(crate) fn is_lower_bound(&self, metric: Metric) -> bool {
         let Measurements {
             cut_off, storms, ..

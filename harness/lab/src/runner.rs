@@ -18,13 +18,14 @@ use super::result::CellResult;
 /// The number of trials per cell that also measure hops, bytes and load.
 const DETAILED_TRIALS: u64 = 256;
 
-/// A cell is abandoned if this many initial trials all end in a message storm.
+/// A cell is abandoned if this many initial trials all end in a message storm, which means that
+/// they exceed a limit on messages or timers.
 const STORM_PROBE_TRIALS: u64 = 3;
 
 /// The number of batches per thread. With several, threads that finish early take over more work.
 const BATCHES_PER_THREAD: u64 = 8;
 
-/// The maximum number of trials in a batch. Cancellation and progress happen between batches.
+/// The maximum number of trials in a batch. Progress is reported once per batch.
 const MAX_BATCH_SIZE: u64 = 8192;
 
 /// The parallelism, cancellation flag and progress callback of a run.

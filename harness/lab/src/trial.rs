@@ -1,4 +1,5 @@
-//! The result of one trial.
+//! The result of one trial. A *rumor* is a broadcast value, and the *audience* is the nodes that it
+//! must reach. Its *coverage* is the fraction of the audience that has it.
 
 use std::time::Duration;
 
@@ -98,8 +99,9 @@ pub struct Reach {
     pub origin: Option<Peer>,
     /// The number of audience nodes that have the rumor at the end, including the origin.
     pub reached: u32,
-    /// The time from the broadcast until each of [`Milestone::ALL`], rounded up to a whole node,
-    /// was reached and then maintained. `None` if the final coverage is lower.
+    /// For each of [`Milestone::ALL`], the time from the broadcast until the rumor reached that
+    /// coverage and did not fall below it again. A milestone is rounded up to a whole number of
+    /// nodes. The time is `None` if the final coverage is lower.
     pub times: [Option<Duration>; Milestone::ALL.len()],
     /// The time from the broadcast until the last node learned the rumor.
     pub last_delivery: Duration,

@@ -1,8 +1,9 @@
 //! Measures the two built-in strategies that a user's program is compared with: flooding, and
 //! sampling, which forwards a value to each peer with some probability.
 //!
-//! Neither strategy uses timers, and each value spreads independently of the others. Trials with a
-//! single value therefore give results that hold at any rate of broadcasts.
+//! *Reliability* is the fraction of the broadcast values that reach all nodes. Neither strategy
+//! uses timers, and each value spreads independently of the others. Trials with a single value
+//! therefore give results that hold at any rate of broadcasts.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -32,8 +33,8 @@ pub const SAMPLING_SPEC: &str = "sample:back=no";
 /// The parameter of [`SAMPLING`] that is varied.
 pub const SAMPLING_PARAMETER: &str = "probability";
 
-/// The number of steps from a probability of 0 to 1. On a tree of 25 nodes, a single step changes
-/// the reliability by a quarter of a percent.
+/// The number of equal steps into which the probabilities from 0 to 1 are divided. On a tree of 25
+/// nodes, a single step changes the reliability by a quarter of a percent.
 const STEPS: u32 = 10_000;
 
 /// The number of trials for each point of the curve of sampling.
@@ -84,8 +85,8 @@ impl Obstacle {
 pub(super) struct Baselines {
     pub flooding: Figures,
     pub sampling: SamplingCurve,
-    /// Sampling that is tuned to be as reliable as the program. `None` until the end of the search,
-    /// when the program's reliability is known.
+    /// Sampling that is tuned to be as reliable as the program, at the end of the search. It stays
+    /// `None` if the tuning is interrupted, or if none of the program's values reached all nodes.
     pub tuned: Option<TunedSampling>,
 }
 
@@ -130,7 +131,7 @@ pub(super) struct SamplingCurve {
     /// The conditions. The strategy has a placeholder for the probability.
     cell: Cell,
     seed: Seed,
-    /// The trials of each probability that was tried, by its number of [`STEPS`].
+    /// The trials of each probability that was tried. The key is the probability times [`STEPS`].
     points: BTreeMap<u32, Measurements>,
 }
 
@@ -165,8 +166,9 @@ impl SamplingCurve {
             return Ok(None);
         }
 
-        // Give the last point, at probability 1, more trials only if the program costs even more.
-        // That point is expensive to measure, and otherwise does not affect the comparison.
+        // Give the last point, at probability 1, more trials only if the program sends more
+        // messages than even that point. That point is expensive to measure, and otherwise does not
+        // affect the comparison.
         if self.performance(STEPS).is_cheaper_than(program) {
             self.extend(STEPS, trials, control)?;
         }

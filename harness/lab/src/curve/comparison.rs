@@ -24,7 +24,8 @@ use crate::estimate::Estimate;
 use crate::interval::{Confidence, Moments};
 
 /// The confidence of the intervals that decide a comparison. It is high, because the search has
-/// picked the setting for its good results.
+/// picked the setting (the value of the program's parameter) for its good results, which may partly
+/// be luck.
 pub(super) const CONFIDENCE: Confidence = Confidence(0.01);
 
 /// The measured reliability and cost of a setting, with their intervals.
@@ -106,7 +107,8 @@ pub(crate) struct CostCurves {
     pub lowest: f64,
 }
 
-/// Returns the row that stands for the program: the recommended one, or else the most reliable.
+/// Returns the row (the measurements of one setting) that stands for the program: the cheapest that
+/// is confirmed to meet the target, or else the most reliable.
 pub(super) fn compared(rows: &[Row]) -> Option<&Row> {
     cheapest(rows).or(best(rows))
 }
@@ -171,8 +173,9 @@ impl Curve {
         })
     }
 
-    /// Returns the paragraph that says whether the program beats sampling. Returns `None` if the
-    /// search did not finish, or if a cost is unknown.
+    /// Returns the paragraph that says whether the program beats sampling. Returns `None` if
+    /// sampling has not been tuned to match the program, as in an unfinished search, or if a cost
+    /// is unknown.
     pub(crate) fn comparison(&self) -> Option<String> {
         let baselines = self.baselines.as_ref()?;
         let tuned = baselines.tuned.as_ref()?;

@@ -54,7 +54,8 @@ pub struct Question {
     pub recovery: Duration,
     /// The maximum number of values per setting, which replaces the default limits on work.
     pub trials: Option<u64>,
-    /// The conditions and the target, as a search over the probability of [`SAMPLING`].
+    /// A threshold search over the probability of [`SAMPLING`]. The program is measured under the
+    /// conditions of this search, and against its target.
     pub sampling: Search,
 }
 
@@ -65,7 +66,7 @@ pub struct Curve {
     /// The runs of each setting that has any, by the index of its candidate.
     runs: BTreeMap<usize, Vec<ProgramRun>>,
     baselines: Option<Baselines>,
-    /// The reason why there will be no baselines.
+    /// The reason why the baselines cannot be measured, if there is one.
     obstacle: Option<Obstacle>,
     is_finished: bool,
 }

@@ -12,10 +12,10 @@ use swelkie_protocol::Seed;
 use crate::cell::Cell;
 use crate::runner::Control;
 
-/// The number of values that one run of a program broadcasts. Each is a trial.
+/// The number of values that one run of a program broadcasts. Each value counts as one trial.
 ///
 /// With fewer values, starting the nodes would be most of the work. With more, a search would have
-/// too few runs to tell how much they differ.
+/// too few runs to tell how much the runs differ from each other.
 pub const VALUES_PER_RUN: u64 = 100;
 
 /// The reason why a run of a program measured nothing, such as a crash.
@@ -60,7 +60,7 @@ pub struct ProgramRun {
     pub met_fault: bool,
     /// `true` if faults stopped a node for good. Values need not reach such a node.
     pub has_stopped_nodes: bool,
-    /// The time from the end of the load to the final reads.
+    /// The time from the end of the broadcasts to the final reads.
     pub wait: Duration,
     /// The cost of the run in events and system calls.
     pub work: u64,

@@ -1,5 +1,6 @@
 //! Sums up the runs of each setting of a program's parameter in a row, and tests whether the
-//! setting is above or below the target reliability.
+//! setting is above or below the target reliability. A setting's *share* is the fraction of its
+//! broadcast values that reached all nodes.
 //!
 //! The values of one run may succeed or fail together, for example if a node draws its peers once.
 //! The number of values is therefore divided by the design effect: the ratio of the variance
@@ -21,9 +22,9 @@ use crate::interval::{Confidence, Proportion};
 /// The probability with which one test may put a setting on the wrong side of the target.
 const TAIL: f64 = 0.005;
 
-/// Replaces `TAIL` for a setting that has lost no value. Other settings are tested again after
-/// every step, so their chances of error add up. This test ends for good at the first loss, and can
-/// therefore be less strict.
+/// Replaces `TAIL` for a setting that has lost no value. Other settings are tested again whenever
+/// they get more runs, so their chances of error add up. A setting stops being flawless for good at
+/// its first loss, so the chances do not add up here, and the test can be less strict.
 const TAIL_IF_FLAWLESS: f64 = 0.05;
 
 /// The fewest runs that can confirm a verdict. Several are needed to reveal differences between
@@ -41,7 +42,7 @@ pub(super) enum Side {
 /// The measurements of a setting or a baseline.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Figures {
-    /// The values that reached all nodes, out of at least one.
+    /// The values that reached all nodes, out of all values. The total is at least 1.
     pub reached_all: Proportion,
     pub runs: u64,
     /// The messages per value, or `None` if the nodes may not have stopped sending.
@@ -78,8 +79,8 @@ fn reached_all(runs: &[ProgramRun]) -> Proportion {
     }
 }
 
-/// Returns the median of the runs' median times, each weighted by the values behind it. Returns
-/// `None` unless most values that arrived were timed.
+/// Returns the median of the runs' median times, each weighted by the number of the run's values
+/// that reached all nodes. Returns `None` unless most values that arrived were timed.
 fn median_time(runs: &[ProgramRun]) -> Option<Duration> {
     let mut times: Vec<(Duration, u64)> = runs
         .iter()
@@ -291,8 +292,9 @@ fn is_implied(rows: &[Row], index: usize) -> bool {
     neighbors.iter().all(|other| other.leaning == row.leaning)
         && neighbors.iter().any(|other| match row.leaning {
             Side::Enough => row.share() >= other.share(),
-            // Once some setting is enough, a short row needs no confirmation even if it did better
-            // than its neighbors. The best short row is then of no interest.
+            // Once some setting is enough, a row that falls short needs no confirmation, even if it
+            // did better than its neighbors. The best of the insufficient settings is then of no
+            // interest.
             Side::Short => row.share() <= other.share() || has_answer,
         })
 }

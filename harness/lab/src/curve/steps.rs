@@ -1,5 +1,8 @@
 //! Chooses which setting of a program's parameter to run next, in the search for the settings that
-//! meet a target reliability. The choice depends only on the runs so far.
+//! meet a target reliability. The choice depends only on the runs so far. The *candidates* are the
+//! settings that may be tried, and a *row* holds the measurements of one of them. A row's *leaning*
+//! is the side of the target on which it was measured, and becomes its *verdict* once the runs
+//! support it well enough. A *flawless* row has lost no value.
 //!
 //! 1. Sweep the range, and halve each wide gap in which the curve may cross the target.
 //! 2. If there is no such gap, give more runs to the undecided setting whose verdict is expected to
@@ -14,7 +17,7 @@ use super::rows::{Row, Side, around, best, cheapest, confirmed_neighbors, tail};
 use super::{Curve, ProgramRun, VALUES_PER_RUN};
 use crate::interval::divergence;
 
-/// The number of parts into which the sweep divides the range.
+/// The number of parts into which the sweep, a first coarse pass, divides the range.
 const SWEEP_PARTS: usize = 4;
 
 /// The maximum number of parts into which new settings may divide an undecided range.
@@ -36,11 +39,13 @@ pub(super) const BUDGET: u64 = 5_000_000;
 const MIN_WORK_PER_RUN: u64 = BUDGET / 100;
 
 /// The factor by which a search may exceed its budget while it has found no sufficient setting. If
-/// runs lose all their values or none, confirming a target of 99% takes 300 flawless runs.
+/// each run loses either all its values or none, confirming a target of 99% takes 300 flawless
+/// runs.
 const BUDGET_WITHOUT_ANSWER: u64 = 5;
 
-/// The search stops narrowing the gap in which the curve crosses the target once its width is this
-/// fraction of its upper bound. Halving the width would take four times the runs.
+/// The search stops narrowing the gap in which the curve crosses the target once the gap's width is
+/// at most this fraction of the setting at its upper end. Halving the width would take four times
+/// the runs.
 const TOLERANCE: f64 = 0.06;
 
 /// A request for more runs of one setting.
@@ -213,7 +218,8 @@ impl Planner<'_> {
         };
 
         let work = (foreseen - so_far).max(step.runs as f64) * work_per_run;
-        // If no setting can be confirmed, many runs without a loss are the next best answer.
+        // While no setting is confirmed to be enough, keep running a flawless setting even if its
+        // confirmation is unaffordable. Many runs without a loss are the next best answer.
         let is_best_effort = row.is_flawless()
             && !self.has_answer()
             && self.work as f64 + step.runs as f64 * work_per_run <= BUDGET as f64;

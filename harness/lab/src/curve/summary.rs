@@ -1,5 +1,7 @@
 //! Presents the measured reliability of a program at each setting of its parameter: as a table, as
-//! summary sentences and as CSV.
+//! summary sentences and as CSV. A setting is *enough* if it meets the target reliability. The
+//! *baselines* are the built-in strategies that the program is compared with: flooding and
+//! sampling.
 
 use std::io::{self, Write};
 use std::ops::RangeInclusive;
@@ -135,7 +137,7 @@ impl Curve {
     }
 
     /// Returns the program's best setting and its baseline. Returns `None` if there are no runs, or
-    /// if the schedule has a fault that the baselines may not be able to experience.
+    /// if the schedule has a fault that the lab cannot inject into the baselines.
     #[must_use]
     pub fn rematch(&self) -> Option<Rematch> {
         if self.obstacle == Some(Obstacle::UnsupportedFault) {
@@ -179,7 +181,7 @@ impl Curve {
         } else if !enough.is_empty() {
             format!("{} are", list(&enough, enough.len()))
         } else if let Some(first) = rows.first().filter(|row| row.verdict == Some(Side::Enough)) {
-            // Without a border, all rows have the same verdict.
+            // No sufficient row is next to one that is not, so all rows are sufficient.
             format!("even the smallest setting, {}, is", self.label(first))
         } else if rows.iter().all(|row| row.verdict == Some(Side::Short)) {
             format!("no tested setting of {parameter} is")

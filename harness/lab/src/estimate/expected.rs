@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::number::format_trimmed;
 use super::{Estimate, format_margin, format_significant};
 
-/// The relative floating-point error that comparisons allow for, so that a difference of exactly
-/// half a unit agrees.
+/// The relative floating-point error that comparisons allow for. With it, two values still agree if
+/// they differ by exactly half a unit of the last digit.
 pub(crate) const FLOAT_TOLERANCE: f64 = 1e-9;
 
 /// A decimal number whose last digit gives its precision, as in a published table: `.037`, `5.8e-4`

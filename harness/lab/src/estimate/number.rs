@@ -82,8 +82,8 @@ impl fmt::Display for Estimate {
 impl Estimate {
     /// Formats a fraction as a percentage without its interval: `14%`, `99.2%` or `>99.9%`.
     ///
-    /// Only the last digit is uncertain. The result is `0%` or `100%` only if the value is. A
-    /// bound such as `>99.9%` holds for the whole interval.
+    /// Only the last digit is uncertain. The result is `0%` or `100%` only if the value is exactly
+    /// that. A bound such as `>99.9%` holds for the whole interval.
     #[must_use]
     pub fn format_percent(&self) -> String {
         let percent = self.value * 100.0;
@@ -91,8 +91,8 @@ impl Estimate {
             return format!("{percent}%");
         }
 
-        // Show three significant digits. Near 100%, show more, so that the distance to 100% has
-        // two.
+        // Show three significant digits. Near 100%, show more, so that the distance to 100% has two
+        // significant digits.
         let wanted = places_for(percent, 3).max(places_for(100.0 - percent, 2));
         let half_width = self.interval.half_width() * 100.0;
         let places = supported_places(half_width, wanted.min(MAX_PERCENT_PLACES));

@@ -21,8 +21,9 @@ use crate::threshold::{Search, Threshold, peak};
 const RELIABILITY: Metric = Metric::Reached(Milestone::P100);
 const COST: Metric = Metric::MessagesPerNode;
 
-/// The fraction of trials in which a strategy must reach all nodes to be recommended. The
-/// table may round this fraction to 99%, and the sentence must not contradict the table.
+/// The fraction of trials in which a strategy must reach all nodes to be recommended. The sentence
+/// says "about 99%", but the limit is 98.5%, because the table may round that to 99%, and the
+/// sentence must not contradict the table.
 const RELIABLE: f64 = 0.985;
 
 /// A setting is said to "save almost nothing" if it sends at least this fraction of the messages
@@ -402,7 +403,8 @@ fn requirement(search: &Search, value: &str) -> String {
     }
 }
 
-/// Lists the candidates of a search that found none, and says so if their curve falls again.
+/// Lists the candidates that were tried by a search that found none to be enough. Also names the
+/// best candidate, if a larger one did significantly worse.
 fn describe_tried(threshold: &Threshold) -> String {
     let candidates = &threshold.candidates;
     let display = |index: usize| candidates.display(candidates.value(index));
@@ -450,8 +452,8 @@ fn poor_saving_of(threshold: &Threshold) -> Option<&'static str> {
     )
 }
 
-/// Returns a predicate such as `saves almost nothing`, unless a setting that costs this many
-/// `messages` per value is clearly cheaper than `flooding`.
+/// Returns a phrase such as `saves almost nothing` for a setting that costs this many `messages`
+/// per value. Returns `None` if the setting is clearly cheaper than `flooding`.
 pub(crate) fn poor_saving(messages: f64, flooding: f64) -> Option<&'static str> {
     if messages >= flooding {
         Some("saves no messages")

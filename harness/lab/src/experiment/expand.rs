@@ -1,4 +1,5 @@
-//! Conversion of the blocks of an experiment file into cells and searches.
+//! Conversion of the blocks of an experiment file into cells (single combinations of conditions)
+//! and threshold searches.
 
 use std::collections::BTreeSet;
 
@@ -121,7 +122,7 @@ pub(super) fn threshold_searches(
                 continue;
             }
 
-            // The searched parameter has a column of its own.
+            // Leave the searched parameter out of the labels, because it has a column of its own.
             let mut description = CellParser::description(&search.cell);
             description
                 .parameters
@@ -144,8 +145,9 @@ fn search_combinations(block: &SearchBlock, defaults: &Block) -> Vec<Combination
     let mut axes = block.conditions.axes(defaults);
     axes.push((TARGET, &block.target));
 
-    // The value of the parameter to search for is its own placeholder, such as `{fanout}`. The
-    // strategy therefore keeps the placeholder, and the search fills in each candidate.
+    // Give the searched parameter its own placeholder, such as `{fanout}`, as its only value.
+    // Substituting that value leaves the placeholder in the strategy, where the search later fills
+    // in each candidate.
     let unresolved = Values::single(placeholder(&block.parameter));
     axes.push((&block.parameter, &unresolved));
     combinations(&axes)

@@ -54,7 +54,7 @@ pub struct Block {
     pub immune_hubs: Option<Values>,
     /// The outgoing bandwidth of each node.
     pub uplink: Option<Values>,
-    /// The size that each rumor adds to a message.
+    /// The size that each rumor (a broadcast value) adds to a message.
     pub payload: Option<Values>,
     /// The path of a fault schedule, or `none`.
     pub faults: Option<Values>,

@@ -52,7 +52,8 @@ pub(super) struct Description {
 /// A fixed origin is always a label. It may be the root of a tree or the center of a star, so the
 /// result may not hold for other nodes.
 pub(super) fn labels(cells: &[Description]) -> Vec<Pairs> {
-    // The parameters of a single strategy each get a column, which is narrower than whole specs.
+    // If all cells have the same strategy, give each of its parameters a column. That is narrower
+    // than a column of whole specs, such as `sample:fanout=7`.
     let has_one_strategy = cells.iter().map(|cell| &cell.strategy).all_equal();
     let values: Vec<Pairs> = cells
         .iter()

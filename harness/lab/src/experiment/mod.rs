@@ -49,8 +49,8 @@ pub struct Experiment {
     pub name: String,
     /// The title of the report.
     pub title: String,
-    /// The file's `conclusion`, if the experiment ships with Swelkie. It holds if the measurements
-    /// agree with the expected values.
+    /// The file's `conclusion`, if the experiment ships with Swelkie. The conclusion is valid as
+    /// long as the measurements agree with the expected values.
     pub conclusion: Option<String>,
     /// The file's `conclusion`, if the file is the user's. It is shown as the author's note and not
     /// as a result, because the conditions may have been edited since it was written.

@@ -15,8 +15,8 @@ use crate::cell::Cell;
 
 /// Assigns each cell to one of `count` shards, and returns the index of its shard, starting at 1.
 ///
-/// Cells are distributed in snake order from the most expensive to the cheapest, so that the
-/// shards take about equally long.
+/// Cells are dealt out in snake order (1, 2, 3, 3, 2, 1 and so on) from the most expensive to the
+/// cheapest, so that the shards take about equally long.
 #[must_use]
 pub fn assign(cells: &[Cell], count: usize) -> Vec<usize> {
     let mut by_cost: Vec<usize> = (0..cells.len()).collect();

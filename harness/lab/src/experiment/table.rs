@@ -119,8 +119,8 @@ fn owned<const N: usize>(texts: [&str; N]) -> [String; N] {
     texts.map(str::to_owned)
 }
 
-/// Returns a table with the label columns of `results`, each of which has its labels and its
-/// ineffective conditions.
+/// Returns a table with one row per result and one column per label. Each of the `results` is given
+/// as its labels and the conditions that had no effect on it.
 ///
 /// A condition that had no effect on some result gets a column even if it does not vary, so that
 /// the row of that result can say so.
@@ -169,7 +169,7 @@ pub(super) fn detailed(results: &[CellResult], metrics: &[Metric]) -> Table {
     table
 }
 
-/// Returns a table of labels and metrics that lacks the headers of the metrics.
+/// Returns a table of labels and metrics. The caller must add the headers of the metrics.
 fn metric_columns(
     results: &[CellResult],
     metrics: &[Metric],
@@ -194,7 +194,7 @@ fn metric_columns(
     table
 }
 
-/// Returns the sign that marks `metric` as a lower bound, or an empty string if it is a total.
+/// Returns `≥` if `metric` is only a lower bound in `result`, and otherwise an empty string.
 pub(super) fn bound_mark(result: &CellResult, metric: Metric) -> &'static str {
     if result.is_lower_bound(metric) {
         "≥"
@@ -221,8 +221,8 @@ pub(super) fn format_estimate(metric: Metric, estimate: &Estimate) -> String {
     }
 }
 
-/// Returns the lines that belong below the tables: the size of the cells, the reasons why
-/// conditions had no effect, and the trials that were cut off.
+/// Returns the lines that belong below the tables: what all cells share, the reasons why conditions
+/// had no effect, and the trials that were cut off.
 #[must_use]
 pub fn notes(cells: &[CellResult], thresholds: &[Threshold]) -> Vec<String> {
     let mut notes = Vec::from_iter(describe_cells(cells));

@@ -54,8 +54,8 @@ impl<'a> CellParser<'a> {
         let latency = self
             .quantity("latency", |text| Latency::parse(text, Some(Unit::Millis)))?
             .unwrap_or(Latency::constant(MILLISECOND));
-        // By default, a round is one hop. Metrics divide by its length, so a latency of zero needs
-        // a substitute.
+        // By default, a round lasts as long as the mean latency. Use 1 ms if that is zero, because
+        // metrics divide by the length of a round.
         let hop = match latency.mean {
             Duration::ZERO => MILLISECOND,
             mean => mean,
@@ -63,8 +63,9 @@ impl<'a> CellParser<'a> {
 
         let mut strategy = self.strategy()?;
         let topology = self.topology(nodes)?;
-        // Adapt the strategy to any topology but the complete graph. That graph is the default, so
-        // naming it must have the same effect as naming no topology.
+        // Let the strategy choose its peers among its neighbors, where it has that option, unless
+        // the topology is the complete graph. That graph is the default, so naming it must have the
+        // same effect as naming no topology.
         if !matches!(topology, CellTopology::Shape(Shape::Total)) {
             strategy = self.loader.registry().for_named_topology(&strategy);
         }

@@ -151,7 +151,7 @@ pub(crate) fn divergence(observed: f64, target: f64) -> f64 {
     (term(observed, target) + term(1.0 - observed, 1.0 - target)).max(f64::MIN_POSITIVE)
 }
 
-/// Returns the `p` for which at least `successes` successes have probability `tail`.
+/// Returns the success probability at which the chance of `successes` or more successes is `tail`.
 fn lower_limit(successes: u64, trials: u64, tail: f64) -> f64 {
     if successes == 0 {
         return 0.0;
@@ -238,8 +238,8 @@ pub struct Moments {
 }
 
 impl Moments {
-    /// The maximum magnitude of a value, about 78 hours in nanoseconds. 2³² such values can be
-    /// summed.
+    /// The maximum magnitude of a value, about 78 hours in nanoseconds. The sums have room for
+    /// about 2³² such values.
     pub(crate) const MAX_VALUE: u64 = 1 << 48;
 
     /// Records the value of one trial.

@@ -1,4 +1,5 @@
-//! The metrics of the lab, with their names and descriptions.
+//! The metrics of the lab, with their names and descriptions. A *rumor* is a broadcast value, and
+//! its *coverage* is the fraction of the nodes that have it.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,7 +19,8 @@ pub enum Metric {
     ValuesReachedAll,
     /// The fraction of broadcasts that no node accepted.
     Rejected,
-    /// The fraction of trials that the horizon cut off before they reached all nodes.
+    /// The fraction of trials that hit their time limit (the horizon) before they reached all
+    /// nodes.
     TimedOut,
     /// The fraction of nodes that had a rumor at the end.
     Coverage,

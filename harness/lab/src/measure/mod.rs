@@ -40,7 +40,8 @@ pub(crate) enum Detail {
 enum Sum {
     /// The fraction of broadcasts that no node accepted.
     Rejected,
-    /// The fraction of the audience reached, averaged over rumors.
+    /// The fraction of the audience (the nodes that no fault stops permanently) that a rumor
+    /// reached, averaged over rumors.
     Coverage,
     /// Nanoseconds until the last delivery.
     LastDelivery,
@@ -231,8 +232,9 @@ impl Measurements {
 
     /// Estimates a metric. Returns `None` if no trial measured it.
     ///
-    /// Gossip can fail rarely but totally, which the variance of trials without such a failure does
-    /// not show. The interval of a mean therefore allows for an outcome that no trial had.
+    /// Gossip can fail rarely but totally. If no trial had such a failure, the observed variance is
+    /// too small. The interval of a mean is therefore widened to allow for an outcome that no trial
+    /// had.
     #[must_use]
     pub fn estimate(
         &self,

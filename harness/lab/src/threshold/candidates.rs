@@ -79,8 +79,8 @@ const MIN_STEP: f64 = 1e-6;
 /// The largest allowed step between fractions, which leaves two candidates.
 const MAX_STEP: f64 = 0.5;
 
-/// The largest default candidate for an integer parameter that is not a number of peers. If a node
-/// has more peers than this, their number is the limit instead.
+/// The largest default candidate for an integer parameter that does not count peers. If a node has
+/// more peers than this, the number of peers is the largest candidate instead.
 const MAX_COUNT: u32 = 100;
 
 /// By default, the range between explicit bounds is divided into at least this many steps.
@@ -119,8 +119,9 @@ impl FromStr for Candidates {
 }
 
 impl Candidates {
-    /// Returns the candidates for `parameter` of `strategy` in a cluster of `nodes` nodes, which are
-    /// at least two. `bounds` override the default ones, and `resolution` the step of fractions.
+    /// Returns the candidates for `parameter` of `strategy` in a cluster of `nodes` nodes. There
+    /// must be at least two nodes. `bounds` overrides the default bounds, and `resolution`
+    /// overrides the step between fractions.
     ///
     /// # Errors
     /// Returns an error if the strategy has no such numeric parameter, or if `bounds` do not fit it.
@@ -236,7 +237,8 @@ impl Candidates {
         }
     }
 
-    /// Formats a candidate for nodes, with as many decimal places as the candidates need.
+    /// Formats a candidate as it is passed to the nodes, with as many decimal places as the
+    /// candidates need.
     #[must_use]
     pub fn format(&self, candidate: usize) -> String {
         match *self {

@@ -1,7 +1,8 @@
 //! Searches for the parameter values that reach all nodes with a target probability.
 //!
-//! A candidate gets more trials until it is known to be below the target or above it. Those that are
-//! too close to decide within [`Search::trials`] and [`Search::budget`] remain in the result:
+//! A *candidate* is one value of the parameter. It gets more trials until it is known to be below
+//! the target or above it. Those that are too close to decide within [`Search::trials`] and
+//! [`Search::budget`] remain in the result:
 //!
 //! ```text
 //!   P   1 ┤                    ·  ·  ·  ·
@@ -87,7 +88,8 @@ pub(crate) const FLOODING: &str = "flood";
 /// The key of the target probability among the values of a search.
 pub(crate) const TARGET: &str = "target";
 
-/// The confidence level of each test. Only one of its two tails can be wrong about a candidate.
+/// The confidence level of each of up to 400 tests. α is doubled, because a candidate lies on one
+/// side of the target, so only one of the two tails can lead to a wrong decision.
 const TEST_CONFIDENCE: Confidence = Confidence(2.0 * 0.001 / 400.0);
 
 /// The number of trials with which a candidate starts.
@@ -235,7 +237,7 @@ impl Search {
             until: Until::Quiescent,
             ..self.cell.clone()
         };
-        // A strategy that ignores the topology is compared with flooding that does too.
+        // If the strategy ignores the topology, compare it with flooding on the complete graph.
         if self.candidate_cell(0).parsed_strategy().follows_topology() == Some(false) {
             cell.topology = CellTopology::Shape(Shape::Total);
         }

@@ -1,5 +1,6 @@
 //! The trials that a threshold search has run, and what they establish about each candidate value
-//! of the parameter.
+//! of the parameter. A candidate is *sufficient* if it reaches all nodes with at least the target
+//! probability. The *curve* is that probability as a function of the parameter.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

@@ -12,7 +12,8 @@ use crate::effect::Ineffective;
 use crate::estimate::{Agreement, ExpectedValue, FLOAT_TOLERANCE};
 use crate::result::VERSION;
 
-/// The widest range of counts that can confirm an expected count, in steps.
+/// The largest difference between the bounds of an integer threshold that still confirms an
+/// expected value.
 const MAX_COUNT_STEPS: usize = 2;
 
 /// The maximum half-width of a threshold range that confirms an expected value, as a fraction of
@@ -57,7 +58,8 @@ pub struct Threshold {
     pub observed: Observations,
 }
 
-/// Formats as `7`, `95.2%–95.8%`, `23 or more, or none`, `at most 5`, `up to 3` or `none found`.
+/// Formats as `7`, `95.2%–95.8%`, `23 or more, or none`, `at most 5`, `up to 3`, `unknown` or
+/// `none found`.
 impl fmt::Display for Threshold {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         let [low, high] = self
@@ -79,7 +81,8 @@ impl fmt::Display for Threshold {
 
 /// Returns the adjective for the parameter in a heading above `thresholds`.
 pub(crate) fn adjective<'a>(thresholds: impl IntoIterator<Item = &'a Threshold>) -> &'static str {
-    // Not "largest", because the curve may rise again beyond its first fall.
+    // A falling threshold is not called "largest", because reliability may rise again beyond its
+    // first fall.
     if thresholds.into_iter().any(|found| found.is_falling) {
         "sufficient"
     } else {

@@ -1,10 +1,10 @@
 //! Chooses which candidate value of a parameter gets the next trials in a threshold search.
 //!
 //! The search first doubles the parameter until a candidate looks sufficient, because small
-//! candidates are the cheapest to run. It then narrows the range by successive elimination: of a few
-//! evenly spaced candidates in the range, it extends the one that is closest to being decided.
-//! Unlike bisection, this spends little on a candidate that happens to lie on the threshold, and
-//! it has a valid range after every step.
+//! candidates are the cheapest to run. It then narrows the range by successive elimination: of a
+//! few evenly spaced candidates in the range, it gives more trials to the one that is closest to
+//! being decided. Unlike bisection, this spends little on a candidate that happens to lie on the
+//! threshold, and it has a valid range after every step.
 
 use std::cmp::Reverse;
 
@@ -137,7 +137,7 @@ impl Planner<'_> {
         let mut end = high.min(fall.unwrap_or(high)).min(explored).max(low);
 
         // Probe nothing above the first candidate that has never failed, because no larger
-        // candidate can be confirmed sooner.
+        // candidate can be confirmed with fewer trials.
         let mut probes = Vec::new();
         let flawless = self
             .crossing
@@ -230,9 +230,11 @@ fn doubled(largest: usize) -> usize {
     (2 * largest).max(2)
 }
 
-/// Returns evenly spaced indices in `from..to`: from `parts` to twice as many, if there are enough.
+/// Returns evenly spaced indices in `from..to`. There are between `parts` and twice that many,
+/// unless the range is too short.
 ///
-/// They are the multiples of a power of two, so that a narrower range reuses the trials of a wider.
+/// They are the multiples of a power of two, so that a narrower range reuses the candidates, and
+/// hence the trials, of a wider range.
 fn grid(from: usize, to: usize, parts: usize) -> impl Iterator<Item = usize> {
     let stride = 1 << (to.saturating_sub(from) / parts).max(1).ilog2();
     (from.next_multiple_of(stride)..to).step_by(stride)

@@ -1,9 +1,10 @@
 //! The general transport: the network of `swelkie test`, with support for fault schedules.
 //!
 //! Faults start and end before any other event at the same time, and ends come before starts. A
-//! kill discards a node's state, timers and pending inputs. Its rumors survive only if the strategy
-//! is durable. A pause defers a node's messages, timers and broadcasts. When the node resumes, its
-//! overdue timers fire first.
+//! kill discards a node's state, timers and pending inputs. Its rumors (the broadcast values that
+//! it knows) survive only if the strategy is durable, which means that it stores them. A pause
+//! defers a node's messages, timers and broadcasts. When the node resumes, its overdue timers fire
+//! first.
 
 use std::collections::VecDeque;
 
@@ -209,8 +210,8 @@ impl Transport for NetworkTransport {
             counters.record_sent(now, multicast);
             counters.trial.met_fault |= self.link_faults > 0;
             for dest in dests.by_ref().take(multicast.count as usize) {
-                // The message is stored with one copy per destination, so a duplicate or a loss
-                // changes its reference count.
+                // The message is stored once, with a count of its copies that starts at the number
+                // of destinations. A duplicate raises that count, and a loss lowers it.
                 match self.send_packet(now, from, *dest, multicast) {
                     SendOutcome::Queued => {}
                     SendOutcome::Duplicated(_) => nodes.adjust_copies(multicast.message, 1),
@@ -385,7 +386,8 @@ impl NetworkTransport {
         }
     }
 
-    /// Removes `nodes` from the audience if the fault at `index` stops them permanently.
+    /// Removes `nodes` from the audience (the nodes that rumors must reach) if the fault at `index`
+    /// stops them permanently.
     fn update_audience(&self, members: &mut Members, index: usize, nodes: &[usize]) {
         if self.permanent[index] {
             let Members {

@@ -1,7 +1,8 @@
 //! The fast path for a constant latency, without uplink limits or scheduled faults.
 //!
-//! All copies of a multicast arrive together, and multicasts arrive in the order in which they
-//! were sent. The queue therefore needs one event per multicast instead of one per destination:
+//! All copies of a multicast (one message to several nodes) arrive together, and multicasts arrive
+//! in the order in which they were sent. The queue therefore needs one event per multicast instead
+//! of one per destination:
 //!
 //! ```text
 //!   queue  │ message 1, 3 destinations │ message 7, 2 destinations │ …

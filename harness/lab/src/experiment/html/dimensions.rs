@@ -71,8 +71,8 @@ pub(super) fn group_cells(cells: &[CellResult]) -> Option<Grouping<'_>> {
 /// Returns the conditions that differ between cells of the same strategy, with their values.
 /// Includes the strategy itself if there are several.
 pub(super) fn differing_conditions(cells: &[CellResult]) -> ConditionValues<'_> {
-    // Values are collected per condition and strategy. The strategy's own name has no scope, so
-    // that it is compared across all cells.
+    // Collect the values of each condition separately for each strategy. The name of the strategy
+    // is the exception, because it must be compared across all cells.
     let mut seen: BTreeMap<(&str, Option<&str>), BTreeSet<&str>> = BTreeMap::new();
     for cell in cells {
         let strategy = cell.condition(STRATEGY);

@@ -56,7 +56,8 @@ pub(super) fn place(anchors: &[(&str, Pixel)], bounds: &Area) -> Vec<Option<Plac
     places
 }
 
-/// Returns the areas that a text of this `width` could take, the nearest first, each with its line.
+/// Returns the areas that a text of this `width` could take, the nearest first. An area that is not
+/// level with the point comes with the line that connects the two.
 fn options((x, y): Pixel, width: i32) -> Vec<(Area, Option<[Pixel; 2]>)> {
     let mut options = Vec::new();
     let shifts = (1..=MAX_SHIFT).flat_map(|lines| [lines, -lines]);

@@ -1,5 +1,6 @@
 //! The chart that compares a user's program with the built-in sampling strategy. It plots
-//! reliability against messages per value.
+//! reliability (the percentage of values that reached all nodes) against messages per value. The
+//! *loss* is 100% minus the reliability.
 
 use itertools::Itertools as _;
 use swelkie_protocol::units::exact_fraction;

@@ -14,12 +14,13 @@ use crate::experiment::conclusion::describe_conditions;
 use crate::interval::{Confidence, Proportion};
 use crate::threshold::{Candidates, Search, Threshold, adjective};
 
-/// The chart "Near the target" shows the settings whose loss is at most this many times the loss
-/// that the target allows.
+/// The chart "Near the target" shows the settings that lose at most this many times as many values
+/// as the target allows.
 const CLOSE_UP_FACTOR: f64 = 3.0;
 
 /// Returns a chart by cluster size for each parameter that was searched at several sizes, and then
-/// a curve for each set of conditions. `thresholds` are the results of the first `searches`.
+/// a curve for each set of conditions. `thresholds[i]` is the result of `searches[i]`, and later
+/// searches may have no result.
 pub(super) fn charts(searches: &[Search], thresholds: &[Threshold]) -> Vec<Chart> {
     let mut charts = Vec::new();
     for parameter in thresholds.iter().map(|found| &found.parameter).unique() {
@@ -70,7 +71,8 @@ fn extent(candidates: &Candidates, indices: &RangeInclusive<usize>, scale: f64) 
 fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
     let (scale, x_label) = axis_of(targets[0]);
 
-    // A candidate has the same trials in every search, so the longest series contains the others.
+    // For each candidate, keep only the measurement with the most trials. Every search runs the
+    // same sequence of trials for a candidate, so that measurement includes the others.
     let mut measured: Vec<(f64, Proportion)> = Vec::new();
     for threshold in targets {
         for (candidate, evidence) in threshold.observed.evidence() {

@@ -93,7 +93,8 @@ fn chart(cells: &[&CellResult], names: &[&str]) -> Chart {
         for condition in &cell.ineffective {
             strategy += &format!(", {} {}", condition.name, condition.mark());
         }
-        // The cost of trials that were cut off is not a total, so it does not compete.
+        // If trials were cut off, the cost is only a lower bound, so leave the cell out of the
+        // Pareto front.
         let has_total = !cell.is_lower_bound(COST);
         if !has_total {
             strategy += ", cost until cut off";
