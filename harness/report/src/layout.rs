@@ -6,9 +6,9 @@
 //!         o─o            o o           o         oo  oo
 //! ```
 //!
-//! Named shapes have fixed layouts. Any other graph is laid out by stress majorization, which makes
-//! the distance between two nodes approximate their hop count. See Gansner, Koren and North, "Graph
-//! Drawing by Stress Majorization" (GD 2004).
+//! Regular shapes such as these have fixed layouts. Other graphs, unless they are very large, are
+//! laid out by stress majorization, which makes the distance between two nodes approximate their
+//! hop count. See Gansner, Koren and North, "Graph Drawing by Stress Majorization" (GD 2004).
 //!
 //! The layout is deterministic: it depends only on the graph.
 
@@ -25,8 +25,9 @@ type Point = (f64, f64);
 
 /// Returns the position of each node in the unit square, with (0, 0) at the top left.
 ///
-/// `edges` are undirected pairs of node indices. `shape` is the name of the topology, such as
-/// `grid` or `tree3`, if it has one. Disconnected nodes are placed away from the others.
+/// `edges` are undirected pairs of node indices. `shape` is the shape from which the topology was
+/// generated, such as a grid or a tree, if there is one. Disconnected nodes are placed away from
+/// the others.
 ///
 /// # Panics
 /// May panic if an edge refers to an index that is not less than `nodes`.

@@ -59,7 +59,9 @@ pub struct FailedTest<'a> {
     pub name: &'a str,
     /// The number of failed runs, and their kinds of anomaly.
     pub description: String,
-    /// The explanation of a test that was added to a challenge, with one paragraph per line.
+    /// A description of the test and of the mistakes that typically fail it, with one paragraph per
+    /// line. It is set only for a test that Swelkie adds to the original tests of a Gossip Glomers
+    /// challenge.
     pub added: Option<&'a str>,
     /// The estimated failure rate, if there were several runs.
     pub failure_rate: Option<String>,
@@ -126,8 +128,9 @@ impl SuiteSummary<'_> {
         self.frame(PageKind::Suite, body)
     }
 
-    /// Returns the page of a comparison, which has one line for each node that failed or lost
-    /// values. Like [`page`](Self::page), it must be saved two levels below `store`.
+    /// Returns the page of a comparison of several node implementations, the *contenders*. Below
+    /// the table, it has one line for each contender that failed or lost values. Like
+    /// [`page`](Self::page), it must be saved two levels below `store`.
     #[must_use]
     pub fn comparison_page(&self, parts: &ComparisonParts, store: &Path) -> Page {
         let figures = html! { div.figures { @for chart in &parts.charts { (chart) } } };

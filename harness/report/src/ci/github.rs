@@ -19,8 +19,9 @@ const MAX_CAUSES: usize = 3;
 /// Maximum length of an annotation. Annotations appear in a list, and the log has the full text.
 const MAX_ANNOTATION_CHARS: usize = 4000;
 
-/// Returns an `::error` command for each case that did not pass, then a `::warning` for each
-/// distinct warning. If there are more than [`MAX_ERRORS`] errors, the last one counts the rest.
+/// Returns an `::error` command for each case that is a failure or an error, then a `::warning` for
+/// each distinct warning. If there are more than [`MAX_ERRORS`] errors, the last one counts the
+/// rest.
 pub(super) fn annotations(results: &Results) -> String {
     let failures: Vec<&Case> = results
         .cases

@@ -97,7 +97,7 @@ pub enum CaseOutcome {
     },
     /// The command or a shard has not finished, so the other cases are incomplete. Contains the message.
     Unfinished(String),
-    /// Many runs that are reported as one case, such as the search of a hunt.
+    /// Many runs that are reported as one case, such as all the runs that `swelkie hunt` tried.
     Aggregate {
         /// The overall result.
         status: Status,
@@ -189,7 +189,7 @@ impl Case {
     }
 
     /// Drops the parts of a passing run's report that no CI output uses. This bounds memory use in
-    /// a series, which may have 100,000 runs.
+    /// a series of runs, which may have 100,000 of them.
     pub fn compact(&mut self) {
         if self.status() == Status::Passed
             && let CaseOutcome::Checked(report) = &mut self.outcome

@@ -53,8 +53,8 @@ pub(super) fn heading(
         return violation.to_owned();
     };
 
-    // For a stale value, a restart or pause is mentioned only if it ended after the newer operation
-    // began.
+    // Mention a restart or pause only for a stale value, and only if it ended after the start of
+    // the newer operation, which proves that the value was stale.
     let newer_invoked = match register.reason {
         Reason::Stale { newer, .. } => find(register, newer).and_then(|newer| newer.origin.invoked),
         _ => None,
@@ -275,7 +275,7 @@ fn explain_refusal(register: &Register, offender: &RegisterOperation) -> Markup 
     }
 }
 
-/// Returns the value that follows `operation` in the valid order, if the operation determines it.
+/// Returns the value that the register has after `operation`, if the operation determines it.
 pub(super) fn value_after(operation: &RegisterOperation) -> Option<&String> {
     match &operation.action {
         Action::Read { value } | Action::Write { value } => Some(value),

@@ -8,8 +8,9 @@
 //!   └─────────────────────┘
 //! ```
 //!
-//! As in Elle, an edge connects the two steps that cause it. The transactions are stacked in the
-//! order of the cycle, so edges and labels never cross, however long the cycle is.
+//! A *step* is one read or write within a transaction. As in Elle, an edge connects the two steps
+//! that cause it. The transactions are stacked in the order of the cycle, so edges and labels never
+//! cross, however long the cycle is.
 
 use maud::{Markup, html};
 use swelkie_checkers::counterexample::{Cycle, Dependency, Transaction};

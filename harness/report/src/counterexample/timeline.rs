@@ -1,4 +1,5 @@
-//! Draws the operations on a register, or on one key of a model, that are not linearizable.
+//! Draws a history that is not linearizable: the operations on a register, or on one key of a
+//! user's model.
 //!
 //! ```text
 //!                            ░░ partition n1 | n0 n2 ░░░░░░░░
@@ -249,7 +250,8 @@ struct Timeline<'a> {
     fault_rows: Vec<usize>,
     /// The valid order, as indices into the operations.
     order: Vec<usize>,
-    /// The operations of each lane. They have the same client and node, and do not overlap.
+    /// The operations of each lane (a row of the drawing). They have the same client and node, and
+    /// do not overlap.
     lanes: Vec<Vec<usize>>,
     events: Events,
     /// The horizontal position of each event that has been placed so far.
@@ -606,7 +608,7 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    /// Draws a fault as a labeled band across the lanes, with extra shading on those of its
+    /// Draws a fault as a labeled band across the lanes, with extra shading on the lanes of its
     /// targets. A start or end without a column extends the band to the edge of the drawing.
     fn fault(&self, index: usize) -> Markup {
         let fault = self.faults[index];

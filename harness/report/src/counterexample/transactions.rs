@@ -12,7 +12,8 @@ use crate::summary::safe;
 const OPEN_CYCLES: usize = 2;
 /// The maximum length of a value in the table, if it belongs to the anomaly's key.
 const MAX_VALUE_CHARS: usize = 200;
-/// The maximum number of steps of other keys in one row of the table.
+/// The table shows a step on another key only if it is among this many first steps of its
+/// transaction.
 const MAX_OTHER_STEPS: usize = 12;
 /// The maximum number of transactions in a heading, and of assumptions in the title of a case.
 const MAX_HEADING_TRANSACTIONS: usize = 4;
@@ -170,7 +171,8 @@ fn table(transactions: &[Transaction], key: Option<&str>) -> Markup {
     }
 }
 
-/// Renders the steps of a transaction. If `key` is given, only the first few on other keys appear.
+/// Renders the steps of a transaction. If `key` is given, steps on other keys appear only near the
+/// start of the transaction.
 fn step_list(steps: &[Step], key: Option<&str>) -> Markup {
     html! {
         @for (index, step) in steps.iter().enumerate() {

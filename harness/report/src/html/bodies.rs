@@ -14,7 +14,8 @@ const BLOCK_BYTES: usize = 1 << 20;
 /// Number of blocks that are compressed in parallel.
 const BATCH_BLOCKS: usize = 8;
 
-/// The compressed bodies of as many messages as fit the size limit, starting from the first.
+/// The compressed bodies of as many messages as fit the size limit, starting from the first. Each
+/// message is a *row* of the run's table of messages.
 #[derive(Default)]
 pub(crate) struct Blocks {
     /// The compressed blocks.

@@ -27,8 +27,9 @@ use crate::shell;
 /// The version of the data format, which `assets/model.js` reads.
 const FORMAT_VERSION: u32 = 3;
 
-/// The size from which the two passes over the journal run in parallel. For a smaller journal,
-/// starting a thread would take longer than it saves.
+/// The journal (the record of all messages) is read in two passes, which run in parallel if it has
+/// at least this many bytes. For a smaller journal, starting a thread would take longer than it
+/// saves.
 const MIN_PARALLEL_JOURNAL_BYTES: u64 = 1 << 20;
 
 /// The encoded data of an HTML report.
@@ -108,8 +109,9 @@ fn missed_latency_limit(assertion: &Assertion, report: &Report) -> Option<Latenc
         return None;
     }
 
-    // `KeyMetric::find` rejects the metrics of a single priority. That is intended, because a limit
-    // on such a metric does not apply to every value.
+    // A workload can give its values priorities, such as `urgent`, and then has latency metrics for
+    // each priority. Ignore a limit on such a metric, because it does not apply to every value.
+    // `KeyMetric::find` returns `None` for those metrics.
     let from_acknowledgment = match KeyMetric::find(assertion.name(), report.spec.workload())? {
         KeyMetric::StableLatency(_) => true,
         KeyMetric::TimeToAll(_) => false,

@@ -30,7 +30,7 @@ const MAX_LINE_BYTES: usize = 4 << 10;
 /// lines.
 const LINE_OVERHEAD_BYTES: usize = 32;
 
-/// The kind of a [`Step`]. The codes are those of `EVENT` in `assets/events.js`.
+/// The kind of a [`Step`] or a [`Note`]. The codes are those of `EVENT` in `assets/events.js`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum StepKind {
     Send = 0,
@@ -87,7 +87,8 @@ pub(super) struct Events {
     steps: Vec<Step>,
     /// The notes, in order.
     notes: Vec<Note>,
-    /// The sequence numbers of the events that lead up to an anomaly, by the anomaly's index.
+    /// The excerpt of each anomaly that has one, by the anomaly's index. An excerpt is the sequence
+    /// numbers of the events that lead up to the anomaly.
     excerpts: BTreeMap<usize, BTreeSet<usize>>,
     /// The log lines within the report's window that did not fit.
     pub omitted_logs: Option<OmittedLogs>,
@@ -214,7 +215,8 @@ struct LogBuffer {
     lines: VecDeque<Note>,
     /// The unused part of the budget, in bytes.
     remaining: usize,
-    /// Up to this time, a new line displaces the oldest ones. Later lines only fill free space.
+    /// The time of the first anomaly. Up to this time, a new line that does not fit displaces the
+    /// oldest ones. Later lines only fill free space.
     anomaly_time: Option<Nanos>,
     omitted: Option<OmittedLogs>,
 }

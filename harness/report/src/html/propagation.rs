@@ -46,7 +46,7 @@ pub(crate) struct PropagationHeader {
     carriers: Vec<String>,
     /// `true` if the drop columns list every drop.
     drops_complete: bool,
-    /// `true` if the manifest columns list the values in each message.
+    /// `true` if the report has the *manifest*: the columns that list the values in each message.
     has_manifest: bool,
     /// `true` if the final read columns have at least one read.
     has_final_reads: bool,

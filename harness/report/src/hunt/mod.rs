@@ -53,11 +53,13 @@ pub struct HuntFinding {
     pub shrink_command: Option<String>,
     /// The command that runs the finding's regression test.
     pub regression_command: String,
-    /// For a live run, the number of repetitions that failed again, and of all repetitions.
+    /// If the run was repeated to see how often it fails, the number of repetitions that failed
+    /// again, and the total number of repetitions.
     pub reproduced: Option<(usize, usize)>,
     /// Sentences about the failure that no single run shows, such as the faults that it needs.
     pub notes: Vec<String>,
-    /// The keys of the causes that were merged into this one, by the command that shows their run.
+    /// The causes that were merged into this one. Each entry maps the command that shows a run to
+    /// the keys of the merged causes in that run.
     pub related: BTreeMap<String, Vec<String>>,
     /// The report of the minimized run.
     pub report: Report,
@@ -97,7 +99,7 @@ impl HuntFinding {
         description.lines().map(safe).collect()
     }
 
-    /// Returns the likely cause of the failure, if the records prove one.
+    /// Returns advice about the likely bug, if there is any for this cause.
     fn advice(&self) -> Option<&'static str> {
         advice::for_cause(self.cause()?)
     }

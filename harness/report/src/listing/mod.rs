@@ -344,8 +344,8 @@ fn fit_table(runs: &[RunRow], width: usize) -> String {
     format_table(runs, &columns)
 }
 
-/// Colors the verdict in the formatted `line` of `run`. This must follow the layout, because escape
-/// sequences would count toward the width of the column.
+/// Colors the verdict in the formatted `line` of `run`. Call this after the table has been laid
+/// out, because escape sequences would count toward the width of the column.
 fn paint_verdict(out: &SummaryWriter, line: &str, run: &RunRow) -> String {
     // The verdict is the second cell, so it is the first text after the name.
     let name = Column::Run.cell(run);

@@ -55,7 +55,7 @@ pub enum PageKind {
     History,
     /// A suite, or a sweep over seeds.
     Suite,
-    /// A comparison of nodes.
+    /// A comparison of node implementations.
     Comparison,
     /// A hunt.
     Hunt,

@@ -34,8 +34,8 @@ pub(crate) const REPORT_POLICY: &str = "sandbox allow-scripts allow-downloads al
      default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
      img-src data: blob:; font-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// The policy of a saved page: no scripts. It keeps the server's origin, or the browser would not
-/// send the token's cookie when the reader follows a link to a run.
+/// The policy of a saved page: no scripts. The page keeps the server's origin. Otherwise the
+/// browser would not send the token's cookie when the reader follows a link to a run.
 pub(crate) const SAVED_PAGE_POLICY: &str = "sandbox allow-same-origin; default-src 'none'; \
      style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 

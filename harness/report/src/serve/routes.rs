@@ -75,8 +75,8 @@ impl Store {
         }
     }
 
-    /// Opens a run, after checking that neither the run nor the files that [`Archive`] opens by
-    /// name are symlinks.
+    /// Opens a run, after checking that its directory, results, history and journal are not
+    /// symlinks.
     fn open_run(&self, run: &[OsString]) -> Result<StoredRun, HttpError> {
         let segments: Option<Vec<&str>> = run.iter().map(|segment| segment.to_str()).collect();
         let name = segments.ok_or(HttpError::NotFound)?.join("/");

@@ -18,7 +18,8 @@ use crate::{advice, shell};
 /// Maximum number of causes to describe. The rest are only counted.
 const MAX_CAUSES: usize = 5;
 const MAX_BRIEF_CAUSES: usize = 3;
-/// Maximum number of anomalies to print for a cause that has no diagnosis.
+/// Maximum number of anomalies to print for a cause that has no diagnosis (a text that explains all
+/// its anomalies).
 const MAX_EXAMPLES: usize = 2;
 const MAX_VIOLATION_KINDS: usize = 5;
 /// Maximum number of further nodes to name for a kind of violation, if the rest are counted.
@@ -237,7 +238,8 @@ pub(crate) fn write_violations(out: &mut SummaryWriter, report: &Report, detail:
         .partition(|violation| violation.kind == ViolationKind::LateReply);
 
     write_violation_kinds(out, &others, detail);
-    // A failed run has a warning about its late replies.
+    // Write late replies only for a valid run, because a failed run already has a warning about
+    // them.
     if detail != Detail::Brief && report.validity == Validity::Valid {
         write_late_replies(out, &late);
     }

@@ -64,7 +64,8 @@ pub(crate) fn operations(metrics: &Metrics) -> Vec<Vec<String>> {
     rows
 }
 
-/// Returns the lines about assertions, errors, traffic, propagation, recovery and harness lateness.
+/// Returns the lines about an early stop, assertions, errors, traffic, propagation, recovery,
+/// harness lateness and unexpected exits.
 pub(crate) fn facts(report: &Report) -> Vec<SummaryLine> {
     let metrics = &report.metrics;
     let mut facts = Vec::from_iter(early_stop(report));
@@ -78,7 +79,8 @@ pub(crate) fn facts(report: &Report) -> Vec<SummaryLine> {
     facts
 }
 
-/// Returns the lines of a brief summary. Performance matters only if the run is valid.
+/// Returns the lines of a brief summary. Those about performance are included only if the run is
+/// valid.
 pub(crate) fn brief_facts(report: &Report) -> Vec<SummaryLine> {
     let metrics = &report.metrics;
     let mut facts = Vec::from_iter(early_stop(report));
@@ -294,7 +296,8 @@ fn add_network(facts: &mut Vec<SummaryLine>, report: &Report) {
     }
 }
 
-/// Describes the messages between nodes per operation, unless there were none of either.
+/// Describes the messages between nodes per operation. Returns `None` if there were no such
+/// messages, or no operations.
 fn messages_per_operation(report: &Report) -> Option<String> {
     let metrics = &report.metrics;
     let messages = metrics.count_of("net.servers.msgs");
@@ -340,7 +343,8 @@ fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
     }
 }
 
-/// Adds the time until values became stable, overall and by priority.
+/// Adds the stable latency, overall and by priority. That is the time until a value was returned by
+/// all later reads.
 fn add_stable_latency(facts: &mut Vec<SummaryLine>, metrics: &Metrics, workload: &str) {
     // Omit the stable latency if a value was lost. Maelstrom's definition pools the reads of all
     // nodes, and is then misleading.

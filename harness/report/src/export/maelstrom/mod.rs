@@ -107,8 +107,8 @@ fn count(report: &Report, name: &str) -> u64 {
     integer(report, name).unwrap_or(0)
 }
 
-/// Returns the completed operations by outcome. They are valid if every function succeeded at least
-/// once, and unknown otherwise.
+/// Returns the counts of completed operations by outcome. The verdict is valid if every kind of
+/// operation succeeded at least once, and unknown otherwise.
 fn stats(report: &Report) -> Map {
     let mut overall = success_validity(report, "ops");
     let mut by_function = Map::default();
@@ -285,8 +285,8 @@ pub fn write_history(archive: &Archive) -> io::Result<()> {
     out.flush()
 }
 
-/// Returns the operation of each node's last read in recovery. Recovery reads each node repeatedly,
-/// but Jepsen's checkers expect one final read.
+/// Returns the operation index of each node's last read in the recovery phase. That phase reads
+/// each node repeatedly, but Jepsen's checkers expect one final read.
 fn final_reads(archive: &Archive) -> io::Result<BTreeMap<String, usize>> {
     let mut final_reads = BTreeMap::new();
     for_each_line(archive, |line| {

@@ -118,7 +118,7 @@ fn nodes(path: &Path) -> impl Iterator<Item = &EndpointState> {
     path.endpoints.iter().filter(|endpoint| !endpoint.service)
 }
 
-/// Writes how many nodes of the audience the value reached.
+/// Writes how many nodes the value reached, out of those that must receive it.
 fn write_reached(out: &mut SummaryWriter, trace: &ValueTrace, path: &Path) {
     let reached = nodes(path)
         .filter(|node| trace.is_in_audience(node) && node.latest.is_some())

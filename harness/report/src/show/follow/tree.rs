@@ -183,7 +183,8 @@ fn rows<'a>(path: &'a Path, selected: &BTreeSet<usize>, glyphs: TreeGlyphs) -> V
 fn incarnation_count(path: &Path, arrival: &Arrival) -> usize {
     let recipient = &path.endpoints[arrival.endpoint];
 
-    // Incarnations are numbered from 1, so the number of an incarnation is also a count.
+    // Each restart of a node begins a new incarnation. A path numbers them from 1, so the number of
+    // an incarnation is also a count.
     let until_latest_arrival = recipient
         .latest
         .map_or(0, |latest| path.arrivals[latest].incarnation);

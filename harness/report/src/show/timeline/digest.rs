@@ -1,6 +1,7 @@
 //! Reduces each entry of a run's timeline to a small [`Digest`]. The digests hold the facts that
 //! are needed to choose the entries that lead up to an anomaly.
 //!
+//! Each anomaly is given as a [`Focus`], and its *subject* is the key or value that it is about.
 //! The digests are computed for several anomalies in one pass, because a run can have millions of
 //! events.
 
@@ -87,7 +88,8 @@ pub(super) fn hash(value: impl Hash) -> u64 {
     FxBuildHasher.hash_one(value)
 }
 
-/// Reads the entries up to the last evidence of any of `foci`, which must fit a [`FocusSet`].
+/// Reads the entries up to the last evidence of any of `foci`. There must be no more `foci` than a
+/// [`FocusSet`] has bits.
 pub(super) fn read(archive: &Archive, foci: &[Focus]) -> io::Result<Vec<Digest>> {
     let end = foci.iter().map(|focus| focus.end).max().unwrap_or_default();
     let filter = Filter {

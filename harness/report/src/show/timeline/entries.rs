@@ -15,8 +15,9 @@ use crate::summary::Detail;
 
 /// A selection of events. An event must meet every condition that is set.
 ///
-/// A message appears at its send if its sender and that time are selected. Otherwise it appears at
-/// each selected delivery or drop. The events of one node are thus in the order that the node saw.
+/// A message appears at the time of its send if the filter selects both its sender and that time.
+/// Otherwise it appears at each selected delivery or drop. If one node is selected, its events are
+/// therefore in the order in which it saw them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
     /// The names of nodes, clients or services. Faults are selected regardless of their targets.
@@ -25,7 +26,8 @@ pub struct Filter {
     pub from: Option<Time>,
     /// The latest time, exclusive.
     pub to: Option<Time>,
-    /// The types of messages. If there are any, only messages are selected.
+    /// The types of messages. If there are any, only messages of these types and notes about
+    /// omitted records are selected.
     pub message_types: Vec<String>,
     /// The types of messages to leave out, such as heartbeats.
     pub skipped_types: Vec<String>,

@@ -109,7 +109,9 @@ impl Excerpt {
     }
 }
 
-/// Selects entries by their position in `digests`.
+/// Selects entries by their position in `digests`. An entry's *places* are its sender and
+/// recipient, or its node. Entries have the same *shape* if they differ only in numbers and
+/// recipients. A *series* is the entries with the same places and shape.
 struct Selector<'a> {
     digests: &'a [Digest],
     focus: &'a Focus<'a>,
@@ -333,7 +335,8 @@ impl Selector<'_> {
                         related.push(position);
                     }
                 } else if self.ignores_other_values() && digest.class != Class::Log {
-                    // Skip the traffic of other values, which does not explain the anomaly.
+                    // Skip what is not about the anomaly's value, including heartbeats and disk
+                    // calls. It does not explain the anomaly.
                 } else if digest.topic.has_key || is_operation {
                     other_keys.push(position);
                 } else if counts[&(digest.places, digest.shape)] < MIN_ROUTINE
@@ -349,7 +352,8 @@ impl Selector<'_> {
     }
 
     /// Returns the entries just before the anomaly, its evidence, and the last exits and restarts.
-    /// Returns none if some message mentions the subject, because such messages are better context.
+    /// Returns an empty list if some message mentions the subject, because such messages are better
+    /// context.
     fn contexts(&self, anomaly: usize, evidence: &[usize]) -> Vec<usize> {
         let can_follow = self.digests.iter().any(|digest| {
             matches!(digest.class, Class::Message | Class::Segment) && self.has_subject(digest)
@@ -399,7 +403,7 @@ impl Selector<'_> {
         statistics.is_some_and(|statistics| statistics.is_news(digest.changes))
     }
 
-    /// Returns the runs of similar messages that a fault has duplicated, or delayed by more than
+    /// Returns the groups of similar messages that a fault has duplicated, or delayed by more than
     /// `late`. If there are too many, drops those about other keys, and keeps those that arrive
     /// nearest to one of `anchors`.
     fn disturbed(&self, late: Duration, anchors: &[usize]) -> Vec<Vec<usize>> {

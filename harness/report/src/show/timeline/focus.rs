@@ -13,7 +13,8 @@ use swelkie_store::timeline::{Activity, EventKind, ProcessEvent};
 use super::entries::Entry;
 use super::subject::Subject;
 
-/// If a run has at most this many operations before its recovery phase, an excerpt shows them all.
+/// If a run has at most this many operations before its recovery phase, an excerpt of its timeline
+/// shows them all.
 const MAX_FEATURED: usize = 20;
 
 /// An anomaly, with the part of the run that it concerns.
@@ -109,7 +110,7 @@ impl<'a> Focus<'a> {
         }
     }
 
-    /// Returns `true` if `line` gives the key of `report` a value, for the assertion that failed.
+    /// Returns `true` if `line` is a report of the failed assertion, with the same key as `report`.
     fn is_conflicting_report(&self, line: &str, report: &Evidence) -> bool {
         match (&self.anomaly.assertion, &report.key) {
             (Some(name), Some(key)) => reports_key(line, name, key),
@@ -118,7 +119,8 @@ impl<'a> Focus<'a> {
     }
 }
 
-/// Returns the first anomaly that supports the verdict, preferably one with a place in the run.
+/// Returns the first anomaly that supports the verdict, preferably one that has a time or names
+/// some operations.
 pub(super) fn first_anomaly(report: &Report) -> Option<&Anomaly> {
     report.anomalies.iter().min_by_key(|anomaly| {
         let is_unplaced = anomaly.time.is_none() && anomaly.operations.is_empty();

@@ -14,7 +14,8 @@ use rustc_hash::FxHashMap;
 
 use super::digest::{Digest, hash};
 
-/// A set of fields, with one bit for the rank of each field's name among the words of its text.
+/// A set of fields. A *field* is a word of a text together with the values that follow it. Its bit
+/// is the field's position in the fixed order of the text's distinct words.
 type FieldSet = u32;
 const MAX_FIELDS: usize = FieldSet::BITS as usize;
 

@@ -155,7 +155,8 @@ impl Line {
         Line::new("", label, HINT, text)
     }
 
-    /// Returns the line of a start, an exit, a log line or an assertion of a process.
+    /// Returns the line of an event of a process, such as a start, an exit, a log line or a disk
+    /// call.
     fn for_process(process: &ProcessEvent, detail: Detail) -> Line {
         let node = &process.node;
         match &process.activity {
