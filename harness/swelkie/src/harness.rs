@@ -27,7 +27,8 @@ pub struct Harness {
     /// Live runs of these nodes need it. In an integration test of a crate whose `main` runs
     /// `swelkie_cli::App`, it is `env!("CARGO_BIN_EXE_<name>")`.
     pub node_program: Option<PathBuf>,
-    /// The variables that simulated programs inherit. Only this setting is stored with a run.
+    /// The variables that simulated programs inherit. A run stores them, so that it can be repeated
+    /// from another shell.
     #[doc(hidden)]
     pub environment: Environment,
     /// `true` to also write the files that scripts for Maelstrom read: `results.edn`,
@@ -127,7 +128,8 @@ impl Harness {
 
         let mut added = Vec::new();
         for (name, value) in self.environment.to_pairs() {
-            // `--env NAME` overrides nothing if this process lacks the variable.
+            // Skip a variable that `--home` or `--env` overrides. `--env NAME` without a value
+            // passes on the value from this process, so it overrides nothing if there is none.
             let mut own = spec.env.iter().flatten().filter(|own| own.name == name);
             let is_overridden = (spec.home() && name == "HOME")
                 || own.any(|own| own.value.is_some() || std::env::var_os(&name).is_some());

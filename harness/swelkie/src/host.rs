@@ -82,7 +82,8 @@ fn input_paths(resolved: &Resolved, nodes: &[NodeSettings]) -> BTreeSet<PathBuf>
 
 /// Iterates over the program of `command`, and the files that its wrapper and arguments name.
 pub(crate) fn named_files(command: &NodeCommand) -> impl Iterator<Item = &Path> {
-    // Planning has made every word that names a file absolute, so relative words can be ignored.
+    // Ignore relative words. Planning has made the programs absolute, and also each argument of a
+    // node that looks like a path and names a file.
     let words = command.wrap.iter().chain(&command.args).map(Path::new);
     words
         .chain([command.program.as_path()])

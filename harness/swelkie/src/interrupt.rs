@@ -2,8 +2,8 @@
 //!
 //! Checkers and renderers are pure functions that never check for a signal, and the engine calls
 //! checkers in the middle of a run. Runs and renderers therefore get a thread of their own, for
-//! which the caller can stop waiting. That thread ends when the process exits, and the supervisor
-//! process then stops the run's nodes.
+//! which the caller can stop waiting. That thread ends when the process exits, and the supervisor,
+//! a child process that cleans up after Swelkie, then stops the run's nodes.
 
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicI32, Ordering};
@@ -23,7 +23,8 @@ const GRACE: Duration = Duration::from_secs(2);
 /// The longest time between two checks for a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The number of updates by which a run may be ahead of its watcher.
+/// The number of updates that a run may queue for its watcher, which shows the run's progress and
+/// log lines.
 const MAX_QUEUED_UPDATES: usize = 256;
 
 /// The usual stack size of a main thread, in bytes. Users' nodes run on this stack.

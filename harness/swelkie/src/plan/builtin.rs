@@ -29,7 +29,8 @@ fn parse_node(spec: &RunSpec, registry: &Registry) -> Option<ParsedSpec> {
 /// Returns `true` if the run has a topology other than the complete graph, whether by default or by
 /// the user's choice.
 fn has_sparse_topology(spec: &RunSpec) -> bool {
-    // The complete graph does not count, because no node can stray from it.
+    // The complete graph does not count. All nodes are neighbors in it, so it makes no difference
+    // whether a node follows it.
     !matches!(
         spec.topology(),
         None | Some(TopologyChoice::Shape(Shape::Total))

@@ -147,7 +147,8 @@ fn random_options(spec: &RunSpec) -> Result<RandomOptions, UsageError> {
     })
 }
 
-/// Rejects the faults that need the tracer, unless the nodes are simulated programs.
+/// Rejects the faults that need control over a program's system calls, unless the nodes are
+/// simulated programs.
 fn check_supported(spec: &RunSpec, plan: &swelkie_faults::Plan) -> Result<(), UsageError> {
     if spec.simulates_programs() {
         return Ok(());

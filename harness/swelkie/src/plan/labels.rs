@@ -1,9 +1,9 @@
 //! Resolves `--priorities` and `--sensitivities` into the labels that a workload assigns to the
 //! values that it broadcasts.
 //!
-//! A sensitivity refers to a hierarchy of teams, on which the workload and the nodes must agree. If
-//! a built-in node defines its own hierarchy, conflicting flags are rejected. For other nodes, the
-//! flags define the hierarchy.
+//! A sensitivity says which nodes may see a value, such as only one team. The workload and the
+//! nodes must therefore agree on the hierarchy of teams. If a built-in node defines its own
+//! hierarchy, conflicting flags are rejected. For other nodes, the flags define the hierarchy.
 
 use std::fmt;
 

@@ -56,7 +56,8 @@ pub(crate) struct Resolved {
     pub spec: RunSpec,
     pub harness: Harness,
     pub nodes: Nodes,
-    /// The command of each adapter, by the index of its node.
+    /// The command of each adapter, by the index of its node. An adapter is a program that passes
+    /// client requests on to a node of `--server`.
     pub adapters: BTreeMap<usize, NodeCommand>,
     pub client: Option<NodeCommand>,
     pub checker: Option<Checker>,
@@ -70,7 +71,7 @@ pub(crate) struct Resolved {
     /// For a replay, the path at which the nodes of the original run saw that run's directory.
     pub earlier_run_dir: Option<PathBuf>,
     /// `true` to leave the records of an invalid run in its directory even with `--keep none`, so
-    /// that another run can [adopt](Plan::adopt) them.
+    /// that an identical run can [copy](Plan::adopt) them instead of being executed.
     pub leaves_evidence: bool,
     topology: Option<Topology>,
     labels: Option<ValueLabels>,
@@ -221,7 +222,8 @@ impl Resolved {
         latency(&self.faults.plan.network)
     }
 
-    /// Returns the contents of `faults.toml`. `comment` returns the comment for a fault's index.
+    /// Returns the contents of `faults.toml`. `comment` takes the index of a fault, and returns the
+    /// comment to write with it.
     pub(crate) fn schedule_toml(&self, comment: impl Fn(usize) -> Option<String>) -> String {
         let header = format!(
             "workload {}, {} nodes, seed {}",

@@ -32,7 +32,8 @@ pub(super) fn validate(
             let reason = "with --client, the program chooses the operations";
             return Err(invalid(operation, node, reason));
         }
-        // Clients are assigned to the frontends in turn.
+        // Find the node's first client. Clients are assigned in turn to the frontends, which are
+        // the nodes that receive operations.
         let Ok(slot) = frontends.binary_search(&operation.node) else {
             return Err(invalid(
                 operation,

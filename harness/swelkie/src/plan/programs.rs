@@ -26,7 +26,7 @@ pub(crate) enum Nodes {
 }
 
 /// Decides whether the nodes run in this process or as child processes, and resolves their
-/// commands. Only simulated registered nodes can run in this process.
+/// commands. Only the nodes of `--builtin` can run in this process, and only in a simulation.
 pub(super) fn nodes(
     spec: &RunSpec,
     names: &[NodeId],
@@ -47,7 +47,8 @@ pub(super) fn nodes(
     if spec.sim() && entry.process_only {
         return Err(UsageError::ProcessOnlyNode(entry.name));
     }
-    // Client programs need the traced driver, which runs only processes.
+    // With a client program, run the nodes as processes even in a simulation. The driver that
+    // simulates programs cannot also run nodes in this process.
     if spec.sim() && spec.client.is_none() {
         let parsed = harness.registry.parse(node).map_err(invalid_node)?;
         return Ok(Nodes::InProcess(parsed));
@@ -108,7 +109,8 @@ fn server_command(
     spec: &RunSpec,
     harness: &Harness,
 ) -> Result<NodeCommand, UsageError> {
-    // Arguments and a wrapper belong to `--bin`, if there is one.
+    // Give the nodes' arguments and the wrapper to the server only if there is no `--bin`.
+    // Otherwise they belong to `--bin`.
     if spec.bin().is_empty() {
         return program_command(Key::Server, server, spec, harness);
     }
@@ -150,7 +152,8 @@ pub(crate) fn command_lines(spec: &RunSpec, harness: &Harness) -> Vec<Vec<OsStri
     lines.into_iter().unique().collect()
 }
 
-/// Resolves the command of each adapter, by the index of its node.
+/// Resolves the command of each adapter, by the index of its node. An adapter is a program of
+/// `--bin` that passes client requests on to a node of `--server`.
 pub(super) fn adapters(
     spec: &RunSpec,
     names: &[NodeId],

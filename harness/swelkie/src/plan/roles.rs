@@ -117,7 +117,8 @@ fn check_paths(
     Ok(())
 }
 
-/// Checks that `node` has a program, and that it has an adapter if and only if it needs one.
+/// Checks that `node` has a program, and that it has an adapter if and only if it needs one. An
+/// adapter is a program of `--bin` that passes client requests on to a node of `--server`.
 fn check_programs(spec: &RunSpec, node: &str) -> Result<(), UsageError> {
     match spec.interface(node) {
         Interface::Stdio if spec.path_for(spec.bin(), node).is_none() => {

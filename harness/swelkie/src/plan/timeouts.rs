@@ -12,8 +12,8 @@ use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
 
-/// The number of sequential messages that every timeout allows for, because a node may have to
-/// contact other nodes before it replies.
+/// The number of sequential messages that timeouts are raised to allow for, because a node may have
+/// to contact other nodes before it replies.
 const SEQUENTIAL_MESSAGES: u32 = 10;
 
 /// The effective timeouts of a run.
@@ -45,7 +45,8 @@ impl Timeouts {
         let slowest_init = link_latency.saturating_mul(SEQUENTIAL_MESSAGES);
         let init = spec.init_timeout().max(slowest_init);
 
-        // Only the default is raised. An explicit `--rpc-timeout` is checked, and used as given.
+        // Raise only the default timeout for requests. An explicit `--rpc-timeout` is checked, and
+        // used as given.
         let slowest_request = link_latency
             .saturating_add(client_latency.mean)
             .saturating_mul(SEQUENTIAL_MESSAGES);
@@ -71,7 +72,8 @@ impl Timeouts {
 
 /// Returns the time to allow for a value to reach every node, if each hop takes `link_latency`.
 fn traversal_time(topology: Option<&Topology>, link_latency: Duration) -> Duration {
-    // The diameter of the graph is at most twice the eccentricity of the first node.
+    // Allow for twice the eccentricity of the first node, which is its distance from the farthest
+    // node. No two nodes are farther apart than that.
     let hops = topology.map_or(0, |topology| 2 * topology.eccentricity() as u32);
     link_latency.saturating_mul(hops.max(SEQUENTIAL_MESSAGES))
 }

@@ -49,7 +49,8 @@ fn check_target(spec: &RunSpec, harness: &Harness) -> Result<(), UsageError> {
         (Some(node), []) => check_builtin_options(spec, node, harness),
         (Some(_), _) => Err(UsageError::ProgramWithBuiltin),
         (None, []) if spec.server().is_empty() => {
-            // Every node can run without operations, so `none` would suggest nothing in particular.
+            // Without a workload, suggest the nodes for `broadcast`. Every node can run the
+            // workload `none`, so it would not narrow down the examples.
             let workload = if spec.has_workload() {
                 spec.workload()
             } else {
@@ -218,7 +219,8 @@ fn check_trace(spec: &RunSpec) -> Result<(), UsageError> {
     }
 }
 
-/// Rejects the options that need the tracer, unless the nodes are simulated programs.
+/// Rejects the options that need control over a program's system calls, unless the nodes are
+/// simulated programs.
 fn check_simulation_options(spec: &RunSpec) -> Result<(), UsageError> {
     if spec.simulates_programs() {
         return Ok(());

@@ -31,7 +31,8 @@ pub struct Difference {
     pub replayed: Option<Event>,
 }
 
-/// Compares the operations, messages, faults, starts, exits and failed assertions of two runs.
+/// Compares the operations, messages, faults, starts, exits, damage to files and failed assertions
+/// of two runs.
 ///
 /// Log lines are ignored, so that a program can be rebuilt with more logging.
 ///

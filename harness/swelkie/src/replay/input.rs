@@ -6,8 +6,9 @@
 //!   deliver id 12                              ─┴─► {"id":12,"src":"c1","dest":"n0","body":{…}}
 //! ```
 //!
-//! An incarnation of a node starts with an `init` from a client. The journal is streamed: apart
-//! from the result, only the messages in flight are held in memory.
+//! An incarnation of a node lasts from one start of its process to the next. In the journal, it
+//! begins with an `init` from a client. The journal is streamed: apart from the result, only the
+//! messages in flight are held in memory.
 
 use std::io::{self, BufRead};
 

@@ -30,7 +30,8 @@ pub(super) struct RunFiles<'a> {
 impl<'a> RunFiles<'a> {
     /// Creates the directory, and writes what is known before the run starts.
     ///
-    /// Also returns the stored placeholder report, which remains if Swelkie is killed.
+    /// Also stores and returns a placeholder report, which says that the run is in progress. It
+    /// remains on disk if Swelkie is killed.
     pub(super) fn create(
         resolved: &'a Resolved,
         started: SystemTime,

@@ -1,7 +1,7 @@
 //! Executes a plan: drives the engine, stores the journal, and builds the report.
 //!
 //! ```text
-//!   plan ─► engine ◄─► driver (live | sim)
+//!   plan ─► engine ◄─► driver (live | traced | sim)
 //!             │ journal, at least every 100 ms ─► store
 //!             ▼
 //!          outcome ─► user's checker ─► check ─► report ─► results.json

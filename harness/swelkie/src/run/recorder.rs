@@ -10,7 +10,7 @@ use swelkie_store::store::Store;
 
 use super::console_log::ConsoleLog;
 
-/// The longest wall time between two flushes, and between two calls of the watcher.
+/// The wall time after which the next flush and the next progress update are due.
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// Flushes the journal to the store and notifies the watcher.
@@ -44,8 +44,8 @@ impl<'a> Recorder<'a> {
 
     /// Calls `tick` if the journal is full or the interval has elapsed. Returns `true` if it did.
     ///
-    /// A simulation calls this after every event. Counting events could not replace the clock,
-    /// because an event takes anywhere from 1 µs to, with thousands of nodes, 10 ms.
+    /// A simulation calls this after every event. It reads the clock instead of counting events,
+    /// because the time per event varies from 1 µs to 10 ms, the latter with thousands of nodes.
     pub(super) fn tick_if_due(&mut self, engine: &mut Engine, now: Time) -> bool {
         let is_due = engine.journal().should_flush() || self.last_update.elapsed() >= INTERVAL;
         if is_due {

@@ -32,8 +32,9 @@ pub(super) fn warning(
     let Nodes::Processes(nodes) = &resolved.nodes else {
         return None;
     };
-    // Do not warn about built-in nodes, which keep separate files on purpose. The same holds for a
-    // node that runs in the directory of `--cwd`, but still writes to its own data directory.
+    // Do not warn about built-in nodes, which keep separate files on purpose. Do not warn with
+    // `--cwd` either. The nodes then share a working directory, so a node that writes to its own
+    // data directory does so on purpose.
     if resolved.spec.builtin.is_some() || resolved.spec.cwd.is_some() {
         return None;
     }
@@ -88,8 +89,9 @@ fn shows_separate_state(kind: &AnomalyKind, outcome: &FinishedRun) -> bool {
     }
 }
 
-/// Returns the relative paths of the files in `directory` whose size has changed since it was empty,
-/// or a copy of `initial_data`. Skips what cannot be read, and does not follow symbolic links.
+/// Returns the relative paths of the files in `directory` whose size differs from their size in
+/// `initial_data`. A file that is not in `initial_data` counts unless it is empty. Skips what
+/// cannot be read, and does not follow symbolic links.
 fn written_files(directory: &Path, initial_data: Option<&Path>) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut pending = vec![PathBuf::new()];

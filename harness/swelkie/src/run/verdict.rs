@@ -25,8 +25,8 @@ use super::drive::UncheckedRun;
 use super::timed;
 use crate::plan::Resolved;
 
-/// The journal size in bytes up to which propagation is analyzed. Reading this much takes about
-/// half a second.
+/// The journal size in bytes up to which Swelkie follows how values spread from node to node.
+/// Reading this much takes about half a second.
 const MAX_JOURNAL_SIZE: u64 = 256 << 20;
 
 /// Returns the verdict of a run. `schedule` is the final content of `faults.toml`.
@@ -162,7 +162,7 @@ fn analyze_journal(
     // Requests only help to explain anomalies, so a read error is not reported here.
     analysis.requests = requests.unwrap_or_default();
 
-    // Values cannot be followed through sockets, whose data has no known format.
+    // Do not follow values if the nodes talk over sockets, whose data has no known format.
     if outcome.workload.properties().propagates && !outcome.sockets.is_between_nodes {
         match read_propagation(resolved, outcome, verdict, &services, store) {
             Ok(propagation) => analysis.propagation = Some(propagation),
@@ -195,8 +195,9 @@ fn read_propagation(
     Propagation::read(&query, &|| messages_before_probes(outcome, store))
 }
 
-/// Opens the part of the message journal that precedes the progress phase. Later messages are left
-/// out, because they may have delivered a value after the final reads.
+/// Opens the part of the message journal that precedes the progress phase, in which Swelkie tests
+/// after the final reads whether the cluster still works. Later messages are left out, because they
+/// may have delivered a value after the final reads.
 fn messages_before_probes<'a>(
     outcome: &FinishedRun,
     store: &'a Store,
@@ -210,7 +211,7 @@ pub(super) fn annotated_schedule(resolved: &Resolved, outcome: &FinishedRun) -> 
     let planned = &resolved.faults.plan.schedule.faults;
     let mut comments = vec![String::new(); planned.len()];
     for record in &outcome.faults {
-        // The fault of the majority phase is not part of the schedule.
+        // Skip the fault that `--availability majority` injects, which is not part of the schedule.
         if let Some(fault) = planned.get(record.index) {
             comments[record.index] += &describe(record, &fault.summary);
         }
@@ -228,7 +229,8 @@ fn describe(record: &FaultRecord, planned: &str) -> String {
         None if record.notes.is_empty() => "not started: the run ended first".to_owned(),
         None => "not started".to_owned(),
     };
-    // The targets of a reactive fault are known only now.
+    // Add the summary if it has changed. A fault that reacts to the run chooses its targets only
+    // when it starts.
     if record.summary != planned {
         text = format!("{}: {text}", record.summary);
     }

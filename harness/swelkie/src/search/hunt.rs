@@ -28,7 +28,8 @@ use crate::suite::{
 #[derive(Clone, Debug, Default)]
 pub struct HuntOptions {
     /// The resources for the whole hunt. A live hunt can exceed the time budget, because the budget
-    /// does not cover profiling the node or repeating the findings.
+    /// does not cover the initial measurement of the node, or repeating the failures that were
+    /// found.
     pub search: SearchOptions,
     /// A limit on the number of randomly configured runs, or on their time.
     ///
@@ -43,8 +44,8 @@ pub struct HuntOptions {
     pub shard: Option<Shard>,
     /// The settings for all runs, including the registry of nodes.
     pub harness: Harness,
-    /// The names of the fault patterns that the search must not generate. The benchmark leaves
-    /// patterns out to measure how much each contributes.
+    /// The names of the fault patterns that the search must not generate. A pattern is a recipe for
+    /// a random schedule. The benchmark leaves patterns out to measure how much each contributes.
     #[doc(hidden)]
     pub disabled_patterns: Vec<String>,
 }
@@ -107,8 +108,9 @@ impl Hunt {
     /// Executes the hunt. Only the first and the minimized run of each finding are stored.
     ///
     /// # Errors
-    /// Returns an error if the node cannot be profiled, or if the first finding cannot be saved.
-    /// Any other error is part of the report, and ends the search or the shrinking that it hits.
+    /// Returns an error if the initial measurement of the node fails, or if the first finding
+    /// cannot be saved. Any other error is part of the report, and ends the search or the shrinking
+    /// that it hits.
     pub fn run(&self, observer: &dyn Observer) -> Result<HuntReport, RunError> {
         let mut runs = Vec::new();
         let mut kept_reports = 0;
@@ -138,7 +140,7 @@ impl Hunt {
 }
 
 /// Returns the test that supplies the seeds of `stage`, starting with the seed of `first_run`. The
-/// search draws the specification of each run from its seed.
+/// search chooses the options of each run at random, based on the run's seed.
 fn stage_test(stage: StageInfo, first_run: &RunSpec, options: &HuntOptions) -> TestCase {
     let mut test = TestCase::new(stage.name, first_run.clone());
     test.harness = options.harness.clone();
@@ -233,7 +235,8 @@ impl HuntReport {
 
     /// Returns the status with which `swelkie hunt` exits.
     ///
-    /// Unlike a suite, a hunt tolerates some undecided runs.
+    /// Unlike a suite, a hunt can pass although some runs are undecided, which means that they
+    /// ended without a verdict.
     #[must_use]
     pub fn exit_status(&self) -> ExitStatus {
         let mut status = suite::exit_status(&self.runs, self.signal);

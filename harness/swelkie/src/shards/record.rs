@@ -1,4 +1,5 @@
-//! The file in which a shard stores its results.
+//! The record of a shard: the file in which one part of a command that was split with `--shard`
+//! stores its results.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -65,8 +66,9 @@ pub struct ShardRecord {
 impl ShardRecord {
     /// Records that a shard of a suite or a hunt has started. `work` has no runs yet.
     ///
-    /// The record's directory in `store` depends only on the work and the shard. Running the shard
-    /// again therefore replaces its record, and other work never does.
+    /// The record's directory in `store` depends only on the command's settings and on the shard.
+    /// Running the same shard again therefore replaces its record, but a command with other
+    /// settings does not.
     ///
     /// # Errors
     /// Returns an error if a program cannot be read, or the record cannot be written.

@@ -56,7 +56,8 @@ impl Relocation<'_> {
     }
 
     fn move_report(&self, report: &mut Report) {
-        // The shard ran in another shell, whose variables the command has to supply.
+        // Use the environment that the run recorded. The shard ran in another shell, so the
+        // reproduce command has to set the variables that differ from those of this shell.
         let (harness, _) = stored_harness(report, self.harness);
 
         let run = &mut report.run;

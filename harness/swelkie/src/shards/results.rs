@@ -50,7 +50,7 @@ pub struct HuntShard {
 pub struct ExperimentShard {
     /// The title of the report.
     pub title: String,
-    /// The conclusion of a shipped experiment.
+    /// The written conclusion that a built-in experiment comes with.
     pub conclusion: Option<String>,
     /// The author's note.
     pub note: Option<String>,
@@ -70,7 +70,8 @@ pub struct ExperimentShard {
     pub results: BTreeMap<usize, CellResult>,
 }
 
-/// The inputs and the expected values of a cell of an experiment.
+/// The inputs and the expected values of a cell, which is one combination of an experiment's
+/// settings.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct CellDefinition {
     /// The [key](swelkie_lab::result::key) of the cell's result.

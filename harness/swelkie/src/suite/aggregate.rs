@@ -96,12 +96,12 @@ pub fn warnings(runs: &[RunResult]) -> Vec<String> {
 }
 
 /// Returns the [`warnings`] of `tests`, each prefixed with the name of its test, and then the
-/// assertions that no test covered. Leaves out the warnings of the tests for which `is_printed`
-/// returns `true`, because the reader has seen them.
+/// assertions in the nodes' code that no run reached or made true. Leaves out the warnings of the
+/// tests for which `is_printed` returns `true`, because the reader has seen them.
 ///
-/// For a test that Swelkie has [added](super::TestCase::added) to a challenge, returns only the
-/// warnings about defects of the node that no other test has shown. Its other warnings would give
-/// advice about options that the user did not choose.
+/// For a test that Swelkie has [added](super::TestCase::added) to a Gossip Glomers challenge,
+/// returns only the warnings about defects of the node that no other test has shown. Its other
+/// warnings would give advice about options that the user did not choose.
 pub(super) fn named_warnings(
     tests: &[TestResults],
     is_printed: impl Fn(&TestResults) -> bool,

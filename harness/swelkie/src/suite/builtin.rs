@@ -21,8 +21,8 @@ pub fn find_builtin(name: &str) -> Option<(&'static str, &str)> {
 /// Returns one name for two tests of a built-in suite that have the same options, and so run only
 /// once.
 ///
-/// The names start with the number of a challenge, so `3d burst` and `3e burst` become
-/// `3d+3e burst`.
+/// The names start with the number of a Gossip Glomers challenge, so `3d burst` and `3e burst`
+/// become `3d+3e burst`.
 #[must_use]
 pub fn joint_name(first: &str, second: &str) -> String {
     let (number, description) = first.split_once(' ').unwrap_or((first, ""));

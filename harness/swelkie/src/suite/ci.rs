@@ -31,8 +31,9 @@ pub fn ci_case(test: &TestCase, run: &RunResult) -> Option<ci::Case> {
     })
 }
 
-/// Returns test cases for the problems that belong to no single run: the problems of a merge, a
-/// suite that ran out of time, and the tests that passed without exercising what they describe.
+/// Returns test cases for the problems that belong to no single run: the problems found while
+/// merging shards, a suite that is incomplete because runs were skipped, and the tests that passed
+/// without exercising what they describe.
 #[must_use]
 pub fn ci_notices(results: &Results) -> Vec<ci::Case> {
     let problems = results.shard_problems.iter();

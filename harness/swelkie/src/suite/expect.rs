@@ -45,7 +45,7 @@ impl Expectation {
         if report.validity != self.validity {
             let found = validity_name(report.validity);
             return Some(match self.validity {
-                // Validity is the usual expectation, so the headline alone explains the failure.
+                // A valid run is the usual expectation, so the headline alone explains the failure.
                 Validity::Valid => report.headline.clone(),
                 _ => format!("expected {self}, found {found}: {}", report.headline),
             });
@@ -77,7 +77,8 @@ fn is_vacuous(report: &Report) -> bool {
     report.exit_status == ExitStatus::Inconclusive
         && !report.anomalies.is_empty()
         && report.anomalies.iter().all(|Anomaly { kind, excuse, .. }| {
-            // An assertion is inconclusive if the run did not measure its metric.
+            // Count an `Assertion` anomaly as untested. In an inconclusive run, it means that the
+            // run did not measure the assertion's metric.
             let is_untested = kind.is_unexercised()
                 || matches!(kind, AnomalyKind::FaultNeverFired | AnomalyKind::Assertion);
             is_untested && excuse.is_none()

@@ -125,15 +125,16 @@ fn write_heading(out: &mut SummaryWriter, test: &TestResults, first_failure: &Ru
     );
 }
 
-/// For a test that Swelkie has added to a challenge, writes what the test does and what it is meant
-/// to catch. The text of the challenge does not explain such a test.
+/// For a test that Swelkie has added to a Gossip Glomers challenge, writes what the test does and
+/// what it is meant to catch. The text of the challenge does not explain such a test.
 fn write_addition(out: &mut SummaryWriter, test: &TestResults) {
     let Some(description) = &test.test.added else {
         return;
     };
     let mut paragraphs: Vec<&str> = description.lines().collect();
 
-    // The mistakes that the test lists have nothing to do with a missing reply.
+    // If the test failed only because a node never replied, keep just the first paragraph. The
+    // others list typical mistakes, which have nothing to do with a missing reply.
     if let Some(report) = test.first_failure().and_then(RunResult::report)
         && let [anomaly] = &report.anomalies[..]
         && anomaly.metric.as_deref() == Some(NEVER_ANSWERING)

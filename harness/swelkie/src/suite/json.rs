@@ -1,7 +1,7 @@
 //! Formats the [`Results`] of a suite as JSON, in version 2 of the format.
 //!
 //! For given seeds in simulation, everything outside the objects named `run` is byte-identical for
-//! any number of jobs.
+//! any number of jobs, unless a signal or a limit on wall time cuts the suite short.
 
 use serde_json::{Map, Value, json};
 use swelkie_checkers::Metric;

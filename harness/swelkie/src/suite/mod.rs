@@ -1,8 +1,9 @@
 //! The runner for suites, sweeps and comparisons.
 //!
-//! A suite is a list of named tests. A [`TestCase`] is a [`RunSpec`], the seeds to run it
-//! with, and the expected verdict. A sweep is a suite of one test, and a comparison has one test
-//! per node. A hunt executes its own runs, but reports them as one test per stage.
+//! A suite is a list of named tests. A [`TestCase`] is a [`RunSpec`], the seeds to run it with, and
+//! the expected verdict. A sweep is a suite of one test, and a comparison has one test per node. A
+//! hunt, which searches for failures in stages, executes its own runs, but reports them as one test
+//! per stage.
 //!
 //! ```text
 //!                                                    ┌─► page    for a browser
@@ -13,7 +14,8 @@
 //!
 //! [`run_suite`] executes simulated runs in parallel, and live runs one at a time. Every run is
 //! reported as passed, failed or skipped with a reason, even after a timeout, an interrupt or a
-//! panic. For given seeds, the results of simulations do not depend on the number of jobs.
+//! panic. For given seeds, the results of simulations do not depend on the number of jobs, unless a
+//! signal or a limit on wall time cuts the suite short.
 
 mod aggregate;
 mod builtin;
@@ -101,7 +103,7 @@ pub struct TestCase {
     pub stride: Stride,
     /// The expected result of every run.
     pub expect: Expectation,
-    /// The index of a test that must pass first. Otherwise, this test is skipped.
+    /// The index of a test that must pass first. If that test does not pass, this one is skipped.
     pub needs: Option<usize>,
     /// The wall-time limit for all runs of the test together.
     pub budget: Option<Duration>,

@@ -82,7 +82,7 @@ impl<'a> Results<'a> {
     }
 
     /// Returns the aggregated warnings of each test, prefixed with the name of the test, and then
-    /// the assertions that no test covered.
+    /// the assertions in the nodes' code that no run reached or made true.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         named_warnings(&self.tests, |_| false)
@@ -101,7 +101,8 @@ impl<'a> TestResults<'a> {
         self.runs.iter().filter_map(RunResult::summary)
     }
 
-    /// Returns `true` if every run was vacuous, and none of their operations succeeded.
+    /// Returns `true` if the completed runs invoked operations, but none succeeded, and every such
+    /// run was vacuous: it exercised too little for a verdict.
     ///
     /// A correct node can have one such run if the run is short. If all runs are like that, the
     /// cluster is probably dead.

@@ -128,7 +128,8 @@ pub struct RunSummary {
     pub headline: String,
     /// A description of the unmet expectation, or `None` if the run passed.
     pub mismatch: Option<String>,
-    /// `true` if the run passed only because its test allows vacuous runs.
+    /// `true` if the run passed only because its test allows vacuous runs, which exercise too
+    /// little for a verdict.
     pub is_vacuous: bool,
     /// The number of anomalies of each kind.
     pub anomalies: BTreeMap<String, u64>,
@@ -284,8 +285,8 @@ fn count_anomalies(report: &Report) -> BTreeMap<String, u64> {
     counts
 }
 
-/// Returns the values in `report` of the metrics that `test` tracks. Leaves out a value that was
-/// measured too coarsely to compare with its limit.
+/// Returns the values in `report` of the metrics that the results of `test` show. Leaves out a
+/// value that was measured too coarsely to compare with its limit.
 fn tracked_values(report: &Report, test: &TestCase) -> BTreeMap<String, Metric> {
     // Report no metrics for a run that stopped at a violation, because the limits apply to a run of
     // full length.

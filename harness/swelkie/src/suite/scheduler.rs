@@ -9,10 +9,11 @@
 //!           (and their dependents, simulated tests first)
 //! ```
 //!
-//! Simulations go first because they are fast, and a failure may make slow live runs unnecessary.
-//! A test with a dependency waits until the dependency has passed. When a suite is stopped by its
-//! budget, `--fail-fast` or a signal, the runs in progress are canceled, and every run without a
-//! verdict is reported as skipped with that reason.
+//! Simulations go first because they are fast, and a failure may make slow live runs unnecessary. A
+//! test with a dependency waits until the dependency has passed. When a suite is stopped by its
+//! budget or a signal, the runs in progress are canceled, and every run without a verdict is
+//! reported as skipped with that reason. With `--fail-fast`, the runs in progress finish, but those
+//! that started after the first failed run are reported as skipped.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -328,7 +329,8 @@ impl Scheduler<'_> {
 /// Returns the skipped results for all runs of `test` after the first `done`, up to a limit of
 /// [`MAX_LISTED_SKIPS`]. `index` is the position of `test` in the suite.
 fn skipped_runs(index: usize, test: &TestCase, done: u64, reason: &str) -> Vec<RunResult> {
-    // A test that is limited only by time has no length. Only its first run is required.
+    // A test that is limited only by time has no fixed number of runs. Count it as having one, so
+    // that it is reported as skipped only if it never ran.
     let total = test.len().unwrap_or(1);
     let listed = total.min(done.saturating_add(MAX_LISTED_SKIPS));
 

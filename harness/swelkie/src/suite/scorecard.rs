@@ -119,8 +119,9 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
 }
 
 /// Moves a reason for the failure of `test` to the front of `scores`, because the first score
-/// shares its row with the word `FAILED`. The reason is a limit that was not met or not measured,
-/// or else the most frequent anomaly.
+/// shares its row with the word `FAILED`. The reason is a limit that was not met or not measured.
+/// If there is none, and the first score would be a limit that was met, the most frequent anomaly
+/// is inserted before it.
 fn lead_with_failure(test: &TestResults, scores: &mut Vec<Score>) {
     scores.sort_by_key(|score| score.remark.is_empty());
     if scores.first().is_some_and(Score::meets_limit)
@@ -158,7 +159,8 @@ fn scores(test: &TestResults) -> Vec<Score> {
     tracked_metrics(&test.test.spec)
         .iter()
         .filter_map(|metric| score(test, metric))
-        // The figures of an added test matter only as the reason for a failure.
+        // For a test that Swelkie has added to a Gossip Glomers challenge, show only the limits
+        // that were not met or not measured. Its other figures describe its unusual load.
         .filter(|score| test.test.added.is_none() || !score.remark.is_empty())
         .collect()
 }
@@ -202,8 +204,8 @@ fn score(test: &TestResults, metric: &TrackedMetric) -> Option<Score> {
     })
 }
 
-/// Returns the label of a metric: plain words for a key metric, and the metric's name for any
-/// other.
+/// Returns the label of a metric: plain words for a well-known metric, such as "messages per
+/// operation", and the metric's name for any other.
 fn label(name: &str, workload: &str) -> String {
     match KeyMetric::find(name, workload) {
         Some(metric) => metric.to_string(),

@@ -64,7 +64,8 @@ impl Seeds {
         }
     }
 
-    /// Returns the number of seeds at the start that run even after the [duration](Self::duration).
+    /// Returns the number of seeds at the start that run even if the [duration](Self::duration) has
+    /// passed.
     pub(super) fn pinned_count(&self) -> u64 {
         match self {
             Seeds::Extended { pinned, .. } => pinned.count().unwrap_or(0),

@@ -1,5 +1,7 @@
 //! The terminal output of suites and sweeps: the verdict, the scorecard, the details of failed
-//! tests and the warnings. Comparisons share its parts.
+//! tests and the warnings. The output of comparisons reuses parts of it. A sweep is one test with
+//! many seeds. The original tests are those of a Gossip Glomers challenge, and the added tests are
+//! Swelkie's own.
 
 use std::collections::BTreeSet;
 
@@ -230,7 +232,7 @@ fn write_details(out: &mut SummaryWriter, results: &Results) {
     summary::warnings(out, &named_warnings(&results.tests, is_shown_in_full));
 }
 
-/// Returns `true` if the only completed run of a test failed, so that its summary is printed.
+/// Returns `true` if a test has one failed run and no passed run, so that its summary is printed.
 fn is_shown_in_full(test: &TestResults) -> bool {
     let counts = test.counts();
     counts.failed == 1 && counts.passed == 0

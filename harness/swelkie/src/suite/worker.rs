@@ -47,7 +47,8 @@ pub(crate) enum WorkerEvent {
     Line(String),
 }
 
-/// The state shared by all worker threads of a wave.
+/// The state shared by all worker threads of a wave, which is a group of tests that run at the same
+/// time.
 pub(crate) struct Worker<'a, 'r> {
     pub tests: &'a [TestCase],
     pub queue: &'a Mutex<RunQueue<'r>>,
@@ -136,7 +137,7 @@ impl Worker<'_, '_> {
     }
 }
 
-/// Returns `true` if a run was interrupted before it had found an anomaly.
+/// Returns `true` if a run was interrupted before it was found to be invalid.
 fn is_canceled(report: &Report) -> bool {
     report.exit_status.is_interrupted() && report.validity != Validity::Invalid
 }

@@ -1,6 +1,8 @@
 //! Finds the worst value of each tracked metric over the runs of a test.
 //!
-//! A test tracks the metrics in its assertions, or else messages per operation and stable latency.
+//! A test tracks the metrics in its assertions, and the availability if it requires a share of the
+//! operations to succeed. Without assertions, it tracks the messages per operation and, if its
+//! workload spreads values, the maximum stable latency.
 
 use std::collections::BTreeMap;
 

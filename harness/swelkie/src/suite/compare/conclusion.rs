@@ -2,7 +2,8 @@
 //!
 //! The conclusion says how reliable the most reliable contenders were, which of those was the
 //! cheapest and the fastest, and why the other contenders are ruled out. It names a winner only if
-//! the [evidence](super::evidence) shows that the winner is better than all its rivals.
+//! the [evidence](super::evidence) shows that the winner is better than all its rivals. A contender
+//! is one of the programs or built-in nodes being compared.
 
 use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, list, quantity};
@@ -25,7 +26,8 @@ const SUGGESTED_RUNS: u64 = 10;
 /// halve the width of a confidence interval.
 const MORE_RUNS: u64 = 4;
 
-/// The strategy that a survey of all strategies recommends starting with, as the guide does.
+/// The strategy that the conclusion recommends starting with, as the guide does. It applies to a
+/// survey, which is the comparison of all strategies that `--all` asks for.
 const FIRST_CHOICE: &str = "flood-retry";
 
 /// The answer of a comparison.
@@ -130,7 +132,8 @@ impl Writer<'_> {
         sentence + "."
     }
 
-    /// Returns the messages of `node` per value or else per operation, with the name of that unit.
+    /// Returns the number of messages that `node` sent per value, with the name of that unit. If
+    /// there is no such figure, returns the messages per operation.
     fn messages(&self, node: &TestResults) -> Option<(f64, &'static str)> {
         if let Some(messages) = messages_per_value(node) {
             return Some((messages.median, "value"));
@@ -232,7 +235,8 @@ impl Writer<'_> {
         (!groups.is_empty()).then(|| clauses.join("; ") + ".")
     }
 
-    /// Says why `node` is not one of the `reliable` ones among `nodes`, as the predicate of a sentence.
+    /// Says why `node` is not in `reliable`, as the predicate of a sentence. `nodes` are all
+    /// contenders.
     fn describe_shortfall(
         &self,
         node: &TestResults,

@@ -1,5 +1,6 @@
 //! Presents the ranking of `swelkie compare` in the terminal and as an HTML page. Both begin with
-//! the conclusion.
+//! the conclusion. The table has one row for each contender, which is a program or a built-in node,
+//! and which the code calls `node`. A survey is a comparison of all strategies.
 
 use std::path::Path;
 
@@ -129,7 +130,7 @@ impl RankingMetric {
 }
 
 impl Ranking<'_> {
-    /// Writes the conclusion, the table, a line for each node that failed, and the warnings.
+    /// Writes the conclusion, the table, a line for each contender that failed, and the warnings.
     pub fn write(&self, out: &mut SummaryWriter) {
         if self.results.tests.is_empty() {
             write_verdict(out, &self.results);
@@ -196,8 +197,8 @@ impl Ranking<'_> {
     }
 
     /// Returns the warnings of the contenders that have not crashed. For a contender that has
-    /// crashed, the ranking shows only the crash, and leaves guesses at its cause to the summary of
-    /// the run.
+    /// crashed, the ranking shows only the crash. Its warnings, which may guess at the cause,
+    /// appear in the summary of the run instead.
     fn warnings(&self) -> Vec<String> {
         named_warnings(&self.results.tests, |node| first_crash(node).is_some())
     }
@@ -396,7 +397,8 @@ impl Ranking<'_> {
 
     fn table(&self, figures: &[Figure], medium: Medium) -> Table {
         let nodes = &self.results.tests;
-        // Other workloads than broadcast lack some of the figures.
+        // Leave out the columns that no contender has a figure for. Some figures exist only for
+        // workloads that spread values, such as broadcast.
         let figures: Vec<Figure> = figures
             .iter()
             .copied()
@@ -521,8 +523,9 @@ impl Ranking<'_> {
         if has_simulations && !test.spec.sim() {
             remarks.push("live".to_owned());
         }
-        // Leave the topology out of what the node declares that it ignores. It was judged above by
-        // the messages that were really sent, which works for programs too.
+        // Add the options that the node declares as ignored, except for the topology. Whether it
+        // ignores the topology was decided above, from the messages that it really sent, which
+        // works for programs too.
         let declared = ignored_options(&test.spec, &test.harness.registry);
         ignored.extend(declared.into_iter().filter(|&key| key != Key::Topology));
         remarks.extend(describe_ignored(&ignored));
@@ -628,7 +631,8 @@ fn format_reach(node: &TestResults, medium: Medium) -> Option<String> {
     Some(with_range(percent(share), [min, max].map(percent), medium))
 }
 
-/// Adds a second line with the range of the runs to a `figure` on a page, if its ends look different.
+/// On a page, adds a second line to `figure` with its range over the runs. Adds nothing if `min`
+/// and `max` are the same text.
 fn with_range(figure: String, [min, max]: [String; 2], medium: Medium) -> String {
     if medium == Medium::Page && min != max {
         format!("{figure}\n{min} to {max}")

@@ -1,11 +1,12 @@
 //! Decides whether one contender of `swelkie compare` is really better than another, or whether the
-//! difference could be chance.
+//! difference could be chance. A contender is one of the programs or built-in nodes being compared.
 //!
-//! A difference counts if it is significant across runs, because only runs are independent of each
-//! other. The values within one run are not: a node may choose its peers once, and one fault
-//! affects many values. With a single run there is no variance to test against, so the figures must
-//! differ by a large factor. That is a rule of thumb, and the conclusion says when it rests on one
-//! run.
+//! A difference in cost or latency counts if it is significant across runs, because only runs are
+//! independent of each other. The values within one run are not: a node may choose its peers once,
+//! and one fault affects many values. It also counts if the figures differ by a large factor in
+//! every run, which is all that a single run can show. That is a rule of thumb, so the conclusion
+//! suggests more runs if there was only one. Reliability is compared over the values of all runs
+//! together.
 //!
 //! A node that sends nothing is cheap, but useless. In both the conclusion and the charts, a
 //! contender is therefore better than another only if it is not [less reliable](is_less_reliable).
@@ -85,7 +86,8 @@ pub(super) fn refuses_more(first: &TestResults, second: &TestResults) -> bool {
     )
 }
 
-/// Returns the share of the values that `node` acknowledged, if its workload has values.
+/// Returns the share of the values sent to `node` that it acknowledged. Returns `None` if its
+/// workload has no such values.
 pub(super) fn acknowledged(node: &TestResults) -> Option<f64> {
     let workload = node.test.spec.workload();
     let total = |name: &str| -> u64 {
@@ -112,10 +114,10 @@ fn loses_more(first: &TestResults, second: &TestResults) -> bool {
 
 /// Returns `true` if the `first` share is lower than the `second`, by a two-proportion z-test.
 ///
-/// Unlike the other tests, this one treats the values of a run as independent, and so may see a
-/// difference where there is none. That error is the safer one, because it only keeps a contender
-/// from winning. A test across just three runs could let a contender win although it loses every
-/// tenth value.
+/// Unlike the t-test for costs and latencies, this test treats the values of a run as independent,
+/// and so may see a difference where there is none. That error is the safer one, because it only
+/// keeps a contender from winning. A test across just three runs could let a contender win although
+/// it loses every tenth value.
 fn share_is_lower(first: Proportion, second: Proportion) -> bool {
     let mut both = first;
     both += second;
@@ -165,7 +167,8 @@ fn clear_factor(run: &RunSummary) -> f64 {
     }
 }
 
-/// Returns `true` if the first figure is clearly lower in every run, or by a paired t-test.
+/// Returns `true` if the first figure is lower by a large factor in every pair, or if a paired
+/// t-test shows that it is lower.
 fn first_is_lower(pairs: &[Pair]) -> bool {
     // `Moments` holds integers, so the differences are counted in thousandths.
     const SCALE: f64 = 1e3;

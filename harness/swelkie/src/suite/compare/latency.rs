@@ -63,7 +63,8 @@ impl LatencySource {
         priority: Option<Priority>,
         quantile: &str,
     ) -> Result<Option<f64>, Obstacle> {
-        // Reads measure nothing if they end before the faults do, but messages still have a latency.
+        // Look up the latency by messages for either source. If it exists but reads measured
+        // nothing, the reason may be that the reads ended before the faults did.
         let by_messages = report
             .time_to_all(priority, quantile)
             .filter(|_| report.metrics.get(MESSAGES_PER_OPERATION).is_some());
@@ -120,8 +121,8 @@ fn stable(report: &Report, priority: Option<Priority>, quantile: &str) -> Option
     report.metrics.get(MESSAGES_PER_OPERATION)?;
 
     let workload = report.spec.workload();
-    // If values were lost, use the latency of the values that arrived. The stable latency would
-    // include a lost value if the node that was read last has it.
+    // If values were lost, use the latency of the values that arrived. The usual metric,
+    // `stable-latency`, would include a lost value if the node that was read last has it.
     let has_losses = report
         .metrics
         .count_of(&format!("{workload}.anomalies.lost"))

@@ -1,4 +1,5 @@
-//! Ranks several nodes that ran the same workload, one test per node.
+//! Ranks the contenders of `swelkie compare`, which are programs or built-in nodes that ran the
+//! same workload. Each contender is one test of a suite, and is mostly called a node here.
 //!
 //! Each metric is reported as the median, minimum and maximum over a node's runs. A survey of all
 //! strategies also shows what each strategy is good for and which faults it tolerates.
@@ -100,7 +101,8 @@ pub enum RankingKind {
     Survey,
 }
 
-/// The results of a comparison, with the most reliable nodes first and the best of those at the top.
+/// The results of a comparison, with the most reliable nodes first and the best of those at the
+/// top. A survey is first grouped by the faults that its nodes tolerate.
 pub struct Ranking<'a> {
     /// The results in ranking order.
     pub results: Results<'a>,

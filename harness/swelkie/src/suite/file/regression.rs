@@ -42,10 +42,11 @@ struct TestTable<'a> {
     spec: RunSpec,
 }
 
-/// Returns a suite that fails as long as a run of `spec` does. It refers to no file other than the
-/// user's programs.
+/// Returns a suite that fails as long as a run of `spec` does. The schedule, the topology and the
+/// list of nodes are written into the suite, so it needs no file from the store.
 ///
-/// `cause` is the key of the failure. `project` is the directory in which the user started Swelkie.
+/// `cause` names the failure, as in `lost/not-retried`. `project` is the directory in which the
+/// user started Swelkie.
 pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> String {
     let failing_seed = spec.seed().0;
     let seeds = (0..=FURTHER_SEEDS)
@@ -74,7 +75,8 @@ pub(crate) fn regression_test(cause: &str, spec: &RunSpec, project: &Path) -> St
 }
 
 /// Returns the suite's `root-marker`: a relative path that exists in `project`, by which the suite
-/// later finds that directory. Returns `None` if `spec` has no relative path.
+/// later finds that directory. Returns `None` if no program, argument or working directory of
+/// `spec` is such a path.
 fn root_marker(spec: &RunSpec, project: &Path) -> Option<PathBuf> {
     let working_directory = spec.cwd.clone().filter(|cwd| cwd.is_relative());
     local_programs(spec, project)

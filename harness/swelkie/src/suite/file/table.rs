@@ -37,8 +37,8 @@ pub struct SuiteTest {
 }
 
 impl SuiteTest {
-    /// Returns the seeds to run. The seeds that the test sets always run, and the others start at
-    /// `base_seed`. Returns `None` if the test needs a base seed and there is none.
+    /// Returns the seeds to run. If the test sets its own seeds, those always run. Otherwise its
+    /// seeds start at `base_seed`. Returns `None` if the test needs a base seed and there is none.
     #[must_use]
     pub fn seeds(&self, base_seed: Option<u64>) -> Option<Seeds> {
         if let Some(pinned) = self.pinned_seeds() {
@@ -187,7 +187,7 @@ impl<'de> Deserialize<'de> for TableKey {
             return Ok(key);
         }
 
-        // A list of all keys would be too long to be helpful.
+        // Name only the main keys of suites. A list of all keys would be too long to be helpful.
         let mut message = format!(
             "unknown key `{name}`; expected an option that describes a test, or `name`, `needs`, \
              `seeds`, `repeat`, `expect` or `budget`"
