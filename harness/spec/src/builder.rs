@@ -17,7 +17,7 @@ impl RunSpec {
     /// `swelkie list workloads` lists the names, and the messages that a node must answer.
     ///
     /// The defaults are those of the command line: five nodes in a grid, and five operations per
-    /// second for one minute, without faults. Only the seed differs: it is 0.
+    /// second (100 for `bank`) for one minute, without faults. Only the seed differs: it is 0.
     pub fn builder(workload: impl Into<String>) -> RunSpecBuilder {
         RunSpecBuilder(RunSpec {
             workload: Some(workload.into()),
@@ -39,7 +39,7 @@ impl RunSpecBuilder {
     }
 
     /// Runs the server `program` on every node. This requires [`sim`](Self::sim), and makes
-    /// [`bin`](Self::bin) the server's adapter.
+    /// [`bin`](Self::bin) the server's adapter, which passes client requests on to it.
     pub fn server(mut self, program: impl Into<PathBuf>) -> Self {
         self.0.server = Some(vec![NodePath::new(program)]);
         self
@@ -156,7 +156,7 @@ impl RunSpecBuilder {
         self
     }
 
-    /// Writes nothing to disk.
+    /// Does not store the run. Programs still get a temporary directory to work in.
     pub fn no_store(mut self) -> Self {
         self.0.no_store = Some(true);
         self

@@ -212,8 +212,8 @@ impl RunSpec {
         Some(self.topology.clone().unwrap_or(Shape::Grid.into()))
     }
 
-    /// Returns the options of the workload and its checker, without the labels of values, which
-    /// depend on the node.
+    /// Returns the options of the workload and its checker, without the priorities and
+    /// sensitivities of values. Planning adds those, because they depend on the node.
     #[must_use]
     pub fn workload_options(&self) -> registry::Options {
         let default = registry::Options::default();
@@ -367,7 +367,7 @@ impl RunSpec {
         self.run_to_end == Some(true) || self.checker.is_some()
     }
 
-    /// Returns the options that are passed to the engine unchanged.
+    /// Returns the engine's options, as far as this specification determines them.
     #[must_use]
     pub fn engine_options(&self) -> EngineOptions {
         let default = EngineOptions::default();

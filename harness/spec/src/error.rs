@@ -15,7 +15,7 @@ use crate::options::Key;
 
 type BoxError = Box<dyn Error + Send + Sync>;
 
-/// An error in a [`RunSpec`](crate::RunSpec), found before any node starts.
+/// An error in a [`RunSpec`](crate::RunSpec), usually found before any node starts.
 ///
 /// Messages name options by their command-line flags, and may end with a `help:` line.
 #[derive(Debug, thiserror::Error)]
@@ -293,7 +293,7 @@ pub enum UsageError {
     )]
     #[doc(hidden)]
     TraceWithoutStore,
-    /// A hunt was told which runs to store.
+    /// `--no-store` or `--keep` was given to `swelkie hunt`, which decides itself what to store.
     #[error(
         "--no-store and --keep do not apply to `swelkie hunt`, which stores only the minimized run of each cause"
     )]
@@ -307,7 +307,8 @@ pub enum UsageError {
     )]
     #[doc(hidden)]
     HierarchyWithoutSensitivities,
-    /// Labels were requested for the named workload, which does not disseminate values.
+    /// Priorities or sensitivities were requested for the named workload, which does not
+    /// disseminate values.
     #[error("--priorities and --sensitivities apply to `broadcast` and `g-set`, not to `{0}`")]
     #[doc(hidden)]
     LabelsUnsupported(String),

@@ -102,7 +102,7 @@ pub fn fault_kind(text: &str) -> Result<FaultKind> {
     })
 }
 
-// A malformed number is replaced by one that is out of range, so that both get the same error.
+// Treat a malformed number as 0, so that it gets the same error as a number that is out of range.
 
 pub(crate) fn node_count(text: &str) -> Result<usize> {
     checked(digits(text).unwrap_or(0), check_node_count)

@@ -106,8 +106,8 @@ impl RunSpec {
         Quorum::new(&configs, 0..nodes.len(), Redundancy::EachRole)
     }
 
-    /// Splits `nodes` into the groups that no role, program or choice of frontends tells apart.
-    /// Frontends come first.
+    /// Groups together the `nodes` that have the same roles and programs, and that are either all
+    /// frontends or all not. Frontends, the nodes that receive client operations, come first.
     #[must_use]
     pub fn tiers<'a>(&self, nodes: &'a [String]) -> Vec<Vec<&'a str>> {
         let mut tiers = BTreeMap::<_, Vec<&str>>::new();

@@ -405,7 +405,7 @@ fn write_topology(choice: &TopologyChoice) -> Written {
         TopologyChoice::File(file) if topology::is_file(&file.path().to_string_lossy()) => {
             write_file(file)
         }
-        // Without a slash, this path would be read as the name of a shape.
+        // Prefix the path with `./`. Without a slash, it would be read as the name of a shape.
         TopologyChoice::File(file) => Written::Text(Path::new(".").join(file.path()).into()),
     }
 }

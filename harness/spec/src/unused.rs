@@ -37,9 +37,9 @@ impl RunSpec {
         }
     }
 
-    /// Returns `true` if some sensitivity restricts values to a unit at `level` of the hierarchy or
-    /// above it. Also returns `true` if there are no sensitivities, because planning reports that
-    /// mistake as an error.
+    /// Returns `true` if some sensitivity restricts values to a group of nodes at `level` of the
+    /// hierarchy or above it. Level 1 is a team, and level 2 a department. Also returns `true` if
+    /// there are no sensitivities, because planning reports that mistake as an error.
     fn restricts_audience_from_level(&self, level: u8) -> bool {
         let sensitivities = self.sensitivities.as_deref().unwrap_or_default();
         let restricted = level..Sensitivity::Everyone.level();

@@ -102,7 +102,7 @@ pub struct NodeList {
 pub enum Concurrency {
     /// A total number of clients.
     Clients(usize),
-    /// A number of clients per node.
+    /// A number of clients for each node that receives client operations.
     PerNode(usize),
 }
 
@@ -251,7 +251,7 @@ pub enum Keep {
     None,
 }
 
-/// The format of a profile.
+/// The format in which `--trace` writes its profile of the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceFormat {
     /// `flame.svg`: a flame graph of the time spent by all nodes.
