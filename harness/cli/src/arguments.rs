@@ -51,7 +51,7 @@ impl TestArguments {
         }
     }
 
-    /// Returns the seeds of a sweep, starting at `first`, or `None` for a single run.
+    /// Returns the seeds to repeat the test with, starting at `first`, or `None` for a single run.
     /// `default_count` is the number of seeds to use if the arguments give none.
     pub(crate) fn sweep_seeds(&self, first: u64, default_count: usize) -> Option<Seeds> {
         if let Some(seeds) = self.flags.stress.seeds(first) {

@@ -1,4 +1,5 @@
-//! `swelkie compare`: runs several nodes on one workload, as a suite with one test per node.
+//! `swelkie compare`: runs several nodes on one workload, as a suite with one test per node. Each
+//! of these programs or built-in nodes is called a contender.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -348,8 +349,8 @@ fn check_distinct_names(contenders: &[Contender], tests: &[TestCase]) -> Result<
 
 /// Checks that all `contenders`, of which there is at least one, get the same workload.
 ///
-/// A built-in node may define its own hierarchy, which changes the labels of values and thereby
-/// their audiences.
+/// A built-in node may define its own hierarchy of teams. With `--sensitivities`, that changes
+/// which nodes each value is meant for.
 fn check_same_workload(contenders: &[Contender], plans: &[swelkie::internal::Plan]) -> Result<()> {
     let expected = plans[0].labels();
     for (contender, plan) in contenders.iter().zip(plans) {

@@ -212,7 +212,8 @@ fn describe(entry: &NodeEntry, out: &mut String) {
     if let Some(good_for) = entry.use_case {
         let _ = writeln!(out, "    good for: {good_for}");
     }
-    // Omit the guarantees of a hidden node, because it may have a deliberate bug that breaks them.
+    // Omit the guarantees of a hidden node, which misbehaves on purpose. It may have a deliberate
+    // bug that breaks them.
     if let Some(guarantees) = entry.guarantees
         && !entry.hidden
     {
@@ -221,7 +222,8 @@ fn describe(entry: &NodeEntry, out: &mut String) {
     match entry.topology {
         TopologyUse::Never => out.push_str("    ignores the topology\n"),
         TopologyUse::WhenNamed => out.push_str("    naming a topology sets among=neighbors\n"),
-        // The summary or the `among` parameter describes the others.
+        // Add no line here. The node's summary or its `among` parameter already says how it uses
+        // the topology.
         TopologyUse::Always | TopologyUse::ByParameter | TopologyUse::Undeclared => {}
     }
     if entry.process_only {

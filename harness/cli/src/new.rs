@@ -75,7 +75,7 @@ struct Project {
     files: Vec<ProjectFile>,
     /// The pattern of the files that building or running the node creates, for `.gitignore`.
     build_products: &'static str,
-    /// The file with a node that solves the first challenge, if the project has one.
+    /// The file with a node that solves the first Gossip Glomers challenge, if the project has one.
     node_file: Option<&'static str>,
     /// `true` if handlers run in parallel, and the compiler does not prevent data races.
     needs_mutex: bool,

@@ -1,6 +1,7 @@
 //! Reports results to CI systems: JUnit XML, annotations and the job summary.
 //!
-//! Reporting never changes a verdict or an exit status. Write errors become warnings.
+//! A command fails at its start if the JUnit file cannot be written. After that, reporting never
+//! changes a verdict or an exit status, and write errors become warnings.
 //!
 //! A process can be killed at any time. The JUnit file and the job summary therefore say from the
 //! start that the command did not finish, and only [`Reporter::finish`] removes that statement.
@@ -273,7 +274,9 @@ fn time_span(duration: Duration) -> (u64, u64) {
     (now.saturating_sub(duration).as_secs(), now.as_secs())
 }
 
-/// Returns `true` for a pipe, a device, or an open descriptor such as `/dev/fd/3`, which may be a log.
+/// Returns `true` for a pipe, a device, or an open descriptor such as `/dev/fd/3`. A descriptor
+/// counts even if it leads to a regular file, because that file may be a log that must not be
+/// replaced.
 fn is_stream(path: &Path) -> bool {
     let is_descriptor =
         (path.starts_with("/dev") || path.starts_with("/proc")) && path.is_symlink();

@@ -331,7 +331,8 @@ impl<'a> Runner<'a> {
                 },
                 |out| {
                     write(out, results);
-                    // Use another label than `report`, which the summaries of single runs use.
+                    // Do not use the label `report`, because the summaries of single runs already
+                    // use it.
                     write_page_path(out, "suite report", page.as_deref());
                 },
             )?;
@@ -370,7 +371,8 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    /// Returns one case per run, and the notices.
+    /// Returns the test cases for CI reports: one per run, and one for each problem that belongs to
+    /// no single run.
     fn cases(&self, results: &Results) -> Vec<ci::Case> {
         results
             .runs()

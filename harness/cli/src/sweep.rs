@@ -1,4 +1,5 @@
-//! Sweeps: `swelkie test` with `--test-count`, `--stress-count`, `--stress-duration` or `--shard`.
+//! Sweeps, which run one test with many seeds: `swelkie test` with `--test-count`,
+//! `--stress-count`, `--stress-duration` or `--shard`.
 
 use std::path::Path;
 

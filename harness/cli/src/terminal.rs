@@ -34,7 +34,8 @@ pub(crate) fn color_on_stdout() -> bool {
     AutoStream::choice(&std::io::stdout()) != ColorChoice::Never
 }
 
-/// Returns `true` if stderr is a terminal that shows no log, and the process is not in CI.
+/// Returns `true` if stderr is a terminal, the process is not in CI, and neither `-v` nor
+/// `RUST_LOG` has turned on Swelkie's own log.
 pub(crate) fn is_stderr_interactive() -> bool {
     let in_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty() && value != "false");
     std::io::stderr().is_terminal() && !in_ci && !super::logging::is_enabled()
@@ -144,7 +145,8 @@ const SPINNER_DELAY: Duration = Duration::from_secs(1);
 /// The time between the frames of a spinner.
 const SPINNER_TICK: Duration = Duration::from_millis(120);
 
-/// Runs `work`. If it takes over a second, shows `label` with a spinner, or once in a log.
+/// Runs `work`. If it takes over a second, shows `label` on stderr with a spinner. If stderr is not
+/// interactive, prints `label` once as a plain line instead.
 pub(crate) fn with_spinner<T>(label: &str, work: impl FnOnce() -> T) -> T {
     // Nothing is ever sent. Dropping the sender ends the spinner, even if `work` panics.
     let (sender, receiver) = mpsc::channel();

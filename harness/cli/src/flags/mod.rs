@@ -31,8 +31,8 @@ pub(crate) const STRESS_DURATION: &str = "stress-duration";
 pub(crate) struct TestFlags {
     pub spec: RunSpec,
     pub stress: Stress,
-    /// The values of all `--builtin` flags. Only `compare` accepts several, and the other commands
-    /// keep the last one.
+    /// The values of all `--builtin` flags. Only `compare` collects several. For the other
+    /// commands, this has at most one value.
     pub builtins: Vec<String>,
 }
 
@@ -84,7 +84,7 @@ impl FromArgMatches for TestFlags {
     }
 }
 
-/// Returns the values of a flag, which is none if the flag was not given.
+/// Returns the values of a flag. The result is empty if the flag was not given.
 fn given_texts(matches: &ArgMatches, key: Key) -> Vec<OsString> {
     let texts = matches.get_many::<OsString>(key.name());
     texts.unwrap_or_default().cloned().collect()

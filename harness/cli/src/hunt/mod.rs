@@ -91,7 +91,8 @@ pub(crate) struct HuntArguments {
 }
 
 impl HuntArguments {
-    /// Returns `true` to simulate the runs. Without the tracer, programs run live by default.
+    /// Returns `true` to simulate the runs. On a platform that cannot simulate programs, they run
+    /// live by default.
     fn should_simulate(&self, spec: &RunSpec) -> bool {
         let has_programs = spec.has_programs() || spec.client.is_some();
         if self.live || spec.sim() || !has_programs || traced::is_available() {
@@ -141,7 +142,8 @@ fn run_and_report(
     let hunt = Hunt::new(&spec, arguments.options(harness))?;
     let mut suite = Suite::presharded("hunt", hunt.tests().to_vec(), &arguments.runner);
     if arguments.runner.dry_run {
-        // Only the first, fault-free run can be planned before the node is profiled.
+        // Show only the first, fault-free run. The others cannot be planned until the hunt has
+        // measured the node.
         suite.tests.truncate(1);
         suite.dry_run()?;
         print("The other runs depend on the timers and messages of the node.\n")?;
@@ -164,7 +166,8 @@ fn run_and_report(
     let report = search(&hunt, &spec, &mut runner, arguments.runner.quiet)?;
 
     let mut results = runner.results(&report.runs);
-    // Unlike a suite, a hunt tolerates some undecided runs.
+    // Use the hunt's own exit status. Unlike a suite, a hunt can pass although some runs have no
+    // verdict.
     results.exit_status = report.exit_status();
     let status = publish(&report, &results, &spec, harness, runner)?;
     crate::stale::warn_after_failure(status, [&spec]);
@@ -280,7 +283,7 @@ pub(crate) fn publish(
     }
     runner.reporter.replace(cases);
 
-    // The results are printed even if their page has no directory.
+    // Print the results even if the directory for their HTML page cannot be created.
     let directory = match &report.directory {
         Some(directory) => Ok(directory.clone()),
         None => create_hunt_directory(spec.store(), spec.seed().0),

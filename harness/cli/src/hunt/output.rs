@@ -1,4 +1,5 @@
-//! The results of a hunt as text, as JSON and as test cases for CI.
+//! The results of a hunt as text, as JSON and as test cases for CI. A hunt has one finding for each
+//! cause of failure, with a run that it has shrunk to a small example.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -208,7 +209,9 @@ fn describe_finding(
     }
 }
 
-/// Returns the remarks on a finding, such as the role of its optional fault and of reordering.
+/// Returns the remarks on a finding, such as whether it needs reordered messages, or an optional
+/// fault. An optional fault is one that the node may not have to tolerate, such as a duplicated
+/// message.
 fn notes(finding: &Finding, coverage: &Coverage, spec: &RunSpec) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(optional_fault) = finding.optional_fault()

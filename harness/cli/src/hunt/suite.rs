@@ -13,7 +13,7 @@ use crate::error::usage_error;
 use crate::suite::override_with;
 
 /// The options that a hunt does not take from a suite file, because they describe one particular
-/// test. It also leaves out most of the [`DRAWN_OPTIONS`], which it chooses at random.
+/// test. The hunt also leaves out most of the [`DRAWN_OPTIONS`], which it chooses at random.
 const TEST_OPTIONS: [Key; 8] = [
     Key::Faults,
     Key::Nemesis,

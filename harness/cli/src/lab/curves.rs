@@ -50,8 +50,8 @@ pub(super) fn run(
 
     let mut reported = Ok(());
     if !curves.is_empty() {
-        // Ignore an error from storing the schedule. Storing the results has then failed too, and
-        // that error is reported below.
+        // Ignore an error from storing the schedule. If the directory cannot be written, storing
+        // the results has failed too, and that error is reported below.
         let commands = compare_commands(&curves, program, directory).unwrap_or_default();
         if !flags.common.quiet {
             print(&format_summary(&curves, &commands, directory))?;
@@ -140,8 +140,8 @@ fn store(curves: &[Curve], directory: &Path) -> Result<()> {
         .map_err(usage_error)
 }
 
-/// Returns the commands that compare the program with its baselines, each after a sentence that
-/// introduces it. Stores the schedule that the commands need in `directory`.
+/// Returns the commands that compare the program with a built-in strategy, each after a sentence
+/// that introduces it. Stores the schedule that the commands need in `directory`.
 fn compare_commands(
     curves: &[Curve],
     program: &NodeProgram,

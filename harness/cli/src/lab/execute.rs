@@ -1,5 +1,6 @@
 //! Runs experiments. Stored results are reused, and each new result is stored as soon as it is
-//! complete, so that an interrupted experiment can be resumed.
+//! complete, so that an interrupted experiment can be resumed. An experiment consists of cells,
+//! which are combinations of its settings, and of searches for the threshold of a parameter.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;

@@ -2,8 +2,9 @@
 //!
 //! A schedule must mean the same for a program as for the built-in strategy with which it is
 //! compared. The two are simulated differently, however. A run of a program ends by healing all
-//! faults, which restarts stopped nodes and then checks them. A trial of a strategy heals nothing.
-//! This module makes the run of a program behave like a trial.
+//! faults, which restarts stopped nodes and then checks them. A trial, which is the lab's
+//! simulation of a strategy, heals nothing. This module makes the run of a program behave like a
+//! trial.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +17,8 @@ use swelkie_lab::cell::Cell;
 use swelkie_lab::curve::VALUES_PER_RUN;
 use swelkie_protocol::units::{HumanDuration, Percentage};
 
-/// Returns the schedule and the loss of `cell` as one schedule for a program, without operations.
+/// Combines the schedule and the loss of `cell`, the conditions of the search, into one schedule
+/// for a program. The result has no operations.
 pub(super) fn document(cell: &Cell) -> Document {
     let mut document = match &cell.faults {
         Some(file) => file.spec.document().clone(),
@@ -63,7 +65,8 @@ pub(super) fn has_faults(document: &Document) -> bool {
     !document.fault.is_empty() || document.random.is_some()
 }
 
-/// The nodes that faults stop for good, by index, each with the time of its stop since time zero.
+/// The nodes that faults stop for good, by index, each with the time of its stop, counted from the
+/// start of the operations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct StoppedNodes(BTreeMap<usize, Duration>);
 
@@ -135,7 +138,8 @@ impl StoppedNodes {
     }
 }
 
-/// Returns the fixed targets of `fault`, or `None` if it does not stop its targets for good.
+/// Returns the targets of `fault` that are known before the run, or `None` if it does not stop its
+/// targets for good.
 fn stopped_for_good(fault: &Fault) -> Option<&[usize]> {
     match &fault.action {
         Action::Process {

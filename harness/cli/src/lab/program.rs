@@ -1,5 +1,6 @@
 //! Measures the user's program for `swelkie lab threshold --bin`, by simulating runs of the
-//! `broadcast` workload.
+//! `broadcast` workload. The conditions of a run, such as the number of nodes and the latency, come
+//! from a `Cell`. The load is the period in which values are broadcast.
 
 use std::ffi::{OsStr, OsString};
 use std::fmt;
@@ -180,8 +181,9 @@ impl NodeProgram {
             .map_err(UsageError::Schedule)
     }
 
-    /// Returns the `compare` command that runs both sides of `rematch` under the conditions of `cell`.
-    /// `schedule` is the file that has the [`NodeProgram::comparison_schedule`].
+    /// Returns the `compare` command that runs the program with the setting in `rematch`, and the
+    /// built-in strategy in `rematch`, under the conditions of `cell`. `schedule` is the file that
+    /// has the [`NodeProgram::comparison_schedule`].
     pub(super) fn compare_command(
         &self,
         rematch: &Rematch,
@@ -342,7 +344,8 @@ fn measure(report: &Report, wait: Wait, cell: &Cell, stopped: &StoppedNodes) -> 
     let metrics = &report.metrics;
     let lost = metrics.get(&format!("{WORKLOAD}.{ACKNOWLEDGED_LOST}"))?;
     let acknowledged = metrics.count_of(&format!("{WORKLOAD}.acknowledged-count"));
-    // A refused value counts as lost. Otherwise a node could reach any target by refusing most.
+    // A refused value counts as lost. Otherwise a node could meet any target for reliability by
+    // refusing most values.
     let reached_all = acknowledged - lost.as_f64() as u64;
 
     // The nodes count as still sending if they sent anything in the second half of the wait.

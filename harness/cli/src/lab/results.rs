@@ -1,5 +1,6 @@
 //! Writes the results of an experiment: CSV files, the HTML report, and the summary for the
-//! terminal.
+//! terminal. There is one result for each cell, which is a combination of the experiment's
+//! settings, and one for each search for a threshold.
 
 use std::fs::File;
 use std::io::BufWriter;

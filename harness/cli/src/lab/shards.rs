@@ -1,5 +1,6 @@
 //! Supports `swelkie lab --shard`: records the results of each shard of an experiment, and reports
-//! the merged results.
+//! the merged results. Each shard runs some of the experiment's cells, which are the combinations
+//! of its settings.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -78,8 +79,8 @@ impl RunningShard {
         }))
     }
 
-    /// Saves the `results` of the shard's first cells, which are all of them unless it was
-    /// interrupted.
+    /// Saves `results`, which are in the order of the shard's cells. If the shard was interrupted,
+    /// the last cells have no result.
     pub(super) fn end(mut self, results: &[CellResult]) -> Result<()> {
         if let ShardResults::Experiment(shard) = &mut self.record.results {
             for ((index, cell), result) in self.cells.iter().zip(results) {

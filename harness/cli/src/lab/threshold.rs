@@ -167,8 +167,9 @@ pub(crate) fn run(arguments: &ThresholdArguments, harness: &Harness) -> Result<E
 }
 
 impl ThresholdArguments {
-    /// Measures a curve of the program for each cluster size and target. Stored results are never
-    /// reused, because any file that a program reads may have been edited since.
+    /// Measures, for each cluster size and target, how the program's reliability depends on the
+    /// parameter. Stored results are never reused, because any file that a program reads may have
+    /// been edited since.
     fn run_program(&self, path: &Path, flags: &RunFlags, harness: &Harness) -> Result<ExitStatus> {
         let vary = &self.vary.name;
         let Some(mut candidates) = self.vary.candidates else {
@@ -208,8 +209,8 @@ impl ThresholdArguments {
             candidates: None,
             ..self.search_block(strategy)
         };
-        // Build the baseline without faults, and add them afterward. The lab would reject a
-        // schedule that only a program can run.
+        // Build the baseline, the built-in sampling strategy that the program is compared with. Add
+        // the faults only afterward. The lab would reject a schedule that only a program can run.
         block.conditions.faults = None;
         let mut baseline = self.experiment(SAMPLING, block, &harness.registry)?;
 
@@ -302,7 +303,8 @@ impl ThresholdArguments {
 
         let mut experiment = self.experiment(name, self.search_block(strategy), registry)?;
 
-        // The title must show the parameter that a topology adds to the strategy.
+        // Unless all nodes are neighbors, the strategy may get the parameter `among=neighbors`.
+        // Show that in the title.
         let label = match experiment.searches[0].cell.topology {
             CellTopology::Shape(Shape::Total) => spec.to_owned(),
             _ => registry.for_named_topology(spec),

@@ -1,5 +1,6 @@
-//! A status line on stderr. On a terminal it is updated in place. In a log it is printed once per
-//! minute, to show that the program is still running.
+//! A status line on stderr. On a terminal it is updated in place. If stderr is not interactive, as
+//! in the log of a CI job, it is printed once per minute, to show that the program is still
+//! running.
 
 use std::io::Write as _;
 use std::sync::atomic::{AtomicU64, Ordering};

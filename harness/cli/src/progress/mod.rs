@@ -66,7 +66,7 @@ impl Watcher for RunProgress {
     }
 }
 
-/// The note that a node is busy-waiting. One command prints it at most once.
+/// The note that a node is busy-waiting. Each progress display prints it at most once.
 #[derive(Default)]
 struct BusyWaitNote {
     is_printed: bool,

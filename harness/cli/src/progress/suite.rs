@@ -1,5 +1,6 @@
-//! The progress of a suite or a sweep. A terminal shows a bar and the running tests,
-//! with the failed runs above them. A log of a suite gets one line per finished run.
+//! The progress of a suite or a sweep, which is one test with many seeds. A terminal shows a bar
+//! and the running tests, with the failed runs above them. If stderr is not interactive, a suite
+//! prints one line per finished run.
 
 use std::time::Duration;
 

@@ -197,8 +197,9 @@ fn warn_if_incomplete(recording: &RecordedInput) {
     }
 }
 
-/// Reads the input of one incarnation from the run's message journal. Returns a usage error if the
-/// journal is unreadable or has no such incarnation.
+/// Reads the input of one incarnation, which lasts from one start of the node to the next, from the
+/// run's message journal. Returns a usage error if the journal is unreadable or has no such
+/// incarnation.
 fn read_recording(stored: &Archive, node: &str, incarnation: u32) -> Result<RecordedInput> {
     let path = stored.directory.join("messages.jsonl");
     let display = path.display();

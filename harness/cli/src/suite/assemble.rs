@@ -114,14 +114,15 @@ impl LoadedSuite {
         // needs it.
         let mut base_seed = flags.spec.seed.map(|seed| seed.0).or(self.file.seed);
         let mut cases: Vec<TestCase> = Vec::new();
-        // The options that the suite gives each of `cases`.
+        // The options of each of `cases` as the suite file has them, before any flags apply.
         let mut written: Vec<&RunSpec> = Vec::new();
         for (index, test_in_file) in self.file.tests.iter().enumerate() {
             if !selected.contains(&test_in_file.name.as_str()) {
                 continue;
             }
 
-            // Several challenges have an identical test. Run it only once, under a joint name.
+            // Several Gossip Glomers challenges have an identical test. Run it only once, under a
+            // joint name.
             if self.is_builtin()
                 && let Some(same) = written.iter().position(|spec| **spec == test_in_file.spec)
             {
@@ -234,20 +235,23 @@ impl LoadedSuite {
             Some(_) => override_with(&written.spec, &flags.spec),
             None => override_with(&flags.spec, &written.spec),
         };
-        // `--seed` sets only the base seed. A regression test depends on the seed that it sets.
+        // Keep the seed that the test sets itself, because a regression test depends on it.
+        // `--seed` applies only to the tests that set none.
         test.spec.seed = written.spec.seed;
         test.stress = flags.stress.or(test.stress);
         test.spec
             .drop_unused(|key| self.file.defaults.is_set(key) && !flags.spec.is_set(key));
 
-        // The challenges ask every node to answer. The metric leaves out what a fault may have lost,
-        // so the limit suits every added test.
+        // In every added test, require that no node leaves all requests of one type unanswered,
+        // because the challenges ask every node to answer. The metric ignores requests that a fault
+        // may have lost, so this is fair in a test with faults too.
         if self.is_builtin() && written.added.is_some() {
             let assertions = test.spec.assert.get_or_insert_default();
             assertions.push(format!("{NEVER_ANSWERING} == 0"));
         }
 
-        // Built-in suites ask for `explore`, which applies only to simulated programs.
+        // Drop the `explore` that a built-in suite sets, unless the nodes are simulated programs.
+        // Planning would reject it for other nodes.
         if self.is_builtin() && !test.spec.simulates_programs() {
             test.spec.explore = flags.spec.explore;
         }
