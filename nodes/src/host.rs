@@ -2,7 +2,9 @@
 //! out its effects.
 //!
 //! Both drivers, the stdio runtime and the simulation, run nodes through a [`Host`], so a node
-//! behaves the same in both. The host performs the `init` handshake on the node's behalf.
+//! behaves the same in both. The host performs the `init` handshake on the node's behalf. A node
+//! that is killed and started again gets a new host, and each of its lives is called an
+//! *incarnation*.
 //!
 //! ```text
 //!   deliver(init) ─► Node::init ─► effects: init_ok, then those that init queued
@@ -58,7 +60,8 @@ impl<'a> Init<'a> {
         (init.kind == "init").then_some(init)
     }
 
-    /// Returns the node's id and the members, or `None` if either is missing or malformed.
+    /// Returns the node's own id and the ids of all nodes (`node_ids`), or `None` if either is
+    /// missing or malformed.
     fn names(&self) -> Option<(NodeId, Arc<Roster>)> {
         let id = serde_json::from_str(self.node_id?.get()).ok()?;
         let members = Roster::parse(self.node_ids?.get()).ok()?;

@@ -1,4 +1,7 @@
 //! The sans-IO [`Node`] trait and the [`Context`] in which its handlers queue effects.
+//!
+//! A *driver* is the code that calls the handlers and carries out their effects, in a process or in
+//! a simulation. An *incarnation* is one life of a node, from its start until it is killed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,15 +22,16 @@ const CLOCK_OFFSET_BITS: u32 = 40;
 pub enum Clocks {
     /// All clocks show the run's time, so rounds are synchronous, as many papers assume.
     Synchronized,
-    /// Each clock has an independent random offset from this seed, as separate processes would.
+    /// Each clock has its own random offset, as the clocks of separate processes would. The offsets
+    /// are derived from this seed.
     Skewed(Seed),
 }
 
 impl Clocks {
     /// Returns how far the clock of the node with index `node` is ahead of the run's time.
     ///
-    /// The offset is at most about 18 minutes. That is much longer than any round, so the phases of
-    /// rounds are uniformly distributed.
+    /// The offset is at most about 18 minutes. That is much longer than any round, so a node is
+    /// equally likely to be at any point of its round at a given time.
     #[must_use]
     #[inline]
     pub fn offset(self, node: u32) -> Duration {
@@ -243,7 +247,7 @@ impl Context {
         self.effects.push(Effect::Store(json));
     }
 
-    /// Returns the records that earlier incarnations stored as JSON text, oldest first.
+    /// Returns the JSON text of each record that earlier incarnations stored, oldest first.
     ///
     /// If a kill has cut the last record short, that record is omitted. The records are only
     /// available during [`Node::init`].

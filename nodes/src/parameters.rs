@@ -1,4 +1,6 @@
 //! The parameters and guarantees of nodes.
+//!
+//! A user sets parameters in a *spec*, such as `flood-retry:retry=50ms,batch=16`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -12,7 +14,8 @@ use swelkie_protocol::units::{Unit, parse_duration, parse_fraction};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// A Bloom filter has more bits per value than the keys that it summarizes.
+    /// A Bloom filter has more than 64 bits per value, so it is larger than a plain list of the
+    /// values' 64-bit keys.
     #[error(
         "a filter with {0} bits per value is larger than the list of all keys: set `bits` to at \
          most 64, or use `full-set`"
@@ -27,7 +30,7 @@ pub enum ConfigError {
     #[error("values would expire on their first hop: set `lifetime` greater than `transit`")]
     #[doc(hidden)]
     LifetimeTooShort,
-    /// `hunt` is set without `limit`.
+    /// `hunt`, which retries rejected calls, is set without `limit`, so no call is ever rejected.
     #[error("`hunt` applies only to rejected calls: also set `limit`")]
     #[doc(hidden)]
     HuntWithoutLimit,
@@ -62,8 +65,8 @@ pub enum Kind {
     Period,
     /// A positive integer.
     Count,
-    /// A positive number of peers. When the lab searches for a threshold, it tries no value beyond
-    /// the size of the cluster.
+    /// A positive number of peers. When `swelkie lab` searches for the smallest sufficient value of
+    /// such a parameter, it tries no value beyond the size of the cluster.
     Peers,
     /// A non-negative integer.
     Number,

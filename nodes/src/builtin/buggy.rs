@@ -1,4 +1,4 @@
-//! Nodes with one seeded bug each, which the checkers must detect. Do not use them as examples.
+//! Nodes with one deliberate bug each, which the checkers must detect. Do not use them as examples.
 //!
 //! Each one wraps a correct node, and intercepts its input or filters its effects:
 //!
@@ -117,7 +117,8 @@ impl Node for SkipsFirst {
     }
 }
 
-/// A node that sends every client's value to all nodes, ignoring the value's audience.
+/// A node that sends every client's value to all nodes, even if the value's `sensitivity` restricts
+/// it to a part of the cluster.
 #[derive(Debug)]
 pub(crate) struct Leaks(pub StrategyNode<Leader>);
 

@@ -10,8 +10,8 @@
 //! Each log is a single value, so a compare-and-set appends an entry at exactly one offset or not
 //! at all. The node keeps no log state, so every node serves every log.
 //!
-//! - Cost: two service requests per `send`, and one per log that is polled or committed. Reads and
-//!   appends transfer the entire log, so logs should stay short.
+//! - Cost: two service requests per attempt at a `send`, and one per log that any other request
+//!   names. Reads and appends transfer the entire log, so logs should stay short.
 //! - Fault tolerance: tolerates loss, partitions and kills. If a reply is lost, the `send` is
 //!   indeterminate and is not retried.
 

@@ -2,7 +2,8 @@
 //! `lin-kv` service.
 //!
 //! The rows of a bank are its accounts, and those of a queue are its positions. Each request reads
-//! the table, and commits its changes with a `cas`. After a conflict, it starts over.
+//! the table, and commits its changes with a `cas`. After a conflict, it starts over, up to a
+//! limited number of times.
 //!
 //! Under `read-committed`, a retry writes the rows that the first attempt computed from its
 //! outdated read. An SQL transaction that selects and then updates has the same flaw. A bank then
@@ -62,7 +63,8 @@ enum Request {
 struct Transaction {
     message: Message,
     request: Request,
-    /// The effect of the latest attempt.
+    /// The writes and the reply that were last computed. Under `read-committed`, only the first
+    /// attempt computes them.
     effect: Option<Execution>,
     conflicts: u32,
 }
@@ -114,7 +116,7 @@ impl Request {
 }
 
 impl Table {
-    /// Creates a bank with the accounts that the protocol defines.
+    /// Creates a bank with the accounts that the `bank` workload expects: five, with 20 in each.
     pub(crate) fn bank(isolation: Isolation) -> Table {
         Table {
             initial: (0..5).map(|account| (account, 20)).collect(),

@@ -1,8 +1,9 @@
 //! A node for the `unique-ids` workload.
 //!
 //! An ID consists of the node's id, 64 random bits per incarnation and a counter, as in
-//! `n1-9f86d081884c7d65-12`. These parts distinguish nodes, incarnations and requests, so nothing
-//! needs to be stored.
+//! `n1-9f86d081884c7d65-12`. An *incarnation* is one life of a node, from its start until it is
+//! killed. The three parts distinguish nodes, incarnations and requests, so nothing needs to be
+//! stored.
 //!
 //! - Cost: one reply per request, and no messages between nodes.
 //! - Fault tolerance: tolerates loss, partitions, kills and wiped stores. The driver must give each

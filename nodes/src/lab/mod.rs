@@ -1,5 +1,6 @@
 //! The interface through which the gossip lab (`swelkie lab`) runs a strategy on a whole cluster.
-//! Messages stay Rust values, and are not encoded as JSON.
+//! Messages stay Rust values, and are not encoded as JSON. A *rumor* is a value that is being
+//! broadcast.
 //!
 //! Only [`TypedNodes`] is generic over the strategy. The lab reaches the nodes through [`Nodes`],
 //! and refers to a message by an integer handle. The author of a strategy does not need this
@@ -104,7 +105,7 @@ pub struct Shared {
     pub records: Vec<String>,
     /// `true` if message sizes are measured.
     pub measure_sizes: bool,
-    /// The number of bytes that each rumor adds to a message.
+    /// The number of bytes that each rumor adds to a message's size, on top of its JSON.
     pub payload: u32,
 }
 
@@ -127,6 +128,6 @@ pub struct Multicast {
     pub count: u32,
     /// The number of rumors in the message.
     pub rumors: u32,
-    /// The size as JSON, or 0 if sizes are not measured.
+    /// The size as JSON plus the `payload` of each rumor, or 0 if sizes are not measured.
     pub bytes: u32,
 }

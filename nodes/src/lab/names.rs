@@ -7,7 +7,7 @@ use swelkie_protocol::{NodeId, Peer, Seed};
 use crate::strategy::{Attributes, Names, Rumor};
 
 /// Names rumor 7 `7` and peer 7 `n7`, as the broadcast workload does. Message sizes and rumor keys
-/// therefore match those of a real run.
+/// (the hashes of the rumors' JSON) therefore match those of a real run.
 #[derive(Clone, Debug)]
 pub struct NumberedNames {
     peers: u32,

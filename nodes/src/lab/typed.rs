@@ -65,11 +65,12 @@ impl<S: Strategy> TypedNodes<S> {
         handler(&mut self.nodes[node.index()], &mut Context::new(parts));
     }
 
-    /// Stores the messages that `from` sent, and moves their handles and its records to `shared`.
+    /// Stores the messages that the node `from` sent. Adds the messages' handles and the node's
+    /// records to `shared`.
     fn publish_effects(&mut self, shared: &mut Shared, from: Peer) {
         // Reverse and `pop` instead of using `drain`. There is usually just one multicast, and
-        // `drain` would then cost more than everything else. The reversal keeps the multicasts in
-        // the same order as their destinations.
+        // `drain` would then cost more than everything else. `pop` takes from the end, so the
+        // reversal keeps the multicasts in the order in which their destinations were queued.
         self.payloads.multicasts.reverse();
         while let Some(multicast) = self.payloads.multicasts.pop() {
             let rumors = multicast.message.rumor_count() as u32;

@@ -21,7 +21,7 @@ pub type LabConstructor =
 /// update syntax.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeEntry {
-    /// The name used in specs.
+    /// The name by which a spec, such as `NAME:PARAMETER=VALUE`, selects the node.
     pub name: &'static str,
     /// A one-line description, which may be empty.
     pub summary: &'static str,

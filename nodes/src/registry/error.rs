@@ -1,4 +1,4 @@
-//! Errors in registrations and in node specs, with suggestions.
+//! Errors in registrations and in node specs (`NAME:PARAMETER=VALUE,…`), with suggestions.
 
 use swelkie_protocol::text::closest;
 

@@ -181,7 +181,8 @@ impl Registry {
     /// Adds a node or a strategy. Use this for a [`Node`] with parameters or a description.
     ///
     /// # Errors
-    /// Returns an error if the name is malformed or taken, or a parameter is declared incorrectly.
+    /// Returns an error if the name is malformed or taken, if a parameter is declared incorrectly,
+    /// or if the entry's `topology` needs an `among` parameter that the entry lacks.
     pub fn register(mut self, entry: NodeEntry) -> Result<Registry, RegisterError> {
         if !is_valid_name(entry.name) {
             return Err(RegisterError::InvalidName(entry.name));
@@ -239,8 +240,9 @@ impl Registry {
         })
     }
 
-    /// Returns the spec to run if the user names a topology. That is `spec` itself, with
-    /// `among=neighbors` added for a node that follows a [named](TopologyUse::WhenNamed) topology.
+    /// Returns the spec to run if the user names a topology. If the node follows a
+    /// [named](TopologyUse::WhenNamed) topology and `spec` does not set `among`, this adds
+    /// `among=neighbors`. Otherwise it returns `spec` unchanged.
     ///
     /// Does not validate `spec`, so its values may be placeholders.
     #[must_use]

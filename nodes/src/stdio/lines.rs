@@ -8,8 +8,8 @@ const INITIAL_CAPACITY: usize = 256 << 10;
 /// A buffer of input that yields complete lines.
 ///
 /// ```text
-///   0         start             scanned       end        len
-///   │ consumed │ complete line\n │ partial line │   free    │
+///   0        start       scanned             end       len
+///   │ consumed │ no newline │ not searched yet │  free   │
 /// ```
 pub(super) struct Lines {
     buffer: Vec<u8>,

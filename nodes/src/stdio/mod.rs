@@ -17,8 +17,9 @@
 //! - `SWELKIE_DATA`: the data directory. Records are appended to `<node id>/store.jsonl` in it
 //!   before any later message is written. They survive a kill of the process. To make them survive
 //!   a crash of the machine too, call [`Context::sync`](crate::Context::sync). The store is opened
-//!   at `init`, when the node learns its id. If the variable is unset, nothing is persisted,
-//!   because other harnesses start every node of every run in the same directory.
+//!   at `init`, when the node learns its id. If the variable is unset, nothing is persisted. Other
+//!   harnesses start every run in the same directory, so a default location would give a node the
+//!   records of earlier runs.
 //! - `SWELKIE_SEED`: an unsigned integer that seeds the node's random number generator. It must
 //!   differ between incarnations. By default, the seed comes from the operating system.
 //! - `SWELKIE_TRACE`: set by `swelkie test --trace flame`, to record the `tracing` spans of the node.
@@ -173,7 +174,8 @@ fn wait(
     readable(input, Some(timeout.unwrap_or(Duration::MAX)))
 }
 
-/// Waits up to `timeout`, and returns `true` if input or the end of input is available.
+/// Waits up to `timeout`, and returns `true` if input or the end of input is available. Without a
+/// `timeout`, returns `true` at once.
 fn readable(input: BorrowedFd, timeout: Option<Duration>) -> io::Result<bool> {
     let Some(timeout) = timeout else {
         return Ok(true); // the read itself will block

@@ -1,4 +1,7 @@
 //! The [`Context`] through which a handler reads its node's state and queues effects.
+//!
+//! A *rumor* is a value that is being broadcast. The *driver* is the code that calls the handlers
+//! of a strategy and carries out their effects.
 
 use std::time::Duration;
 
@@ -32,7 +35,7 @@ pub struct ContextParts<'a, S: Strategy> {
     pub row: Peer,
     /// The values and node ids that rumors and peers stand for.
     pub names: &'a dyn Names,
-    /// The output buffer for untyped effects.
+    /// The output buffer for the effects that do not depend on the strategy's types.
     pub effects: &'a mut Effects,
     /// The output buffer for messages and records.
     pub payloads: &'a mut Payloads<S>,
@@ -171,7 +174,8 @@ impl<'a, S: Strategy> Context<'a, S> {
         self.parts.names.key(rumor)
     }
 
-    /// Returns the rumor with this key, if this node has seen its value.
+    /// Returns the rumor with this key, or `None` if the driver has not seen its value. This node
+    /// may not know the rumor, because in the lab all nodes share one table of values.
     #[must_use]
     pub fn find(&self, key: u64) -> Option<Rumor> {
         self.parts.names.find(key)
@@ -228,7 +232,7 @@ impl<'a, S: Strategy> Context<'a, S> {
         self.send_to([dest], message);
     }
 
-    /// Queues `message` for the destinations that were appended from index `first` on.
+    /// Queues `message` for the peers in `effects.dests` from index `first` to the end.
     fn push_multicast(&mut self, first: usize, message: S::Message) {
         let count = (self.parts.effects.dests.len() - first) as u32;
         if count > 0 {

@@ -1,7 +1,8 @@
 //! A bit matrix that records which node knows which rumor.
 //!
-//! Each node has a row of 2^k bits, and the rows are packed. With one rumor, a million nodes take
-//! 125 KB, so the only random memory access of a simulated broadcast stays in the CPU cache.
+//! Each node has a row with one bit per rumor. The length of a row is rounded up to a power of two,
+//! and there are no gaps between rows. With one rumor, a million nodes take 125 KB, which fits in
+//! the CPU cache. That matters because a simulated broadcast accesses the rows in random order.
 
 use std::ops::Range;
 

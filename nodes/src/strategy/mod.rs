@@ -73,10 +73,11 @@
 //!
 //! # Contract
 //!
-//! At the start of each incarnation, the driver calls [`Strategy::on_record`] for each record that
-//! earlier incarnations stored, and then calls [`Strategy::start`] once. Only then does it call the
-//! other handlers. A handler only queues effects. After the handler returns, the driver first
-//! stores records and then sends messages.
+//! An *incarnation* is one life of a node, from its start until it is killed. At the start of each
+//! incarnation, the driver calls [`Strategy::on_record`] for each record that earlier incarnations
+//! stored, and then calls [`Strategy::start`] once. Only then does it call the other handlers. A
+//! handler only queues effects. After the handler returns, the driver first stores records and then
+//! sends messages.
 //!
 //! ```text
 //!   driver                          strategy

@@ -1,4 +1,4 @@
-//! Unbiased, allocation-free sampling of peers.
+//! Unbiased sampling of peers, which reuses buffers to avoid allocations.
 //!
 //! The method depends on the sizes of the sample and of the population. For a population of at most
 //! 64, a bit mask detects duplicates. A small sample of a larger population uses rejection sampling
@@ -33,8 +33,9 @@ pub(super) fn below(rng: &mut Rng, bound: u32) -> u32 {
         let product = u64::from(rng.next_u32()) * u64::from(bound);
         let low = product as u32;
 
-        // Reject the 2^32 mod `bound` lowest values, which would bias the result. That remainder is
-        // less than `bound`, so the first comparison almost always avoids the division.
+        // Try again if `low` is less than 2^32 mod `bound`, because those products would bias the
+        // result. That remainder is less than `bound`, so the first comparison almost always avoids
+        // the division.
         if low >= bound || low >= bound.wrapping_neg() % bound {
             return (product >> 32) as u32;
         }

@@ -90,7 +90,8 @@ struct FollowerProgress {
 enum Replication {
     /// The entries that have not been sent yet. If there are none, no message is sent.
     Unsent,
-    /// All unacknowledged entries. A message is sent even if there are none.
+    /// The unacknowledged entries, including those that were sent before. A message is sent even if
+    /// there are none.
     Heartbeat,
 }
 
@@ -456,8 +457,8 @@ impl Raft {
 
         let result = self.registers.apply(&request);
 
-        // Reply only for the entries of this leader's term. For older entries, an earlier leader
-        // has replied, or the client has timed out.
+        // Reply only for the entries of this leader's term. For older entries, either an earlier
+        // leader has replied, or the client is left to time out.
         if self.is_leader() && entry.term == self.hard_state.term {
             let reply = result.with_field("in_reply_to", msg_id.get());
             self.send_reply(&entry.node, &entry.client, reply, cx);
@@ -467,7 +468,8 @@ impl Raft {
 
 /// Client requests.
 impl Raft {
-    /// Serves a read from local state if this node is the leader. Only a buggy node may do this.
+    /// Serves a read from local state if this node is the leader. Only a deliberately buggy node
+    /// calls this, because a deposed leader would return stale values.
     pub(super) fn read_locally(&mut self, read: &Body) -> Option<Body> {
         if !self.is_leader() {
             return None;

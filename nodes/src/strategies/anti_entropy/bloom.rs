@@ -7,7 +7,8 @@
 //!   A ──── rumors that B lacks ───► B
 //! ```
 //!
-//! The digest takes `bits` bits per rumor. If a rumor is not in the peer's filter, the peer
+//! A node describes its set with a filter of the rumors' *keys*, which are 64-bit hashes of their
+//! values. The filter takes `bits` bits per rumor. If a rumor is not in the peer's filter, the peer
 //! certainly lacks it. A false positive (0.8% with 10 bits) hides a missing rumor, but every filter
 //! has a new salt, so no rumor stays hidden. The filter includes a hash of its keys, which ends the
 //! exchange early if the sets are equal.
@@ -54,7 +55,7 @@ pub(crate) struct Bloom;
 #[serde(rename = "filter")]
 pub(crate) struct Filter {
     span: KeyRange,
-    /// The set hash of the keys in the filter.
+    /// A hash of the set of keys in the filter.
     #[serde(with = "wire::key")]
     hash: u64,
     #[serde(with = "wire::key")]

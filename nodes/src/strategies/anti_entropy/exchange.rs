@@ -10,8 +10,10 @@
 //!              A ────────── rumors that B lacks ─────────► B
 //! ```
 //!
-//! Digests that compare a hash first start every exchange with `ask`, regardless of the direction.
-//! The peer does not reply if the sets are equal.
+//! A *key* is a 64-bit hash of a rumor's value, and a *digest* is a description of a node's set of
+//! rumors. Some strategies compare a hash of the whole set before they send a digest. They start
+//! every exchange with `ask`, regardless of the direction, and the peer does not reply if the
+//! hashes are equal.
 //!
 //! A message carries at most `batch` rumors. If more are missing, a random subset is sent and the
 //! rest follow in later rounds. A digest that is too large for one message is split, and each part

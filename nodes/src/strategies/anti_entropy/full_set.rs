@@ -7,9 +7,10 @@
 //!   A ◄───────── rumors that A lacks ─────────── B
 //! ```
 //!
-//! The digest is the list of all keys, 64 bits each, so the receiver knows exactly what each side
-//! lacks. Most rounds are between equal sets, so `set-hash` first compares a hash of the whole set.
-//! The hash is a sum over the keys, so a new rumor costs one addition.
+//! A rumor's *key* is a 64-bit hash of its value. A node describes its set by listing all keys, so
+//! the receiver knows exactly what each side lacks. Most rounds are between equal sets, so
+//! `set-hash` first compares a hash of the whole set. The hash is a sum over the keys, so a new
+//! rumor costs one addition.
 //!
 //! # Parameters
 //! The [common parameters](super#parameters) of anti-entropy.

@@ -1,4 +1,5 @@
-//! Platform-independent hashes of keys and of sets of keys.
+//! Platform-independent hashes of keys and of sets of keys. A *key* is a 64-bit number that
+//! identifies a rumor on every node.
 
 /// Scrambles `number` with the SplitMix64 finalizer, a bijection on 64-bit integers (Steele, Lea,
 /// Flood, OOPSLA 2014).

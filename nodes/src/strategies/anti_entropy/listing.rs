@@ -1,5 +1,5 @@
-//! Exact lists of keys, and their comparison. Such a list is the whole digest of `full-set`, and
-//! the last step of the Merkle tree's exchange.
+//! Exact lists of keys (the 64-bit hashes of rumors), and their comparison. Such a list is the
+//! whole digest of `full-set`, and the last step of the Merkle tree's exchange.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 

@@ -10,11 +10,12 @@
 //!   A ◄───────── rumors that A lacks ─────────── B
 //! ```
 //!
-//! Hashed keys are uniformly distributed, so their first 4·l bits split a set into 16^l buckets of
-//! about equal size. Each inner node of the tree holds the hash of all keys below it, and an
-//! exchange descends only where the hashes differ. Hashes are sums, so a new rumor costs one
-//! addition per level. The tree gains a level when its leaves hold more than `leaf` rumors on
-//! average. Peers can compare trees of different depths.
+//! Each rumor is identified by a 64-bit *key*. Hashed keys are uniformly distributed, so at level l
+//! of the tree, their first 4·l bits split a set into 16^l buckets of about equal size. Each inner
+//! node of the tree holds the hash of all keys below it, and an exchange descends only where the
+//! hashes differ. Hashes are sums, so a new rumor costs one addition per level. The tree gains a
+//! level when its leaves hold more than `leaf` rumors on average. Peers can compare trees of
+//! different depths.
 //!
 //! # Parameters
 //! - `leaf` (32): the maximum average number of rumors per leaf.
@@ -134,7 +135,8 @@ fn bucket_of(hashed_key: u64, level: u32) -> u64 {
         .unwrap_or(0)
 }
 
-/// Returns `true` if all `buckets` are prefixes of `level`, which must be less than `MAX_DEPTH`.
+/// Returns `true` if each of `buckets` is the number of a bucket at `level`. `level` must be less
+/// than `MAX_DEPTH`.
 fn buckets_exist(level: u32, buckets: &[u64]) -> bool {
     let bucket_count = 1 << (BITS_PER_LEVEL * level);
     buckets.iter().all(|&bucket| bucket < bucket_count)
@@ -398,7 +400,8 @@ impl Digest for Merkle {
 }
 
 impl Wire for BucketDigest {
-    /// Checks that every bucket exists in the tree.
+    /// Checks that the level and the buckets are possible in some tree. The receiver's own tree may
+    /// be shallower.
     fn is_valid(&self) -> bool {
         match self {
             // The hashes belong to the next level, which must exist too.

@@ -51,7 +51,7 @@ impl Flow {
 pub(crate) enum Message<M> {
     /// A request for the receiver's digest. It gets no reply if the set hashes are equal.
     Ask {
-        /// The hash of the sender's set.
+        /// The hash of the sender's set, or `None` if the strategy does not compare hashes.
         #[serde(
             serialize_with = "serialize_hash",
             deserialize_with = "deserialize_hash"
@@ -80,8 +80,9 @@ pub(crate) enum Message<M> {
     },
 }
 
-// A digest message has the digest's own `type`, and the flow next to the digest's fields. The other
-// variants use the derived code, which `remote = "Self"` turns into inherent functions.
+// `Message::Digest` is written as one flat object, which has the digest's own `type`, the digest's
+// fields and the fields of the flow. The other variants use the derived code, which
+// `remote = "Self"` turns into inherent functions.
 impl<M: Wire> Serialize for Message<M> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         #[derive(Serialize)]

@@ -16,7 +16,8 @@
 //! and then four.
 //!
 //! A node keeps state only for peers with unacknowledged rumors, so an idle node keeps none. The
-//! state for a peer exists for exactly as long as that peer's retry timer is pending.
+//! state for a peer, its *backlog*, exists for exactly as long as that peer's retry timer is
+//! pending.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -295,7 +296,8 @@ impl Backlog {
     fn on_ack<M: Policy>(&mut self, rumors: &[Rumor], cx: &mut Context<Replica<M>>) {
         self.mark_received(rumors);
 
-        // Send immediately if the peer has recovered, or if the last batch was full.
+        // Send the due rumors without waiting for the timer in two cases: the last batch was full,
+        // so more may be waiting, or the peer was unresponsive, so its timer has backed off.
         let send_now = self.last_batch_full || self.doublings > 0;
         self.acked = true;
         self.doublings = 0;

@@ -231,7 +231,7 @@ fn expiry_time(age: u64, cx: &Context<Expiring>) -> Option<Time> {
     Some(cx.now() + remaining)
 }
 
-/// Builds a message with the current ages of the `live` rumors.
+/// Builds a message with `rumors` and their current ages.
 fn aged_rumors(rumors: &[LiveRumor], cx: &Context<Expiring>) -> AgedRumors {
     AgedRumors {
         rumors: rumors.iter().map(|live| live.rumor).collect(),

@@ -26,8 +26,8 @@
 //! thousands of rumors, not millions.
 //!
 //! # Fault tolerance
-//! Tolerates message loss, partitions, a disconnected overlay and kills. A rumor is stored before
-//! it is acknowledged or forwarded.
+//! Tolerates message loss, partitions, a disconnected overlay and kills, unless `interval` is
+//! `never`. A rumor is stored before it is acknowledged or forwarded.
 //!
 //! # References
 //! - Watts, Strogatz, "Collective dynamics of small-world networks", Nature 393 (1998).
@@ -47,7 +47,7 @@ const STRANGER_DRAWS: u32 = 32;
 /// The `strangers` strategy. See the [module documentation](self).
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Strangers {
-    /// The wrapping sum of the keys of all known rumors.
+    /// The wrapping sum of the keys (64-bit hashes) of all known rumors.
     digest: u64,
 }
 
@@ -78,7 +78,7 @@ pub(crate) enum Message {
         #[serde(with = "wire::key")]
         digest: u64,
     },
-    /// The reply to a digest that differs from the receiver's own.
+    /// The reply to `Greet` if the digests of the two nodes differ.
     Have {
         /// The keys of all rumors that the sender knows.
         #[serde(with = "wire::keys")]

@@ -1,4 +1,7 @@
 //! The parameters of rumor mongering.
+//!
+//! A rumor is *hot* at a node until the node loses interest in spreading it. In each *cycle*, a
+//! node can *call* one peer to exchange hot rumors. Such an exchange is a *contact*.
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
-//! The *hot* rumors of a node, which are those that it is still spreading. Each has its own
-//! counter.
+//! The *hot* rumors of a node, which are those that it is still spreading. Time is divided into
+//! *cycles*, and a *contact* is an exchange with one peer. At the end of each cycle, a rumor's
+//! contacts decide whether the node loses interest in it.
 
 use rand::RngExt as _;
 use swelkie_protocol::Rng;

@@ -1,4 +1,4 @@
-//! The messages of rumor mongering.
+//! The messages of rumor mongering. A rumor is *hot* at a node that is still spreading it.
 
 use serde::{Deserialize, Serialize};
 

@@ -10,9 +10,10 @@
 //! ```
 //!
 //! A rumor becomes hot at a node when the node learns it. In each cycle, a node calls one random
-//! peer and sends its hot rumors (push), requests the peer's (pull), or both. The node loses
-//! interest in a rumor as its contacts become unnecessary. A rumor learned in one cycle is spread
-//! from the next cycle on, and all hot rumors share one message.
+//! peer and sends its hot rumors (push), requests the peer's (pull), or both. Such a contact is
+//! *unnecessary* if the recipient already knew the rumor. By default, unnecessary contacts make a
+//! node lose interest in the rumor, which is then no longer hot. A rumor learned in one cycle is
+//! spread from the next cycle on, and all hot rumors share one message.
 //!
 //! # Parameters
 //! - `direction` (`push`): `push`, `pull` or `push-pull`.
@@ -40,7 +41,8 @@
 //! Repetition masks message loss and dead peers, but there are no guarantees. A node that is
 //! partitioned until the others lose interest misses the rumor, and the nodes in the residue miss
 //! it even without faults. The paper therefore backs rumor mongering with anti-entropy. With k = 0,
-//! the protocol is the SI epidemic, which reaches every node and never stops.
+//! the protocol is the susceptible-infected (SI) epidemic, which reaches every node and never
+//! stops.
 //!
 //! # References
 //! Demers et al., CSL-89-1, section 1.4, for the variants and their residues (tables 1–3),

@@ -24,8 +24,8 @@
 //! Tolerates delay and reordering if every node is within `hops` hops *along the path of the first
 //! copy*. A copy that takes a longer path can arrive first, with fewer hops left. The copy on the
 //! shortest path is then dropped as a duplicate. The path of a first copy never repeats a node, so
-//! a limit of n − 1 always suffices. Does not tolerate message loss, partitions or kills, because
-//! nothing is resent or stored.
+//! a limit of n − 1 always suffices. With a `fanout`, however, delivery is probabilistic. Does not
+//! tolerate message loss, partitions or kills, because nothing is resent or stored.
 //!
 //! # References
 //! The time to live of the Internet Protocol (RFC 791, section 3.2) and of Gnutella descriptors

@@ -31,11 +31,11 @@
 //!
 //! # Cost
 //! At b broadcasts per second on n nodes, b(n−1)/n messages per second go up and (n−1)/(down + 1/b)
-//! go down. A rumor reaches all nodes after two hops and a wait of at most `down`. A random wait at
-//! the other nodes would add as much latency as the same wait at the hub, and save fewer messages.
-//! A `timed` wait adds no latency, because the rumor would have waited at the hub anyway. Both
-//! sides then collect for a whole period, so (n−1)(1 − e^(−b·down/n))/down messages per second go
-//! up and (n−1)/down go down.
+//! go down. A rumor reaches all nodes after two hops and a wait of at most `down`. If the other
+//! nodes collected rumors without regard to the hub's flushes, their wait would add as much latency
+//! as the same wait at the hub, and save fewer messages. A `timed` wait adds no latency, because
+//! the rumor would have waited at the hub anyway. Both sides then collect for a whole period, so
+//! (n−1)(1 − e^(−b·down/n))/down messages per second go up and (n−1)/down go down.
 //!
 //! The table shows means over 20 seeds for 25 nodes, a constant latency of 100 ms, and 100
 //! operations per second (half of them reads) for 20 s.
@@ -78,7 +78,8 @@ pub(crate) struct Hub {
     pending: Vec<Rumor>,
     /// At the hub, the timed batches that have arrived since the last flush.
     arrivals: Vec<BatchTimes>,
-    /// At other nodes, the time at which to send, modulo `down`, in microseconds.
+    /// At a node other than the hub, the time at which to send, modulo `down`, in microseconds.
+    /// `None` until the hub has reported a deadline.
     phase: Option<u64>,
 }
 

@@ -1,5 +1,5 @@
-//! The part of a protocol node that is generic over the strategy. It calls the handlers and encodes
-//! their messages and records as JSON.
+//! The part of a `StrategyNode` that is generic over the strategy. It calls the handlers and
+//! encodes their messages and records as JSON.
 //!
 //! This code is compiled once for each of dozens of strategies, so everything that does not need
 //! the strategy's types belongs in the parent module.

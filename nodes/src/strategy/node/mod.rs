@@ -15,8 +15,8 @@
 //!
 //! The `topology` message sets the neighbors. If another client request arrives first, the node
 //! assumes that the workload has no topology, and treats all other members as neighbors. The node
-//! stores its neighbors in both cases, because it may never receive another client request after a
-//! kill, and not every harness resends the topology.
+//! stores its neighbors in both cases, because it may be unable to learn them again after a kill:
+//! not every harness resends the topology, and no other client request may arrive either.
 
 mod admission;
 mod handlers;
@@ -185,7 +185,8 @@ impl Topology {
 }
 
 impl NodeState {
-    /// Calls a handler and applies its effects, except for messages and timers.
+    /// Calls a handler and applies its effects, except for messages and timers, which stay queued
+    /// until `send` is called.
     fn call(&mut self, strategy: &mut dyn Handlers, cx: &mut Context, event: StrategyInput) {
         let now = cx.now();
         strategy.handle(self, now, cx.rng(), event);

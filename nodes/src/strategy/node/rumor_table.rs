@@ -22,7 +22,8 @@ use crate::values::{Values, canonical};
 pub(super) struct RumorTable {
     members: Arc<Roster>,
     values: Values,
-    /// Computed lazily, because most strategies never use keys.
+    /// The key of each rumor, which is a hash of its value. Keys are computed on demand, because
+    /// most strategies never use them.
     keys: RefCell<RumorKeys>,
     /// The attributes of the rumors that have non-default ones.
     attributes: FxHashMap<Rumor, Attributes>,

@@ -47,8 +47,8 @@ pub trait Wire: Serialize + DeserializeOwned {
         0
     }
 
-    /// Checks constraints that the field types do not express. The driver rejects a message that
-    /// fails the check.
+    /// Checks constraints that the field types do not express. A message that is decoded from JSON
+    /// is ignored if it fails the check.
     fn is_valid(&self) -> bool {
         true
     }
@@ -67,7 +67,8 @@ scoped_thread_local!(static mut DECODING: dyn Names);
 /// Returns the JSON text of `message`.
 ///
 /// # Panics
-/// Panics if `message` is not a struct or an enum variant with named fields or no fields.
+/// Panics if `message` cannot be written as a JSON object, for example because it is a number, a
+/// list or a tuple.
 #[doc(hidden)]
 pub fn encode(message: &impl Wire, names: &dyn Names) -> String {
     ENCODING

@@ -12,8 +12,9 @@
 //!
 //! An origin must never reuse a sequence number after a restart or wiped storage, because nodes
 //! would take the second rumor for one that they already have. An origin is therefore one
-//! *incarnation* of a node. It is identified by a random 64-bit id, which it chooses when it
-//! receives its first rumor. The id and the sequence number are stored before anything is sent:
+//! *incarnation* of a node, which lasts from a start to the next kill. It is identified by a random
+//! 64-bit id, which it chooses when it first assigns a sequence number. The id and the sequence
+//! number are stored before anything is sent:
 //!
 //! ```text
 //!   incarnation 9f…: 0 1 2 │ killed │ incarnation 31…: 0 1 │ wiped │ incarnation c4…: 0 …

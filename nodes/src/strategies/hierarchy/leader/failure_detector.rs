@@ -1,4 +1,7 @@
 //! Detects failed peers for the `leader` strategy, through retries, deadlines and pings.
+//!
+//! A node *suspects* a peer that has missed its deadline for a reply. A *unit* is a group of nodes
+//! at one level of the hierarchy, such as a team. Its leader is its first unsuspected member.
 
 use super::{Config, Leader, Message, hierarchy};
 use crate::strategy::{Context, Peer, Priority};

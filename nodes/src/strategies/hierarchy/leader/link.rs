@@ -63,7 +63,8 @@ impl PeerLink {
         self.batch.insert(rumor, not_before);
     }
 
-    /// Records a message from the peer, and resets its deadline.
+    /// Records a message from the peer. Restarts its deadline if any rumor is unacknowledged, and
+    /// otherwise clears the deadline.
     pub(crate) fn mark_alive(&mut self, now: Time, timeout: Duration) {
         self.last_seen = Some(now);
         self.deadline = (!self.unacked.is_empty()).then_some(now + timeout);

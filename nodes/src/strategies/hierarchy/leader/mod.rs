@@ -1,8 +1,9 @@
 //! Hierarchical broadcast through team leaders, with priorities and restricted audiences.
 //!
 //! A node sends each rumor to its team's leader. The leader forwards the rumor to the team and to
-//! its own leader, which forwards it to the other leaders below. [`swelkie_protocol::hierarchy`]
-//! defines the units. At each hop, the rumor is stored and is resent until it is acknowledged.
+//! its own leader, which forwards it to the other leaders below. Teams and the larger groups above
+//! them are called *units*, and [`swelkie_protocol::hierarchy`] defines them. At each hop, the
+//! rumor is stored and is resent until it is acknowledged.
 //!
 //! ```text
 //!   n8 ─► n6 ─► n0 ─► n1, n2            a normal rumor for everyone: n8 sends it to its
@@ -11,8 +12,8 @@
 //! ```
 //!
 //! A rumor's attributes control its speed and scope:
-//! - The origin sends an `urgent` rumor directly to its whole audience. Leaders resend it in a
-//!   batch, in case the origin fails.
+//! - The origin sends an `urgent` rumor directly to its whole *audience*, the nodes that may
+//!   receive it. Leaders resend it in a batch, in case the origin fails.
 //! - A `bulk` rumor waits for a batch at each hop.
 //! - The `sensitivity` selects the level of the unit that may receive the rumor. The rumor is never
 //!   sent outside that unit.
@@ -37,7 +38,7 @@
 //!   rumors are sent twice.
 //! - `timeout` (700ms): the time without a message after which a peer is suspected. It should
 //!   exceed two round trips.
-//! - `batch` (250ms): the time that a bulk rumor waits at each hop.
+//! - `batch` (250ms): the longest time that a bulk rumor waits at each hop.
 //! - `watch` (2s): the delay between a leader's acknowledgment and a ping, which checks that the
 //!   leader stayed up to forward the rumor.
 //!
@@ -119,8 +120,9 @@ impl Leader {
     }
 
     /// Returns the peers to which this node forwards a rumor that is meant for its unit at `level`.
-    /// For each unit that this node leads, those are the leaders of the child units. The last
-    /// target is the leader of the first unit that this node does not lead.
+    /// For each unit that this node leads, those are the leaders of the child units. If this node
+    /// does not lead all of its units up to `level`, the last target is the leader of the lowest
+    /// unit that it does not lead.
     fn forwarding_targets(&self, level: u8, cx: &Context<Self>) -> Vec<Peer> {
         let hierarchy = hierarchy(cx);
         let me = cx.id();
@@ -173,7 +175,8 @@ impl Leader {
                     // copy is only a backup, and can wait for the next batch.
                     Priority::Urgent if peer > cx.id() => link.enqueue(rumor, now),
                     // A peer with a lower number is a leader of this node. Wait longer before
-                    // sending to it, because its own copy usually makes this one unnecessary.
+                    // sending to it. The leader's own backup copy usually arrives first, and shows
+                    // that the leader already has the rumor.
                     Priority::Urgent => link.enqueue(rumor, now + batch + batch),
                 }
             }

@@ -10,8 +10,8 @@
 //! Each node picks `picks` random peers. Those peers and the ones that picked the node form its
 //! *view*. The node forwards each new rumor to its whole view, except for the sender. The node
 //! announces each link to the other end so that the link is used in both directions, which puts
-//! every node in some other node's view. A joining node receives all rumors that the other end
-//! already knows.
+//! every node in some other node's view. A node that has just started also receives all rumors that
+//! the other end already knows.
 //!
 //! # Parameters
 //! - `picks` (2): the number of peers that each node picks.
@@ -103,7 +103,8 @@ pub(crate) enum Message {
 const REDRAW: Tag = Tag(0);
 const RETRY: Tag = Tag(1);
 
-/// The maximum number of times that `retry` doubles. With the default, that is about 6 seconds.
+/// The maximum number of times that `retry` doubles. With the default `retry`, the longest wait is
+/// about 6 seconds.
 const MAX_DOUBLINGS: u32 = 6;
 
 impl Wire for Message {

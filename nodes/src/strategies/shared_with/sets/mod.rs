@@ -11,7 +11,7 @@
 //! The entry `7: [n1, n2]` means that the node has rumor 7 and has shared it with n1 and n2. In
 //! each round, a node samples `fanout` of the peers that are missing from at least one set. It
 //! sends each of them one message with the rumors that the peer may lack. A peer that sends a rumor
-//! also joins that rumor's set. A rumor whose set is complete is never sent again.
+//! also joins that rumor's set. When a rumor's set is complete, the node stops sending the rumor.
 //!
 //! The node stores a record whenever a send or an acknowledgment grows the sets, so it resumes
 //! where it left off after a restart. It does not store who sent it a rumor, so after a restart it

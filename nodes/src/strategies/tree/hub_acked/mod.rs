@@ -6,9 +6,10 @@
 //!                                                                     or separately after 1 s
 //! ```
 //!
-//! This strategy extends [`hub`](super::hub). The hub appends rumors to a log, and sends the next
-//! segment to all nodes every `down`. Each node acknowledges its position in the log, piggybacked
-//! on its next message if possible. A node that detects a gap requests it immediately.
+//! This strategy extends [`hub`](super::hub). The hub appends rumors to a log. It waits for `down`
+//! after the first unsent entry, and then sends all unsent entries to all nodes. Each node
+//! acknowledges its position in the log, piggybacked on its next message if possible. A node that
+//! detects a gap requests it immediately.
 //!
 //! Some node is always responsible for each rumor. The origin is responsible until it sees the
 //! rumor in a hub's batch. That hub is then responsible until all nodes have acknowledged the
@@ -21,8 +22,8 @@
 //! The hub is initially the first member. After two consecutive timeouts, a node moves on to the
 //! next member. If the next member is the node itself, it becomes its own hub, so it can always
 //! make progress. Any node acts as a hub for any node that asks. A node switches back as soon as it
-//! receives a message from an earlier member, and periodically tries the first member in addition
-//! to its current hub.
+//! receives a message from an earlier member, and from time to time sends a client's rumor to the
+//! first member as well as to its current hub.
 //!
 //! # Parameters
 //! - `down` (180ms): the time for which a hub collects rumors.
@@ -35,8 +36,8 @@
 //! acknowledged, and other nodes keep one position per hub.
 //!
 //! With 25 nodes, a constant latency of 100 ms, and 100 operations per second (half of them reads)
-//! for 20 s, it sends 1.75 messages per operation. The stable latency has a median of 274 ms and a
-//! maximum of 380 ms (means over 20 seeds).
+//! for 20 s, it sends 1.75 messages per operation. The stable latency, after which every read
+//! returns a rumor, has a median of 274 ms and a maximum of 380 ms (means over 20 seeds).
 //!
 //! # Fault tolerance
 //! Tolerates delay, message loss, partitions and kills. A rumor is stored before it is
@@ -71,7 +72,7 @@ const FIRST_HUB: Peer = Peer(0);
 const BATCH: usize = 1000;
 /// The number of consecutive timeouts after which a node moves on to the next hub.
 const MAX_TIMEOUTS: u32 = 2;
-/// The time between attempts to return to the first hub, as a multiple of `retry`.
+/// The minimum time between attempts to return to the first hub, as a multiple of `retry`.
 const FAILBACK_RETRIES: u32 = 10;
 /// The range of a hub's random epoch. Integers below 2^52 are exact in every JSON library.
 const EPOCHS: Range<u64> = 1..1 << 52;
@@ -127,7 +128,8 @@ struct Cursor {
 }
 
 impl Cursor {
-    /// Moves past the entries of `down`, unless they follow a gap.
+    /// Moves past the entries of `down`, unless they follow a gap. A resend never follows a gap,
+    /// because it starts at a position that this node has acknowledged, possibly before a restart.
     fn advance(&mut self, down: &Down) {
         if self.position.epoch != down.epoch {
             self.position = LogPosition {

@@ -1,4 +1,7 @@
-//! The messages of Plumtree and HyParView.
+//! The messages of Plumtree, and of HyParView, the membership protocol that maintains its overlay.
+//!
+//! A node's *active view* holds its neighbors, and its *passive view* holds backup peers. An
+//! *eager* link carries rumors, whereas a *lazy* link only announces their keys (64-bit hashes).
 
 use serde::{Deserialize, Serialize};
 
@@ -58,7 +61,8 @@ pub(crate) enum Message {
         #[serde(with = "wire::peer")]
         origin: Peer,
     },
-    /// Rumors that the receiver has missed, sent in response to a graft or an inventory.
+    /// Rumors that the receiver has missed, sent in response to a graft or an inventory. The
+    /// receiver forwards the new ones over its eager links in the same kind of message.
     Missed {
         /// The rumors.
         #[serde(with = "wire::rumors")]

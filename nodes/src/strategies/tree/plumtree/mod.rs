@@ -8,18 +8,19 @@
 //!   after `wait`, n5 ── graft 7 ──► n6         n6 sends 7 to n5, and the link becomes eager
 //! ```
 //!
-//! Every link starts eager. A node that receives a duplicate prunes the link that delivered it: the
-//! link becomes lazy and carries only announcements. The remaining eager links form a spanning
-//! tree. If an announced rumor does not arrive within `wait`, the node grafts: it requests the
-//! rumor and makes that link eager.
+//! The membership protocol HyParView chooses each node's links. Every link starts eager. A node
+//! that receives a duplicate prunes the link that delivered it: the link becomes lazy and carries
+//! only announcements. The remaining eager links form a spanning tree. If an announced rumor does
+//! not arrive within `wait`, the node grafts: it requests the rumor and makes that link eager.
 //!
 //! All origins share one tree. Concurrent rumors from different origins would prune different links
 //! of a cycle, so the tree would break and be repaired endlessly. Therefore only the rumors of one
 //! origin, the *root*, cause pruning. The root is the lowest-numbered origin that was seen in the
-//! last ten ticks. (The paper measures one origin at a time.)
+//! last ten *ticks*, which occur once per `interval`. (The paper measures one origin at a time.)
 //!
 //! # Parameters
-//! - `active` (5) and `passive` (12): the sizes of HyParView's two views.
+//! - `active` (5) and `passive` (12): the maximum numbers of neighbors and of backup peers, which
+//!   are HyParView's two *views*.
 //! - `wait` (600ms): the time to wait for an announced rumor. It should exceed the time that a
 //!   rumor takes to cross the tree.
 //! - `lazy` (200ms): the time for which announcements are batched.
@@ -34,8 +35,9 @@
 //! Tolerates delay, message loss, partitions and kills. This needs three additions to the papers:
 //! - Delivered rumors are stored.
 //! - New neighbors reconcile their sets.
-//! - Heartbeats, which go to all neighbors and one non-neighbor, carry the XOR of all known keys.
-//!   Two nodes reconcile if their checksums differ and both have been quiet for two ticks.
+//! - Heartbeats, which go to all neighbors and one non-neighbor, carry a checksum, which is the XOR
+//!   of the keys (64-bit hashes) of all known rumors. Two nodes reconcile if their checksums differ
+//!   and neither has learned a rumor for two ticks.
 //!
 //! Reconciliation lists all keys and is therefore expensive, but it is not needed without faults.
 //!

@@ -1,5 +1,8 @@
 //! The HyParView membership protocol, which maintains the overlay.
 //!
+//! A node's *active view* holds its neighbors, and its *passive view* holds backup peers. A *tick*
+//! occurs once per `interval`.
+//!
 //! ```text
 //!   n9 ─ join ─► n4 ─ forward-join ─► its neighbors ─ … 6 steps ─► n7 ─ neighbor ─► n9
 //!   every tick:     alive ─► all neighbors and one non-neighbor
@@ -150,7 +153,8 @@ impl Plumtree {
         cx.send(peer, message);
     }
 
-    /// Adds `peer` to the active view. The lower-numbered node of the two sends its inventory.
+    /// Adds `peer` to the active view. The lower-numbered node of the two sends its inventory,
+    /// which lists the rumors that it knows, so that they can reconcile their sets.
     pub(super) fn connect(&mut self, peer: Peer, cx: &mut Context<Self>) {
         if peer == cx.id() || self.views.is_active(peer) {
             return;
