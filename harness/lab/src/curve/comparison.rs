@@ -108,9 +108,24 @@ pub(crate) struct CostCurves {
 }
 
 /// Returns the row (the measurements of one setting) that stands for the program: the cheapest that
-/// is confirmed to meet the target, or else the most reliable.
+/// is confirmed to meet the target. If there is none, it is the cheapest that is about as reliable as
+/// the best.
 pub(super) fn compared(rows: &[Row]) -> Option<&Row> {
-    cheapest(rows).or(best(rows))
+    if let Some(row) = cheapest(rows) {
+        return Some(row);
+    }
+
+    // The best row may be ahead only by chance, and cost much more than its closest rival.
+    let best = best(rows)?;
+    let lowest_share = best.independent.interval(Confidence::P95).low;
+    let rivals = rows.iter().filter(|row| row.share() >= lowest_share);
+    let cheapest_rival = rivals
+        .filter_map(|row| Some((row.figures.cost?, row)))
+        .min_by(|(left, _), (right, _)| left.total_cmp(right));
+    match (cheapest_rival, best.figures.cost) {
+        (Some((cost, rival)), Some(best_cost)) if cost < best_cost => Some(rival),
+        _ => Some(best),
+    }
 }
 
 impl Curve {

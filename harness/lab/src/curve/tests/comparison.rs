@@ -239,3 +239,31 @@ fn page_begins_with_the_comparison_and_its_chart() {
         assert!(start.contains(part), "{part}");
     }
 }
+
+/// A program whose cost grows with its setting. From the setting 2 on, it is hardly any more reliable.
+struct Saturating;
+
+impl Program for Saturating {
+    fn run(
+        &self,
+        value: &str,
+        cell: &Cell,
+        seed: Seed,
+        stop: &AtomicBool,
+    ) -> Result<Option<ProgramRun>, ProgramError> {
+        let setting: u64 = value.parse()?;
+        let run = model(|_| 1.0).run("0", cell, seed, stop)?;
+        Ok(run.map(|run| ProgramRun {
+            reached_all: if setting == 1 { 10 } else { 48 + setting },
+            messages: Some(setting * VALUES_PER_RUN),
+            ..run
+        }))
+    }
+}
+
+#[test]
+fn setting_that_is_barely_more_reliable_does_not_stand_for_the_program() {
+    let found = finish(curve("1..3"), &Saturating, 0);
+    let rows = found.rows();
+    assert_eq!(compared(&rows).unwrap().figures.cost, Some(2.0));
+}
