@@ -167,9 +167,10 @@ pub(crate) fn note_damage(
     let corrupted = Circumstance::new(CircumstanceKind::Corrupted, nanos(period.clone()), &text);
     cx.circumstances.add(corrupted.with_node(node));
 
-    // The advice names what would still prevent a verdict if the user passed
-    // `--availability majority`. If the user has passed that flag and nothing prevents a verdict,
-    // record nothing more, because the damage is then no excuse for the other nodes.
+    // The damage also excuses failures of the other nodes, which may need this one. `help` tells
+    // the user how to remove that excuse: the cluster must be able to spare the damaged nodes, and
+    // `--availability majority` must be set. If both already hold, the other nodes have no excuse,
+    // so record nothing more.
     let alone = BTreeSet::from([node]);
     let by_role = fleet.quorum_with(Redundancy::EachRole);
     let help = if !by_role.can_spare(&alone) {

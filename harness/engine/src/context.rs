@@ -1,8 +1,9 @@
-//! The [`Context`], through which each part of the engine affects the rest of the run.
+//! The [`Context`], which holds the records of a run and the effects that parts of the engine
+//! request.
 //!
-//! A part, such as the clients or the nemesis, writes directly to the records in the context. It
-//! requests everything else, such as sending a message, as an [`Effect`]. The engine applies the
-//! effects in order as soon as the part returns.
+//! A part, such as the clients or the nemesis, writes directly to the records in the context, and
+//! to any other part that it borrows mutably. It requests everything else, such as sending a
+//! message, as an [`Effect`]. The engine applies the effects in order as soon as the part returns.
 
 use std::ops::RangeInclusive;
 

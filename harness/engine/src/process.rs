@@ -63,7 +63,8 @@ pub enum ProcessKind {
     /// The program of the node with this index, which does not speak the protocol. All of its
     /// output is treated as its log.
     Server(usize),
-    /// The client that speaks the protocol for the server with this index, from a host of its own.
+    /// The program that speaks the protocol on behalf of the server with this index, and passes
+    /// requests on to it. It has its own address in the simulated network, apart from the server's.
     Adapter(usize),
     /// The client program in this slot.
     Client(usize),

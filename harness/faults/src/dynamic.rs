@@ -58,7 +58,8 @@ impl Reference {
 /// Returns the rank of `node` in the run with `seed`. Of the nodes whose files suit a corruption
 /// equally well, the one with the lowest rank becomes the [`Reference::Victim`].
 ///
-/// The rank does not depend on the other nodes, so that shrinking can remove them.
+/// The rank does not depend on the other nodes. The victim therefore stays the same when
+/// `swelkie shrink` removes other nodes to minimize a failing run.
 #[must_use]
 pub fn victim_rank(seed: Seed, node: &str) -> u64 {
     seed.child("victim").child(node).0

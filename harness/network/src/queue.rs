@@ -6,10 +6,11 @@
 //!
 //! An item that is due no earlier than the tail of `fifo` is appended to it. With a constant
 //! latency, this is true of every item. Other items go to `wheel`, a radix heap with slots of 1,
-//! 64, 64², … nanoseconds. Fine slots are near the last due time and coarse slots are far from it.
-//! Time reaches a coarse slot only when the finer ones are empty, and its items are then
-//! redistributed to finer slots. An item is therefore moved only a few times, regardless of the
-//! length of the queue.
+//! 64, 64², … nanoseconds. Fine slots are near `last`, the due time of the item that the wheel
+//! returned most recently, and coarse slots are far from it. The wheel pops from a coarse slot only
+//! when all finer slots are empty. It then advances `last`, and moves the remaining items of that
+//! slot to finer slots. An item is therefore moved only a few times, regardless of the length of
+//! the queue.
 //!
 //! ```text
 //!                      last                                          due ──►
@@ -269,8 +270,8 @@ impl<T> Wheel<T> {
         Some(index)
     }
 
-    /// Advances time to the next slot. Returns its earliest item and redistributes the others to
-    /// finer slots.
+    /// Empties the earliest non-empty slot, and advances `last` to the due time of its earliest
+    /// item. Returns that item, and redistributes the others relative to the new `last`.
     fn advance(&mut self) -> Option<T> {
         let index = self.vacate_next_slot()?;
         let slot = &mut self.slots[index];

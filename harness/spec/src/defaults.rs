@@ -213,7 +213,9 @@ impl RunSpec {
     }
 
     /// Returns the options of the workload and its checker, without the priorities and
-    /// sensitivities of values. Planning adds those, because they depend on the node.
+    /// sensitivities of values. The `swelkie` crate adds those when it plans the run, because they
+    /// depend on the members of the cluster and on the hierarchy of the built-in node, if there is
+    /// one.
     #[must_use]
     pub fn workload_options(&self) -> registry::Options {
         let default = registry::Options::default();

@@ -64,9 +64,10 @@ pub(super) struct TrackedMessage {
 
 /// The copies of a message that one node has received.
 struct Receipt {
-    /// The arrival time of the first copy since the node last sent a copy itself. If none has
-    /// arrived since, the earlier time stays. The time of the latest arrival would hide a pause,
-    /// because a node that gets many heartbeats has always just received one.
+    /// The arrival time of the first copy since the node last sent a copy itself. Until such a copy
+    /// arrives, the field keeps its previous value. Pauses are measured from the first copy instead
+    /// of the latest, because a node that gets many heartbeats has always just received one, and
+    /// would never seem to have paused.
     time: Time,
     /// `true` if the node has sent a copy since the last one arrived.
     is_forwarded: bool,

@@ -183,7 +183,7 @@ fn roll_call(
     for &node in &main.nodes {
         let (goal, probes) = if is_silent[node] && was_read.contains(&node) {
             if has_final_state && !unresponsive.contains(&node) {
-                // The final reads were too few to tell whether the node has hung.
+                // Ask the node again, because it has ignored too few final reads to prove a hang.
                 (Some(Goal::MemberReplies), last)
             } else {
                 (deserves_recheck.then_some(Goal::SilentMemberReplies), last)

@@ -1,8 +1,9 @@
 //! Finds members that have stopped answering one kind of request.
 //!
-//! If all members were answering a kind of request during the same period, then none of them is a
-//! follower that leaves such requests to a leader. Each must then still answer them once the faults
-//! have healed. An error is an answer, and so is a reply after the client's timeout.
+//! In some systems, only the leader answers a kind of request, and followers ignore it. That is
+//! ruled out if all members were answering such requests during the same period. Each member must
+//! then still answer them once the faults have healed. An error is an answer, and so is a reply
+//! after the client's timeout.
 //!
 //! ```text
 //!   n0   ok   ok   ok   ok   ok   ok   ok   ok      n0   ok   ok   ok   ··   ··   ··
@@ -169,7 +170,8 @@ impl Answers<'_> {
         let is_unavailable = operation
             .cause_kind()
             .is_some_and(|kind| kind.as_str() == ErrorCode::TemporarilyUnavailable.name());
-        // The error may be the reply to a follow-up request that `probe` is not about.
+        // Disregard the error if the operation has served `probe` all the same. The error then came
+        // from the operation's follow-up request, and `probe` is about its main request.
         self.is_answered(op, probe)
             && (!is_unavailable || probe.is_served_by(operation, self.workload))
     }
@@ -239,13 +241,15 @@ impl Answers<'_> {
                 has_succeeded = false;
                 continue;
             }
-            // Rounds must not overlap, or a new leader's backlog could fill several of them.
+            // Count only the requests that were invoked after the previous round ended. Otherwise a
+            // new leader that answers many old requests at once could count in several rounds.
             if operation.invoked < round_start || !self.is_handled(op, probe) {
                 continue;
             }
 
-            // All members may answer with errors while they have no leader. A success counts only
-            // if a whole round follows it.
+            // Require a success before the last round. While there is no leader, even followers may
+            // answer, with errors. A success shows that there is a leader, and the round after it
+            // shows that the other members still answer.
             if rounds + 1 < MIN_ROUNDS {
                 has_succeeded |= probe.is_served_by(operation, self.workload);
             }
@@ -270,9 +274,9 @@ impl Answers<'_> {
     /// Looks for a period at the start of the run in which all `members` were answering. The period
     /// may be as brief as one request.
     ///
-    /// Each member must have answered before it missed any request. A single leader could have been
-    /// replaced before the others were first asked, so the periods in which two of the members
-    /// answered must also overlap.
+    /// Each member must have answered before it missed any request. That alone could also happen if
+    /// only leaders answer, and each member was the leader when it was first asked. The periods in
+    /// which the members answered must therefore overlap for at least two members.
     fn answered_from_the_start(&self, probe: &Probe, members: &BTreeSet<usize>) -> bool {
         // The times of the first and the last answer of each member, until it missed a request.
         let mut spans: BTreeMap<usize, (Nanos, Nanos)> = BTreeMap::new();
@@ -389,7 +393,9 @@ impl Answers<'_> {
         let mut ignored = self.recent(probe, node).ignored;
         ignored.retain(|&op| Time(self.history.operations[op].invoked) >= last_fault);
 
-        // A follow-up request cannot use a new key, so one blocked key may explain all of them.
+        // Ignored follow-up requests prove no hang if they all access one key, because the node may
+        // be blocked on that key alone. Unlike other probes, a follow-up cannot be retried with a
+        // new key to rule that out.
         if probe.kind == ProbeKind::FollowUp && self.share_a_key(&ignored) {
             return false;
         }

@@ -18,8 +18,9 @@ use crate::cluster::Cluster;
 use crate::config::{Config, Rate};
 use crate::context::Context;
 
-/// The lowest rate, in operations per second. Without this minimum, `swelkie shrink` could produce
-/// a stall merely by removing the operations of the main phase.
+/// The lowest rate, in operations per second. The rate of the load follows that of the main phase,
+/// which `swelkie shrink` reduces when it minimizes a failing run. Without this minimum, the load
+/// could become so light that a correct cluster stalls.
 const MIN_RATE: f64 = 10.0;
 /// The highest rate, and the maximum number of operations in a row without a success. These limits
 /// bound the cost of simulating a cluster that is really stuck.

@@ -44,9 +44,9 @@ use crate::context::{Context, Effect};
 use crate::messaging::Directory;
 use crate::violations::ViolationKind;
 
-/// A simulation waits for at least this many mean link latencies. If the network is slow compared
-/// to its election timeout, a consensus protocol elects a leader only by luck, but does so
-/// eventually.
+/// In a simulation, the timeout of the phase is at least this many times the mean link latency. If
+/// the network is slow compared to its election timeout, a consensus protocol elects a leader only
+/// by luck, but does so eventually.
 const LINK_LATENCIES: u32 = 1000;
 /// The time by which the phase is extended for a member that is still exiting and restarting.
 const EXTENSION: Duration = Duration::from_secs(5);
@@ -139,12 +139,13 @@ impl ProgressConfig {
     }
 }
 
-/// Returns the time for which a node whose clock has stepped back may wait for it to catch up.
+/// Returns how long a node may stall after a fault has set its clock back, while it waits for the
+/// clock to reach its earlier value again.
 fn catch_up(cluster: &Cluster) -> Duration {
     cluster.nemesis.largest_clock_step().saturating_mul(2)
 }
 
-/// The occasion of a [`ProgressPhase`].
+/// The point in a run at which a [`ProgressPhase`] takes place.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Occasion {
     /// A round of the majority phase, which does not test individual members.
@@ -255,8 +256,9 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &mut Context,
     ) -> Option<ProgressPhase> {
-        // Also try the operations that have never worked so far. If one of them works after the
-        // final heal, its failure in this round counts.
+        // Also try the operations that have never worked so far. If such an operation fails in this
+        // round but works once all faults have ended, the cluster does support it, and the failure
+        // counts against the round.
         let workload = operations.workload();
         let mut probes = progress::required_probes(workload, operations.history());
         for probe in workload.probes(operations.history()) {
@@ -531,7 +533,8 @@ impl ProgressPhase {
         cluster: &Cluster,
         cx: &Context,
     ) -> bool {
-        // Every earlier trial can show that a member answers, so these are planned last.
+        // Plan the `MemberAnswers` trials only when all other trials are over. Any of those may
+        // show that a member answers, which makes its `MemberAnswers` trial unnecessary.
         if self.agenda.is_empty() && self.occasion == Occasion::End && !self.has_answer_trials {
             self.has_answer_trials = true;
             let unresponsive =
@@ -603,7 +606,9 @@ impl ProgressPhase {
                 } else if load.pending() == self.prober.pending() {
                     Some(Step::GiveUp(std::mem::take(stalled)))
                 } else {
-                    // Any remaining probes may have failed only because of contention.
+                    // Some probes have succeeded under load. Retry the others one at a time,
+                    // because they may have failed only through contention with concurrent
+                    // requests.
                     Some(self.prober.continue_with(now, load.pending()))
                 }
             }
@@ -739,7 +744,8 @@ impl ProgressPhase {
         }
         self.record.stuck_member = Some(stuck);
 
-        // End the phase, because each further member would take as long.
+        // End the phase at the first stuck member, because confirming that another member is stuck
+        // would take just as long again.
         Next::EndOfPhase
     }
 

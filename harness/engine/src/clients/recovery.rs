@@ -478,7 +478,8 @@ impl RecoveryPhase {
             return None;
         }
 
-        // One extra round is needed, because the first may have overlapped the end of a fault.
+        // Require one round more than the `MIN_UNANSWERED` requests that prove a hang. The first
+        // round may have overlapped the end of a fault, and then proves nothing.
         let has_enough_rounds = self.rounds as usize > liveness::MIN_UNANSWERED;
         let is_conclusive = has_enough_rounds || !liveness::is_inconclusive(operations.history());
         // Keep going until a round's first request times out at or after the deadline. Otherwise
@@ -509,7 +510,8 @@ impl RecoveryPhase {
         } else {
             self.recovered = None;
 
-            // The backoff may have grown past its limit while the reads were correct.
+            // Cap the backoff, which doubles after every round. The cap applies only while the
+            // nodes have not converged, so earlier correct rounds may have left it far higher.
             let limit = MAX_BACKOFF.max((now - self.start) / LATE_BACKOFF_DIVISOR);
             self.backoff = self.backoff.min(limit);
         }

@@ -274,8 +274,9 @@ impl PeerMonitor {
 fn follows_promptly(now: Time, arrived: Time, previously_sent: Option<Time>) -> bool {
     let delay = now - arrived;
 
-    // If the "request" arrived closer to the node's previous message than to this one, it may
-    // really be the peer's acknowledgment of that message, such as a heartbeat.
+    // If the "request" arrived closer to the node's previous message than to this one, the roles
+    // may be reversed: the node sends periodic messages, such as heartbeats, and the "request" is
+    // the peer's acknowledgment of the previous one.
     let may_be_acknowledgment = previously_sent.is_some_and(|sent| sent + delay >= arrived);
     delay <= MAX_DELAY && !may_be_acknowledgment
 }

@@ -151,9 +151,9 @@ impl MajorityPhase {
             return Err(MajorityObstacle::Crash);
         }
 
-        // Wait for the recovery time before probing. A cluster may stop working only once its
-        // timers have detected the fault, and a node that has come back may need just as long to
-        // catch up.
+        // Wait for the recovery time before probing. A cluster may keep working at first, and break
+        // only when its timers detect the fault, so an earlier probe could miss the failure. After
+        // a heal, a node that has come back may need just as long to catch up.
         let start = now + self.config.recovery_timeout();
         match completed {
             Step::Settling => {

@@ -156,8 +156,9 @@ impl Engine {
             return false;
         }
 
-        // If a write seems lost, keep waiting until `max_loss_wait`. A search wants to find lost
-        // writes too, and only the rest of the wait can confirm the loss.
+        // If a write seems lost, keep waiting until `max_loss_wait`. Ending now would report only
+        // the other violation, but a search for bugs should find the lost write too. The write
+        // counts as lost only if it is still missing after the wait.
         if has_separate_loss(&verdict) {
             self.cx.was_shortened |= is_loss_overdue;
             return is_loss_overdue;

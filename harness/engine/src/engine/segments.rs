@@ -82,9 +82,9 @@ impl Engine {
         }
     }
 
-    /// Executes an activation of a `reset` fault, which is one start of that fault. Its resets
-    /// bypass the network, so that both ends learn of them at once, whatever other faults are
-    /// active.
+    /// Resets the TCP connections that an *activation*, or one start, of a `reset` fault selects.
+    /// The resets bypass the network, so that both ends of a connection learn of them at once,
+    /// whatever other faults are active.
     pub(super) fn reset_connections(&mut self, now: Time, activation: usize) {
         for resets in self.cluster.transport.forge_resets() {
             let nemesis = &mut self.cluster.nemesis;

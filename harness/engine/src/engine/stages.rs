@@ -695,7 +695,8 @@ impl Stages {
             recovery.convergence().conclusion(healed)
         };
 
-        // Without final reads, recovery ends early only if there is nothing left to wait for.
+        // Without final reads, the nodes have always had enough time, because recovery then ends
+        // before its deadline only if there is nothing left to wait for.
         let end = self.milestones.end_of_recovery();
         let had_enough_time = !has_final_reads || recovery.has_expired(end);
         RecoverySummary {

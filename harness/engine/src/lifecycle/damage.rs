@@ -91,8 +91,9 @@ impl Fleet {
             circumstances::note_damage(since..=end, node, self, cx);
 
             // Close the violations since the damage, so that later ones are recorded separately.
-            // Only the first occurrence of each kind is judged, so an excused one would otherwise
-            // hide those of the restarted node.
+            // The log keeps only the first occurrence of each kind, and the verdict is based on
+            // that. A violation that the damage excuses would otherwise hide a later violation of
+            // the same kind by the wiped node.
             cx.violations.close(node, since);
             self.forget_dead_thread_since(since, node);
         }

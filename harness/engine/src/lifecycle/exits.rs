@@ -204,8 +204,8 @@ impl Fleet {
         }
 
         // The node may be exiting only because it needs a peer that is down for good, so record
-        // that as an excuse. A peer that kept exiting itself does not count: it may merely have
-        // been the first to miss the deadline.
+        // that as an excuse. A peer that is down because it also kept exiting is no excuse. Both
+        // nodes may have the same bug, and the peer was merely declared crashed first.
         let kept_exiting = |peer: usize| {
             self.process(peer).has_failed() && self.nodes[peer].unstable_since.is_some()
         };

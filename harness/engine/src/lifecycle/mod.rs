@@ -386,7 +386,8 @@ impl Fleet {
         self.is_initialized(ProcessId::of_node(node))
     }
 
-    /// Returns `true` if the node is down for good. Only a [write-off](WriteOff) can be undone.
+    /// Returns `true` if the node is down for good. Such a node comes back only if it was [written
+    /// off](WriteOff) because of damaged files, and a later fault wipes those files.
     pub(crate) fn is_lost(&self, node: usize) -> bool {
         self.process(node).stays_down || self.process(node).has_failed()
     }

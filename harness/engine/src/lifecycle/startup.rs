@@ -162,7 +162,9 @@ impl Fleet {
             return ControlReply::Unexpected;
         };
 
-        // Only a node restarts, so the reply of any other process can only be to the last request.
+        // Check `in_reply_to` only for a node, where it tells this reply from one to a request
+        // before a restart. Other processes never restart, so they can only be answering the last
+        // request.
         let state = &mut self.processes[process];
         let is_node = state.kind.node().is_some();
         let msg_id = header.in_reply_to();

@@ -19,7 +19,8 @@ const PARTIAL_LINE_TIMEOUT: Duration = Duration::from_secs(1);
 const END_LINES: &str = "end every message with a newline and flush stdout";
 
 impl Fleet {
-    /// Records that a process has completed a line. Returns `true` if the line should be a message.
+    /// Records that a process has completed a line. Returns `true` if the caller should parse the
+    /// line as a message.
     pub(crate) fn on_line(&mut self, process: ProcessId, line: &[u8], cx: &mut Context) -> bool {
         let state = &mut self.processes[process];
         state.partial_line = None;

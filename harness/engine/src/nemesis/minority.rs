@@ -75,9 +75,9 @@ impl Nemesis {
         cx: &Context,
     ) {
         // Kill the minority only if each of its nodes has been killed and restarted before, and
-        // keeps its state somewhere. Every member gets its turn, so kills would erase all state
-        // that is kept only in memory. The earlier kill is required because writing files does not
-        // by itself show that a node is meant to survive a kill.
+        // keeps its state somewhere. Over all rounds, every member may be killed, so state that is
+        // kept only in memory would be erased from the whole cluster. The earlier kill is required
+        // because writing files does not by itself show that a node is meant to survive a kill.
         let mut alive = minority.iter().filter(|&&node| !fleet.is_lost(node));
         let may_kill =
             alive.all(|&node| fleet.has_restarted_after_kill(node) && fleet.keeps_state(node, cx));

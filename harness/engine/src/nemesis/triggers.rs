@@ -279,10 +279,11 @@ impl Nemesis {
         }
 
         let is_between_nodes = directory.is_node(packet.src) && directory.is_node(packet.dest);
-        // `busiest` is the node that sends the most messages, and is meant to find the leader.
-        // Between nodes alone, a follower that relays the log may send more than the leader. So
-        // also count the messages to adapters, which connect clients to servers: their client
-        // libraries prefer the leader, so the leader sends most of those replies.
+        // `busiest` is the node that sends the most messages, and is meant to find the leader. If
+        // only messages between nodes counted, a follower that relays the log could send more than
+        // the leader. So also count the replies to adapters, which connect clients to servers. The
+        // client libraries in adapters prefer the leader, so the leader sends most of those
+        // replies.
         if let Some(activity) = &mut self.senders.activity
             && directory.is_node(packet.src)
             && packet.src != packet.dest

@@ -324,7 +324,8 @@ impl Transport {
                     return Err(reason);
                 }
 
-                // Whichever later segment arrives first completes the handshake.
+                // The connect has been answered, so any further segment from the client completes
+                // the handshake, even if it has overtaken `Frame::Established`.
                 end.state = EndState::Live(host.accept(now, &mut out));
             }
         }

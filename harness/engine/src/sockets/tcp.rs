@@ -227,9 +227,9 @@ impl Socket {
                 let has_read = std::mem::take(&mut self.has_read);
                 out.send(Tcp::ProbeAck { has_read });
             }
-            // The peer is reading, so restart the timeout of the full window. Its credit has not
-            // arrived only because credit is returned in batches, and Linux would have opened the
-            // window by now.
+            // The peer is reading, so restart the timeout of the full window. The window is still
+            // full here only because credit is returned in batches. On Linux, the read would
+            // already have opened the window.
             Tcp::ProbeAck { has_read: true } if self.closed_since.is_some() => {
                 self.closed_since = Some(now);
             }

@@ -24,10 +24,12 @@ const MIN_BACKLOG: u64 = 8;
 /// The maximum number of distinct messages tracked per node. Beyond it, every count is decremented,
 /// as in the Misra-Gries heavy hitters algorithm.
 const MAX_TRACKED: usize = 10_000;
-/// Number of copies that must arrive during one request for the node to count as busy.
+/// Number of copies that some node must have received between a client's request and its reply,
+/// before `ongoing_storm` reports anything.
 const BUSY_COPIES: u64 = 3;
-/// Number of links that may each carry as many copies of a message as the detector's limit. With
-/// more links, the allowance per link shrinks, down to `limit / FULL_LIMIT_LINKS`.
+/// The number of links up to which each link adds the detector's whole `limit` to the allowed total
+/// of copies of a message. With more links, the total stops growing, except that it is always at
+/// least `limit / FULL_LIMIT_LINKS` per link.
 const FULL_LIMIT_LINKS: u64 = 20;
 
 /// The message storm detector. See the [module documentation](super).
@@ -182,8 +184,8 @@ impl StormDetector {
 }
 
 impl Backlog {
-    /// Returns the most copies that ever arrived while a request was waiting that has since been
-    /// answered.
+    /// Returns the highest number of copies that arrived between a client's request and the node's
+    /// reply. A request that is still unanswered does not count.
     fn answered_peak(&self) -> u64 {
         self.earlier_peak.max(copy_count(self.last_peak.as_ref()))
     }

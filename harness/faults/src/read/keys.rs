@@ -18,8 +18,8 @@ pub(super) fn suggest_synonym(error: Diagnostic, source: &Source) -> Diagnostic 
         return error;
     };
 
-    // Maelstrom has separate options for the distribution of latencies, but a schedule writes it in
-    // the value of `latency`.
+    // The command line has a separate `--latency-dist`, as in Maelstrom. A schedule writes the
+    // distribution and its parameters in the value of `latency`.
     if matches!(written, "latency-dist" | "latency-sd" | "latency-alpha") {
         return error
             .with_help(r#"write latency = "100ms exponential", or "100ms normal sd=20ms""#);

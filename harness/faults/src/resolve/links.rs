@@ -85,7 +85,7 @@ impl Resolver<'_> {
             .iter()
             .map(|senders| cluster.node_set(senders))
             .collect();
-        // Services receive from everybody.
+        // The ring covers only nodes. Give each service an empty set of blocked senders.
         grudge.resize(cluster.named_count(), cluster.empty_set());
         Links::Grudge(grudge)
     }

@@ -120,9 +120,9 @@ impl Resolver<'_> {
         reactive.optional =
             reactive.on.is_some() || matches!(kind, FaultKind::Operator | FaultKind::Corrupt);
 
-        // Replace the drawn targets of a corruption with the run's single victim. The keyword for
-        // the targets, such as `minority`, is treated as an upper limit on their number, and always
-        // allows one node.
+        // Replace the drawn targets of a corruption with the run's single victim. This does not
+        // contradict a keyword such as `minority`: for a corruption, the keyword only limits the
+        // number of targets, and every usable keyword allows at least one node.
         if let (FaultKind::Corrupt, Action::Process { nodes, .. }) = (kind, &mut action) {
             nodes.clear();
             reactive.targets = Some(DynamicTargets::Targets(Members {

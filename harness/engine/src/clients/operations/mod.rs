@@ -512,7 +512,8 @@ impl Operations {
                 || cluster.was_disturbed_since(operation.node, Time(operation.invoked)),
         }));
 
-        // A result is held only while a follow-up request is outstanding.
+        // If `pending.result` is set, the main request has succeeded and only the follow-up has
+        // failed, so the operation is still `ok`.
         if let Some(main_result) = pending.result.take() {
             self.succeed(now, slot, main_result.value, Some(&main_result.json), cx);
             return;
@@ -601,7 +602,8 @@ impl Operations {
             Some(json) => Cow::Borrowed(json),
             None => pending.invocation.json(&self.history.values),
         };
-        // The reply of a successful operation is already its result.
+        // Record a client program's reply only if the operation did not succeed. After a success,
+        // `value` already contains the reply.
         let reply = match &pending.reply {
             Some(reply) if operation.outcome != Outcome::Ok => Some(reply.payload.body.text()),
             _ => None,
@@ -651,8 +653,8 @@ impl Operations {
         let mut nodes = liveness::unresponsive_since(&self.history, quiet_since);
         nodes.retain(|&node| {
             let silence = self.history.nodes[node].last_served..=now.nanos();
-            // Check for an adapter and for damage directly, because those two circumstances may not
-            // be recorded until the end of the run.
+            // A node is also excused if it has an adapter or damaged files. Ask the fleet about
+            // these two excuses, because `cx.circumstances` may not have them until the run ends.
             let is_excused = cluster.fleet.has_adapter(node)
                 || cluster.fleet.is_damaged(node)
                 || cx.circumstances.excuses_silence(node, silence);

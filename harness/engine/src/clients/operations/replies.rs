@@ -60,7 +60,8 @@ impl Operations {
     ) -> ReplyOutcome {
         let fields = ReplyFields::parse(&packet.payload.body);
 
-        // A client program chooses its own ids, so any reply may answer an earlier request too.
+        // Check every reply to a client program against the requests that have timed out. The
+        // program chooses its own `msg_id`s, so an earlier request may have had the same id.
         if self.has_programs
             && let Some(in_reply_to) = fields.in_reply_to()
         {
@@ -78,7 +79,8 @@ impl Operations {
 
         let op = pending.op;
         let Operation { f, invoked, .. } = self.history.operations[op];
-        // A result is held only after the main request has succeeded.
+        // `pending.result` is set once the main request has succeeded. If it is set, this reply is
+        // therefore to the follow-up.
         let is_follow_up = pending.result.is_some();
 
         // Count the reply for both nodes, because the node that was asked may have forwarded the
@@ -119,9 +121,10 @@ impl Operations {
         }
     }
 
-    /// Returns `true` if the slot's read may have been answered by another server, or by a later
-    /// incarnation of the same one. Such a read must be discarded, because the checkers of sets
-    /// expect the reads of one incarnation to be monotonic.
+    /// Returns `true` if the slot's read went through an adapter whose server has not been
+    /// listening for the whole time since the invocation. The adapter may then have got the answer
+    /// from another server, or from the same server after a restart. Such a read must be discarded,
+    /// because the checkers of sets expect a node's reads to be monotonic between restarts.
     fn is_read_across_restart(&self, slot: usize, cluster: &Cluster) -> bool {
         let Some(pending) = &self.slots.get(slot).pending else {
             return false;
