@@ -159,8 +159,9 @@ pub struct OrderedDiskCall {
 pub struct Watch {
     /// Texts that the node may write to stderr.
     pub stderr_texts: &'static [&'static str],
-    /// The name of a file in any directory. Small writes to files are not intercepted, so the node
-    /// is assumed to write to the file at any time once it has opened it.
+    /// The name of a file in any directory. The tracer does not look for individual writes to this
+    /// file. Once the node has opened the file, the tracer assumes that the node may have written
+    /// to it whenever it has run.
     pub file_name: &'static str,
 }
 

@@ -5,9 +5,9 @@
 //! When a process exits, its pipes may still hold output. The exit is therefore reported only once
 //! both pipes have ended, or after 100 ms. Any descendants of the process are then killed.
 //!
-//! When stdout ends in the middle of a line, that line is reported as a fragment. The end of stdout
-//! usually means that the process is exiting, so it is reported only if the process is still
-//! running 100 ms later.
+//! When stdout ends in the middle of a line, that line is reported as a fragment. The closing of
+//! stdout is itself reported only if the process is still running 100 ms later, because it usually
+//! just means that the process is exiting.
 
 use swelkie_engine::{Exit, IncarnationId, Input, ProcessId, ProcessInput};
 use swelkie_protocol::Time;

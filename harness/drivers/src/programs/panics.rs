@@ -108,7 +108,8 @@ fn has_death_marker(output: &[u8]) -> bool {
 }
 
 /// Returns `true` if `line` starts the report that a runtime prints for an error which nothing has
-/// handled. In Go, C++, .NET and Node.js, such an error ends the process.
+/// handled. Go, C++, .NET and Node.js are left out, because there such an error ends the whole
+/// process, and not just one thread.
 fn reports_death(line: &[u8]) -> bool {
     if !has_death_marker(line) {
         return false;

@@ -27,7 +27,8 @@ use crate::{linux, platform};
 
 /// The maximum number of file descriptors per message: stdin, stdout and stderr.
 const MAX_FDS: usize = 3;
-/// The size of a frame's length prefix in bytes. Both ends run the same executable.
+/// The size of a frame's length prefix in bytes. The prefix is a native `usize`, which is safe
+/// because both ends run the same executable.
 const HEADER_LEN: usize = size_of::<usize>();
 
 /// One end of a channel, which sends messages of type `S` and receives messages of type `R`.

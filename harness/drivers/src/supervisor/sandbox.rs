@@ -1,9 +1,10 @@
 //! A sandbox that gives traced programs the same environment in every run.
 //!
-//! Programs run in their own PID namespace. The run directory is mounted at a fixed path, and each
-//! node has a mount namespace with its [own `/run` and `/dev/shm`](super::private_mounts). If the
-//! system does not allow these namespaces, programs run without them. A directory in `/tmp`, the
-//! [stand-in](super::stand_in), then takes the place of the run directory.
+//! Programs run in their own PID namespace, and the run directory is mounted at a fixed path.
+//! Unless the nodes use the host's network, each has a mount namespace with its [own `/run` and
+//! `/dev/shm`](super::private_mounts). If the system does not allow these namespaces, programs run
+//! without them. A directory in `/tmp`, the [stand-in](super::stand_in), then takes the place of
+//! the run directory, if `/tmp` is suitable.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;

@@ -23,7 +23,8 @@ const PATH_COUNT: u64 = 0x1000;
 const PARENT: &str = "/tmp";
 /// The free space that is enough for any run.
 const AMPLE_BYTES: u64 = 4 << 30;
-/// Linux's `ST_NOEXEC`. Other systems have no name for it, and no simulation either.
+/// Linux's `ST_NOEXEC`. The value is spelled out because other systems do not define the constant.
+/// They cannot simulate programs, so this code never runs there.
 const NOEXEC: u64 = 8;
 
 pub(super) struct StandIn {

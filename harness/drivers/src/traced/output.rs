@@ -32,9 +32,9 @@ impl Driver<'_> {
         }
         self.write_stderr_log(process.id.process, &chunks);
 
-        // Report the disk calls before the socket commands, which is the order in which they
-        // happened. A send on a socket ends the node's step, so no later disk call can have
-        // completed.
+        // Report the disk calls before the socket commands, which is normally the order in which
+        // they happened. After a send on a socket, the tracer returns instead of skipping ahead in
+        // time, so a later disk call is still waiting for its latency.
         let mut chunks = chunks.into_iter();
         let mut reported = 0;
         let mut has_sent = false;

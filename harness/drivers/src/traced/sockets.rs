@@ -48,8 +48,9 @@ impl Driver<'_> {
     pub(super) fn report_socket_commands(&mut self, process: &TracedProcess) -> bool {
         let commands = self.tracer.take_socket_commands(process.tracer_index);
         let has_sent = commands.iter().any(swelkie_tracer::is_send);
-        // A real server sends no messages, so its traffic is what shows that it has coped with any
-        // refused system calls.
+        // Take a send as proof that the process has coped with any system calls that the tracer has
+        // refused. Other nodes prove that with a message on stdout, but a real server, such as a
+        // database, writes no such messages.
         if has_sent && self.is_server(process.id.process) {
             self.tracer.resolve_refusals(process.tracer_index);
         }

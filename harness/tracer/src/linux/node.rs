@@ -162,9 +162,10 @@ impl VirtualHost {
         self.charge_polling_call();
     }
 
-    /// Charges time for a call that achieves nothing, such as a read that fails with `EAGAIN`. A
-    /// node that makes only such calls is polling until some time has passed. The cost therefore
-    /// grows quadratically with the number of consecutive calls, up to a millisecond per call.
+    /// Charges time for a call that achieves nothing, such as a read that fails with `EAGAIN`. The
+    /// cost grows quadratically with the number of consecutive calls, up to a millisecond per call.
+    /// A node that makes only such calls is waiting for time to pass, and the growing cost lets it
+    /// get there with fewer calls.
     pub(crate) fn charge_polling_call(&mut self) {
         const CALLS_PER_STEP: u64 = 128;
 

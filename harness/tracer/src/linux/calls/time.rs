@@ -149,7 +149,7 @@ pub(super) fn sysinfo(tracer: &mut Tracer, call: &Call) -> CallAction {
     CallAction::Return(0)
 }
 
-/// Sets a field of a C struct that is 8 bytes long, including any padding after it.
+/// Sets a field of a C struct. The field and any padding after it must take up 8 bytes.
 fn set_field(bytes: &mut [u8], offset: usize, value: u64) {
     bytes[offset..offset + 8].copy_from_slice(&value.to_le_bytes());
 }

@@ -7,9 +7,10 @@
 //! ```
 //!
 //! The debugger sits between the scheduler and ptrace. The scheduler never sees the stops that the
-//! debugger causes, which are called *traps*. It serves gdb on the tracer's thread, so nothing else
-//! in the run happens meanwhile. gdb can neither choose which thread runs, nor write memory or
-//! registers, nor suppress a signal. The execution is therefore the same as without a debugger.
+//! debugger causes, which are called *traps*. The debugger serves gdb on the tracer's thread, so
+//! nothing else in the run happens meanwhile. gdb can neither choose which thread runs, nor write
+//! memory or registers, nor suppress a signal. The execution is therefore the same as without a
+//! debugger.
 //!
 //! gdb sees one process. Its threads are those of all processes of the node that run the selected
 //! [`program`], even after the node has been restarted. Without ASLR, they all have the same

@@ -60,7 +60,8 @@ impl RecentWrites {
         }
         self.record_change(range.clone());
 
-        // The order of the calls matters only until the first sync.
+        // Track which write was the last only until the first sync, because only
+        // `never_synced_data` needs to know.
         if self.last_synced.is_empty() {
             let previous = std::mem::replace(&mut self.last_write, range.clone());
             if !previous.is_empty() {
@@ -83,7 +84,7 @@ impl RecentWrites {
         }
     }
 
-    /// Returns the parts of `contents` that precede the last synced write.
+    /// Returns the parts of `contents` that were written earlier than the last synced write.
     fn settled_data(&self, contents: &Contents) -> RangeSet<u64> {
         // If the data of the last synced write has been removed again, return no parts. An earlier
         // record is now the end of the log, and we do not know where that record starts.
@@ -98,10 +99,11 @@ impl RecentWrites {
         earlier.flat_map(|gap| data_in(contents, &gap)).collect()
     }
 
-    /// Returns the parts of `contents` that precede the last write, if the file was never synced.
+    /// Returns the parts of `contents` that were written earlier than the last write, if the file
+    /// was never synced.
     ///
-    /// Data that no recorded call has written is left out. It may have been synced before a power
-    /// failure, which erases the records.
+    /// Data that no recorded call has written is left out. Such data may have been synced after
+    /// all, because a power failure makes the tracer forget all earlier writes and syncs.
     fn never_synced_data(&self, contents: &Contents) -> RangeSet<u64> {
         if !self.last_synced.is_empty() || data_in(contents, &self.last_write).is_empty() {
             return RangeSet::new();

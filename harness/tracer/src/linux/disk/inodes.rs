@@ -183,8 +183,9 @@ impl Inodes {
     }
 
     /// Records that the tracer's caller has set up a fresh data `directory` at `time`, which may
-    /// contain initial data. The directory itself keeps its real inode number, because a node can
-    /// see that number before any file has changed.
+    /// contain initial data. The directory itself keeps its real inode number. The tracer
+    /// substitutes records only once some file has changed, so a node may see the real number
+    /// first, and that number must not change later.
     pub(crate) fn reset_directory(&mut self, directory: &Path, time: u64) {
         // Treat the files of the initial data as newly created. They are a fresh copy, so their
         // real inode numbers and times differ in every run.
@@ -210,7 +211,8 @@ impl Inodes {
     /// Remembers the records of a data `directory` by path, for [`Inodes::restore_directory`].
     pub(crate) fn save_directory(&mut self, directory: &Path, time: u64) {
         let mut records = BTreeMap::new();
-        // Ignore errors. A file that cannot be listed merely counts as new after the restore.
+        // Ignore an error. It ends the walk, and the files that were not reached merely count as
+        // new after the restore.
         _ = disk::walk(directory, &mut |path, file| {
             if let Some(record) = self.get(Inode::of(file), file.mode()) {
                 records.insert(path.to_owned(), record);

@@ -206,7 +206,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Records that the next sync must read the whole tree, because a call has bound a socket.
+    /// Records that the next sync must read the whole tree, because a call has bound a Unix socket,
+    /// which may have created a file anywhere in the directory.
     pub(crate) fn record_stale(&mut self) {
         self.is_stale = true;
     }

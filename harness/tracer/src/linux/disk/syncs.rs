@@ -180,7 +180,8 @@ fn is_intact(write: &FailedWrite, file: &File) -> bool {
     file.read_exact_at(&mut bytes, write.offset).is_ok() && bytes == write.bytes
 }
 
-/// Describes the loss of `writes` to the file `name`, separately for each tag.
+/// Describes the loss of `writes` to the file `name`, separately for each `tag`, which identifies
+/// the failed sync.
 fn describe_losses(writes: &[FailedWrite], name: &Path) -> Vec<LostWrites> {
     let mut bytes_by_tag: BTreeMap<usize, usize> = BTreeMap::new();
     for write in writes {

@@ -128,8 +128,9 @@ impl Limits {
         self.0.get(number).copied().ok_or(Errno::INVAL)
     }
 
-    /// Changes a limit, and returns the one that the kernel should enforce. Any user may raise a hard
-    /// limit, since the initial ones are lower than those of most hosts.
+    /// Changes a limit, and returns the one that the kernel should enforce. Unlike Linux, this lets
+    /// any user raise a hard limit. Some initial hard limits are lower than those of most hosts, so
+    /// a program may ask for a value that it would get natively.
     pub(crate) fn set(&mut self, number: usize, limit: Limit) -> Result<Limit> {
         let resource = KINDS.get(number).ok_or(Errno::INVAL)?.resource;
         if limit.soft > limit.hard {

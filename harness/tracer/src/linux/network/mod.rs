@@ -198,9 +198,9 @@ impl Network {
     }
 
     /// Makes room in the placeholders that are filling up, before `call` waits on an epoll
-    /// instance. A placeholder is sent one byte for each arrival, and can hold only so many.
-    /// Edge-triggered `epoll` then still reports the next arrival at each socket, even if the
-    /// program never reads from it.
+    /// instance. Each time that data or a connection arrives at a socket, its placeholder is sent
+    /// one byte, up to a limit. Once that limit is reached, edge-triggered `epoll` would not report
+    /// further arrivals to a program that never reads from the socket.
     pub(crate) fn prepare_for_edges(&mut self, call: &Call) {
         let mut injector = Injector::new(call);
         for id in std::mem::take(&mut self.crowded) {

@@ -156,7 +156,8 @@ pub(super) struct Placeholder {
     pub(super) events: PollFlags,
     /// The number of marks that the program's end has not received.
     marks: usize,
-    /// The socket's number of arrivals at the last mark.
+    /// The number of *arrivals*, the times that data or a connection had reached the simulated
+    /// socket, when the last mark was sent.
     marked_arrivals: u64,
 }
 

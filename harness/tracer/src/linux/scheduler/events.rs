@@ -127,7 +127,8 @@ impl Tracer {
         let poll_streak = self.nodes[call.node].poll_streak;
         let action = handler(self, call);
 
-        // Unless the handler has charged the call as a poll, the node is no longer just polling.
+        // A handler increments `poll_streak` for a call that achieves nothing, such as a read that
+        // fails with `EAGAIN`. Any other call ends the streak.
         let node = &mut self.nodes[call.node];
         if node.poll_streak == poll_streak {
             node.poll_streak = 0;
@@ -220,7 +221,8 @@ impl Tracer {
         if node.halt_after_output && call.is_write() && node.pipes.has_output() {
             return self.halt_after_output(id);
         }
-        // The caller must see the end of a disk call before the program does.
+        // If a halt is pending, do not resume the thread yet. The tracer's caller must learn that a
+        // disk call has ended before the program does.
         if node.pending_halt.is_some() {
             self.make_next(id, Resume::Run);
             return Flow::Descheduled;

@@ -58,7 +58,8 @@ impl Tracer {
                 self.make_ready(id, Resume::Run);
             }
             ThreadState::Ready(Resume::Event(StopReason::VforkDone)) => {}
-            // The thread would lose the stop that is yet to be handled.
+            // Leave a thread alone if the handling of its current ptrace stop has been deferred.
+            // Resuming the thread would lose that stop.
             ThreadState::Ready(Resume::Event(_))
             | ThreadState::Waiting(Wait::Retry(Resume::Event(_)), _) => return,
             ThreadState::Ready(_) | ThreadState::Waiting(..) => {}

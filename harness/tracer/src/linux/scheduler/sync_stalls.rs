@@ -11,8 +11,9 @@
 //! Each stall is followed by a *rest* of twice its length, in which the node normally does not
 //! stall. The node is thus slower than usual, but catches up with its work. With that rule alone,
 //! code that runs often, such as request handlers, would get nearly all stalls, and a timer's code
-//! hardly any. The first hits of each [`Site`] may therefore stall during a rest. The node then
-//! owes that rest, up to a limit.
+//! hardly any. The first hits of each [`Site`] may therefore stall during a rest. The remainder of
+//! the interrupted rest is then *owed*: it is added to the next rest. A node that owes too much
+//! does not stall.
 
 use std::collections::BTreeMap;
 
@@ -46,14 +47,16 @@ pub(crate) struct Site {
     address: u64,
     /// The stack pointer modulo the alignment of stacks, so that it is the same in every thread.
     depth: u64,
-    /// The stack of a process's first thread is not aligned, so its depths are not comparable.
+    /// `true` for the first thread of a process. Its stack is not aligned, so its `depth` cannot be
+    /// compared with that of other threads.
     is_leader: bool,
 }
 
 impl Site {
     /// Returns the site at which a `thread` with these `registers` is stopped.
     pub(crate) fn of(thread: &Thread, registers: &Registers) -> Site {
-        /// The size of Go's smallest stacks, in bytes. Those of threads are aligned to pages.
+        /// The size of Go's smallest stacks, in bytes. The stacks of OS threads are aligned to
+        /// pages, and thus to this size too.
         const STACK_ALIGNMENT: u64 = 2048;
 
         Site {
@@ -153,7 +156,8 @@ impl SyncStalls {
         let owed_rest = self.rested_at.saturating_sub(now);
 
         let delay = if *hit_count <= NEW_SITE_HITS && owed_rest <= MAX_OWED_REST {
-            // There may be no second chance, so wait long enough for another request to arrive.
+            // A new site may never be hit again, so stall long enough for another request to
+            // arrive.
             self.rng.random_range(MAX_DELAY / 2..=MAX_DELAY)
         } else if owed_rest == 0 && self.rng.random_ratio(1, 3) {
             // Stall at only a third of the hits. Otherwise only the first lock of a handler would

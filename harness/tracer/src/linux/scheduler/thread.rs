@@ -414,7 +414,8 @@ pub(crate) struct Transfer {
     pub(crate) deadline: Deadline,
 }
 
-/// A wait until a simulated socket changes and then has one of some events.
+/// A wait for a simulated socket. It ends once the socket has changed since the start of the wait,
+/// and has one of `events`.
 pub(crate) struct SocketWait {
     id: SocketId,
     events: PollFlags,

@@ -32,7 +32,8 @@ impl Tracer {
         self.expire_timers(node);
     }
 
-    /// Wakes the threads of a node that the explorer has stalled.
+    /// Wakes the *stalled* threads of a node, which the explorer has suspended at random in order
+    /// to find races.
     pub(crate) fn end_stalls(&mut self, node: usize) {
         let stalled: Vec<ThreadId> = self
             .threads

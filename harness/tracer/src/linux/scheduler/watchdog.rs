@@ -262,7 +262,8 @@ impl Tracer {
         Decision::Deschedule(Some(halt))
     }
 
-    /// Returns `true` if the explorer holds back another thread of the running thread's node.
+    /// Returns `true` if another thread of the running thread's node is *stalled*: suspended by the
+    /// *explorer*, which holds threads back at random to find races.
     fn has_stalled_peer(&self, id: ThreadId) -> bool {
         let mut peers = self.threads.of_node(self.threads[id].node);
         peers.any(|peer| peer.is_stalled)
@@ -271,8 +272,8 @@ impl Tracer {
     /// Suspends a thread until all stalls are over, because it may be busy-waiting for a stalled
     /// thread.
     ///
-    /// Each such wait takes a whole time slice, and would soon end the run, so the node gets no more
-    /// stalls.
+    /// This also turns off further stalls for the node. Each such busy-wait uses up a whole time
+    /// slice, and a few of them would make the watchdog end the run.
     fn stop_exploring(&mut self, id: ThreadId) {
         if let Some(explorer) = &mut self.nodes[self.threads[id].node].explorer {
             explorer.stop();

@@ -109,8 +109,9 @@ impl OutputOrder {
 
     /// Adds spans for the output that is new in `written`.
     fn cover(&mut self, written: Sizes) {
-        // Both streams have grown only if the node also wrote to a duplicate of a descriptor, which
-        // is not intercepted. That write came after the intercepted one.
+        // Add the stream of the latest `start_write` first. If the other stream has grown too, the
+        // node has written to it later, with a call that does not lead to `start_write`, such as
+        // `splice`.
         if self.first_stream.take() == Some(Stream::Stdout) {
             self.extend(Stream::Stdout, written.stdout);
         }

@@ -19,7 +19,8 @@ pub(crate) type FpRegisters = libc::user_fpsimd_struct;
 
 /// The general-purpose registers of a thread, and the system call that it is in.
 ///
-/// At a syscall-exit-stop, the kernel shows 1 in place of `x7`, and ignores a new value.
+/// Do not use `x7` at a syscall-exit-stop. The kernel sets it to 1 to mark that stop, and restores
+/// the program's value afterward, which discards anything that the tracer has written to it.
 #[derive(Clone, Copy, PartialEq, Hash)]
 pub(crate) struct Registers {
     pub(super) raw: libc::user_regs_struct,
@@ -103,7 +104,8 @@ impl Registers {
         self.raw.sp
     }
 
-    /// Continues at the start of a function that never returns, with its stack below `stack_top`.
+    /// Changes the registers so that the thread resumes at the start of the function at `address`,
+    /// with its stack below `stack_top`. The function must never return.
     pub(crate) fn enter_function(&mut self, address: u64, stack_top: u64) {
         const STACK_ALIGNMENT: u64 = 16;
 
@@ -112,12 +114,14 @@ impl Registers {
         self.raw.sp = stack_top - stack_top % STACK_ALIGNMENT;
     }
 
-    /// Returns the register that an instruction names as data. Register 31 is always zero.
+    /// Returns the value of register number `index`, for an instruction that uses it as a data
+    /// operand. In that role, number 31 means the zero register.
     pub(super) fn operand(&self, index: usize) -> u64 {
         self.raw.regs.get(index).copied().unwrap_or(0)
     }
 
-    /// Returns the register that an instruction names as an address. Register 31 is `sp`.
+    /// Returns the value of register number `index`, for an instruction that uses it as the base of
+    /// an address. In that role, number 31 means `sp`.
     pub(super) fn base_address(&self, index: usize) -> u64 {
         self.raw.regs.get(index).copied().unwrap_or(self.raw.sp)
     }

@@ -73,7 +73,8 @@ impl Registers {
         self.0.rsp
     }
 
-    /// Continues at the start of a function that never returns, with its stack below `stack_top`.
+    /// Changes the registers so that the thread resumes at the start of the function at `address`,
+    /// with its stack below `stack_top`. The function must never return.
     pub(crate) fn enter_function(&mut self, address: u64, stack_top: u64) {
         const STACK_ALIGNMENT: u64 = 16;
         const RETURN_ADDRESS_LEN: u64 = 8;

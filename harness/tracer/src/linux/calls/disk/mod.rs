@@ -38,9 +38,9 @@ pub(super) fn fsync(tracer: &mut Tracer, call: &Call) -> CallAction {
 
     match call.fd_metadata(call.int_argument(0)) {
         Some(file) if file.is_file() || file.is_dir() => {
-            // A sync outside the data directory still commits the file system's journal, which
-            // makes directory operations durable, because the file may be on the same file system.
-            // The parent of the data directory is an example.
+            // Treat a sync outside the data directory as a commit of the file system's journal,
+            // which makes the node's directory operations durable. The synced file may be on the
+            // same file system as the data directory: it may be its parent, for example.
             tracer.with_disk(call.node, |disk| disk.record_sync(None));
             CallAction::Return(0)
         }
@@ -155,8 +155,9 @@ impl Tracer {
         };
 
         match &delayed.effect {
-            // Read the files in full. A mapping may have been made writable with `mprotect`, which
-            // the tracer does not see.
+            // For `msync`, read the files in full instead of trusting the recorded writes. Even a
+            // file that was mapped read-only may have changed through its mapping, because the
+            // tracer does not see `mprotect`.
             DiskEffect::Sync(paths) if call.number() == libc::SYS_msync => {
                 for path in paths {
                     self.sync_untracked_file(node, path);
@@ -225,7 +226,8 @@ impl Tracer {
         }
 
         // Stopping at the call's exit is slow, so skip that stop for a write whose result nobody
-        // needs. Unlike the other calls, a write does not fail in normal operation.
+        // needs. Such a write is assumed to succeed. The other calls fail routinely, so their
+        // results must be checked.
         let needs_exit = change.kind != CrashPoint::Write
             || host.tracked_directory().is_some()
             || host.disk_watch.phases.contains(&CallPhase::Completed)
@@ -345,8 +347,9 @@ impl Tracer {
             .classifier(call)
             .and_then(|mut classifier| classifier.locate_fd(fd, &metadata));
         let Some(relative) = relative else {
-            // Remember that the node writes outside its data directory. The watched file does not
-            // count, because the harness itself asks the node to write that file.
+            // Remember that the node writes outside its data directory. The *watched file*, to
+            // which the node writes its assertions, does not count, because the harness itself asks
+            // for that file.
             if !self.is_watched_file(call.node, &path)
                 && let Some(disk) = self.tracked_disk(call.node)
             {

@@ -91,8 +91,8 @@ impl FailedWrites {
 /// Returns the changes that undo `writes`, which are in ascending order, in a file of this `length`.
 ///
 /// If an undone append is at the end of the file, the file shrinks again. If other data follows the
-/// append, it is replaced with zeros. A program that stops at the failure therefore finds a state
-/// that a power failure could also have left.
+/// append, the appended bytes are replaced with zeros. A program that stops at the failure
+/// therefore finds a state that a power failure could also have left.
 pub(crate) fn undo(writes: Vec<FailedWrite>, length: u64) -> Vec<Change> {
     let mut changes = Vec::new();
     let mut new_length = length;
@@ -106,8 +106,9 @@ pub(crate) fn undo(writes: Vec<FailedWrite>, length: u64) -> Vec<Change> {
         });
     }
 
-    // Resize only if the file shrinks. The changes are applied to the durable contents, and
-    // `length` may include appends that are not synced yet.
+    // Resize only if the file shrinks. The changes are also applied to the durable contents, and
+    // `length` may include appends that are not synced yet. A resize to `length` would make the
+    // size of those appends durable.
     if new_length < length {
         changes.push(Change::Resize(new_length));
     }

@@ -137,8 +137,8 @@ const GO_OPERATIONS: &[&str] = &[
     "fmt.Fprint",
 ];
 
-/// Rust's standard crates, and common ones that synchronize internally. Each also stands for the
-/// crates that add an underscore and a suffix to its name.
+/// Rust's standard crates, and common ones that synchronize internally. An entry also matches the
+/// crate names that continue with an underscore: `parking` matches `parking_lot`.
 const RUST_LIBRARIES: &[&str] = &[
     "std",
     "core",
@@ -157,8 +157,9 @@ const RUST_LIBRARIES: &[&str] = &[
     "anyhow",
 ];
 
-/// Parts of the names of Rust's types that synchronize, and their methods that do so. Safe Rust cannot
-/// touch shared data between two of these calls, so the release of a lock needs no sync point.
+/// Parts of the names of Rust's types that synchronize, and their methods that do so. The release
+/// of a lock needs no sync point. After a release, safe Rust has to synchronize again before it
+/// touches shared data, and the thread can be preempted there instead.
 const RUST_TYPES: &[&str] = &["::Mutex", "::RwLock", "::Atomic", "::Stdout", "Sender"];
 const RUST_METHODS: &[&str] = &[
     "lock",
