@@ -22,7 +22,8 @@ use crate::history::{Cause, History, NodeRecord, Operation, Outcome, Phase, Valu
 #[derive(Clone, Debug, Default)]
 pub struct HistoryBuilder {
     history: History,
-    /// The index of the node that stands in for the servers of each process.
+    /// For each process, the index of a placeholder node. Every operation of a history needs a
+    /// node, but the caller of the builder names none.
     nodes: BTreeMap<u32, usize>,
     /// The index of the pending operation of each process.
     pending: BTreeMap<u32, usize>,

@@ -8,8 +8,8 @@
 //! limit, only the lowest and highest sums are kept, and a final read between them makes the
 //! verdict unknown.
 //!
-//! Any other read may be stale, but must lie between the sums of the negative and of the positive
-//! adds that were invoked before it completed, and that did not fail.
+//! A read that is not final may be stale, but must lie between the sums of the negative and of the
+//! positive adds that were invoked before it completed, and that did not fail.
 //!
 //! Counters are eventually consistent, so a read may be lower than an earlier one. The metric
 //! `<prefix>.backward-reads` counts the reads that are lower than the previous read of the same
@@ -99,8 +99,8 @@ pub fn check_unfinished(history: &History, prefix: &str) -> Verdict {
 }
 
 /// Checks that each read includes every add that was acknowledged before the read began, as Jepsen's
-/// `counter` does. While the counter has only grown, a read must also be at least as high as those
-/// that completed before it began.
+/// `counter` does. As long as no negative add can have taken effect, a read must also be at least
+/// as high as the reads that completed before it began.
 ///
 /// Reports `stale-read` (invalid), and `never-read` (unknown) if no read follows an acknowledged add.
 #[must_use]

@@ -55,7 +55,8 @@ fn is_unanswered(history: &History, operation: &Operation) -> bool {
 pub fn suspects(history: &History) -> Vec<bool> {
     let mut suspects = vec![false; history.nodes.len()];
     for operation in &history.operations {
-        // Only a reply to this request clears the node: it could answer an older one and then hang.
+        // The node stays a suspect unless it has replied to this very request. A reply to an older
+        // request is not enough, because the node may have hung after sending it.
         let answered = history.nodes[operation.node].last_served == operation.invoked;
         suspects[operation.node] = timed_out(operation) && !answered;
     }

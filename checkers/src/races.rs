@@ -13,9 +13,10 @@ const MAX_RACES: usize = 32;
 /// Two unsynchronized accesses to the same memory, of which at least one is a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataRace {
-    /// The location that tells this race from others, unless the report has no stack.
+    /// The source location that distinguishes this race from other races, or `None` if the report
+    /// has no stack.
     pub identity: Option<Crash>,
-    /// The later access, and then the earlier one, unless the report was cut short.
+    /// The two accesses, the later one first. There are fewer if the report was cut short.
     pub accesses: Vec<MemoryAccess>,
     /// `true` if the write is the one with which Maelstrom's Go library stores the contents of
     /// `init`.

@@ -76,8 +76,8 @@ impl ViolationKind {
     /// Maelstrom usually fails the operation or stops reading from the node.
     ///
     /// None of them is certain to fail a test in Maelstrom. A second `init_ok` is harmless if it
-    /// arrives before the client has closed, and a test can pass although some of its operations
-    /// failed.
+    /// arrives before Maelstrom has closed the client that sent `init`, and a test can pass
+    /// although some of its operations failed.
     pub const REJECTED_BY_MAELSTROM: [ViolationKind; 8] = [
         ViolationKind::NotJson,
         ViolationKind::NotAMessage,

@@ -3,8 +3,8 @@
 //! `transfer {from, to, amount}` → `transfer_ok`; `read` → `read_ok {balances: {"0": 20, …}}`.
 //!
 //! The accounts and their initial balances are fixed. A database can therefore be prepared before
-//! the run, and no setup request is needed, which a fault could disturb or `swelkie shrink` could
-//! remove.
+//! the run, and no setup request is needed. A fault could disturb such a request, and
+//! `swelkie shrink` could remove it.
 
 use rand::RngExt;
 use serde::{Deserialize, Serialize};

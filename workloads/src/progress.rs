@@ -233,7 +233,7 @@ pub fn is_success(operation: &Operation, workload: &dyn Workload) -> bool {
 /// revealed.
 ///
 /// The final state must be checked without these operations, because a write of the progress phase
-/// has had no time to spread, and a read of that phase must not make up for a final read. The
+/// has had no time to spread, and a read of that phase must not count in place of a final read. The
 /// operations are moved to [`History::probes`], where anomalies can still cite them.
 pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<Anomaly> {
     let first_probe = history

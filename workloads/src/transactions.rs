@@ -33,8 +33,8 @@ use crate::script::{AdoptError, natural};
 use crate::steps;
 use crate::workload::{GeneratorContext, Invocation, Reply, Workload};
 
-/// One in this many active keys is long-lived, rounded down. A small key count is meant to create
-/// contention, so it gets no long-lived keys.
+/// One in this many active keys is long-lived, rounded down. With fewer keys than this, none is
+/// long-lived, because a user who asks for so few keys wants contention on all of them.
 const KEYS_PER_LONG_LIVED: usize = 5;
 /// One in this many steps uses a long-lived key.
 const LONG_LIVED_ONE_IN: u32 = 16;
@@ -235,7 +235,8 @@ impl Workload for Transactions {
                 // The limit is low because checking transactions can require an expensive search.
                 max_operations: 2000,
                 keys: Keys::Shared {
-                    // Prefer short-lived keys, which make inserts race with updates.
+                    // Prefer short-lived keys. The first write to each new key is an insert, which
+                    // can race with the updates of that key.
                     max_writes_per_key: &[4, 4, 16],
                     max_txn_length: &[2, 4, 4, 6],
                 },

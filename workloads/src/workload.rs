@@ -254,7 +254,8 @@ pub trait Workload: Send {
     fn schema(&self) -> Schema;
 
     /// Returns the name of a required model of transactions that depends on real time, if there is
-    /// one. Without such a model, a recorded history of transactions needs no invocations.
+    /// one. Without such a model, a recorded history of transactions may omit the invocation
+    /// events, and list only the completions.
     fn real_time_model(&self) -> Option<&'static str> {
         None
     }

@@ -105,8 +105,9 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
     });
 }
 
-/// Returns `true` if two final reads may differ only because each may miss the transfers that are
-/// simultaneous with it.
+/// Returns `true` if ties can explain the difference between two final reads. Under
+/// `TieRule::Lenient`, a read may miss the transfers that completed at the very time at which it
+/// began.
 fn differ_by_tie(history: &History, first: &Read, second: &Read) -> bool {
     let mut ledger = Ledger {
         expected: first.balances.amounts(),

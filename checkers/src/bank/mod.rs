@@ -15,9 +15,9 @@
 //! indeterminate. In that case, each balance need only lie within the bounds that those transfers
 //! allow, and the verdict has a warning.
 //!
-//! Amounts are not unique, so a read does not identify the transfers that it includes. A read that
-//! shows a transfer before it was invoked is therefore detected only if it changes an account that
-//! no earlier transfer names.
+//! Amounts are not unique, so a read does not identify the transfers that it includes. If a read
+//! includes a transfer that had not been invoked yet, that is therefore detected only if the
+//! transfer changes an account that no earlier transfer names.
 
 mod final_reads;
 #[cfg(test)]

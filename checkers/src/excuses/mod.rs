@@ -134,7 +134,7 @@ pub enum CircumstanceKind {
     PeerDown,
     /// The node may or may not be a member.
     UncertainMember,
-    /// The harness discarded a long line of the node.
+    /// The harness discarded a line that the node wrote, because it was too long.
     LineDiscarded,
     /// The simulator slowed the node down.
     Throttled,
@@ -165,7 +165,8 @@ pub enum CircumstanceKind {
     Live,
     /// The run is live, and the node stopped answering during a fault. It may be waiting to retry.
     BackingOff,
-    /// The adapters may be wrong, because a stalled operation has never worked.
+    /// The adapters may be faulty, because no operation of the kinds that stalled has ever
+    /// succeeded through them.
     UnprovenAdapter,
     /// The cluster has recovered from a long outage earlier in the run, so it may recover from this
     /// one too.

@@ -40,7 +40,8 @@ enum Reach {
 
 /// The node whose read should be blamed.
 enum Culprit {
-    /// The call that `Excerpt::new` blames when it suspects no node remains the best choice.
+    /// The best call to blame is still the one that `Excerpt::new` picks if it is given no
+    /// suspected reads.
     Default { only_node: bool },
     /// The reads of another node are a better explanation.
     Other { node: usize, only_node: bool },

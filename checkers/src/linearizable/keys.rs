@@ -38,7 +38,8 @@ const BUDGET_PER_OPERATION: u64 = 1_000;
 /// searches share a deterministic budget. A key that exhausts its part of the budget makes the
 /// verdict [`Validity::Unknown`], as does an operation that is not a `read`, `write` or `cas`.
 ///
-/// The operations of each reported violation are not linearizable on their own.
+/// Each reported violation cites operations that suffice to show it: even without the rest of the
+/// history, they are not linearizable.
 #[must_use]
 pub fn check(history: &History) -> Verdict {
     check_from(history, "null")
@@ -139,8 +140,8 @@ fn check_keys(accesses: &Accesses, mut budget: u64) -> KeyResults<'_> {
     results
 }
 
-/// Returns the steps that the next of `remaining_keys` may use, each of which has `reserved` steps
-/// of the remaining `budget`.
+/// Returns the number of steps that the next key may use. Of the remaining `budget`, `reserved`
+/// steps are set aside for each of the `remaining_keys`, which include that key.
 fn key_limit(budget: u64, reserved: u64, remaining_keys: usize) -> u64 {
     let spare = budget.saturating_sub(reserved * remaining_keys as u64);
     // Few keys are hard, so let each key use half of the spare steps. The last key may use all of

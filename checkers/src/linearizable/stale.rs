@@ -39,7 +39,8 @@ impl LatestResults {
         }
     }
 
-    /// Returns the position before which every completed write of `value` has been overwritten.
+    /// Returns a position such that every write of `value` that completed before that position has
+    /// been overwritten.
     fn overwritten_before(&self, value: Value) -> Position {
         if self.latest.value == value {
             self.different.begin
@@ -76,8 +77,8 @@ struct StaleReadDetector {
     /// For each value, the latest completion among the writes of it that were invoked so far. An
     /// indeterminate write counts as completing at `Position::MAX`.
     written_until: Vec<Option<Position>>,
-    /// For the read or cas in each slot, the position before which its value had been overwritten
-    /// when it began.
+    /// For the read or cas in each slot, the result of `LatestResults::overwritten_before` for its
+    /// expected value, taken at its invocation.
     overwritten_before: Vec<Position>,
 }
 

@@ -12,7 +12,9 @@ struct Ranks {
     highest: usize,
 }
 
-/// The observed logs. A *rank* numbers the distinct pairs of key and offset, so it ignores gaps.
+/// The observed logs. The *rank* of an entry is the position of its key and offset among all
+/// distinct pairs that were observed, in sorted order. Neighbors in a log thus have consecutive
+/// ranks, even if there is a gap between their offsets.
 pub(super) struct LogOrder {
     /// One entry per key, offset and value, sorted, with the first operation that observed it.
     entries: Vec<LogEntry>,

@@ -15,10 +15,10 @@ use crate::history::{History, Nanos, Outcome, Phase};
 /// The kind of the warning about a [`LaggingNode`].
 pub const STALE_POLLS: &str = "stale-polls";
 
-/// The number of empty polls from the offset of one message at which staleness is no longer a
-/// plausible explanation. If half of all polls are stale, the odds of this are one in a million.
-/// The number cannot be much higher, because a recovery of 10 s has at most about 25 rounds of
-/// final polls.
+/// If this many polls start at the offset of one message and return nothing, staleness is no longer
+/// a plausible explanation. Even if half of all polls were stale, the odds of so many empty ones
+/// would be one in a million. The number cannot be much higher, because a recovery of 10 s has at
+/// most about 25 rounds of final polls.
 const MIN_EMPTY_POLLS: usize = 20;
 
 /// A node whose final polls succeeded, but omitted messages that other final polls returned.

@@ -11,8 +11,8 @@ use crate::verdict::{Anomaly, Validity, Verdict};
 
 /// The steps per operation that a key gets in the first round.
 const FIRST_ROUND_STEPS: u64 = 64;
-/// The factor by which the steps grow from round to round. A search starts over in each round, so
-/// that only one needs memory at a time.
+/// The factor by which the steps grow from round to round. The search of a key starts over in each
+/// round instead of resuming, so that only one search is in memory at a time.
 const ROUND_FACTOR: u64 = 16;
 
 /// The operations of one key, in invocation order.

@@ -194,8 +194,8 @@ fn own_may_have_failed(text: &str) -> bool {
         return true;
     }
 
-    // Count the kinds and the conditions. They cannot be paired up directly, because the order of
-    // fields is arbitrary.
+    // Count the `assert` fields of each kind, and the conditions (the `ok` fields). They cannot be
+    // paired up directly, because the order of fields is arbitrary.
     let always = kinds
         .iter()
         .filter(|kind| kind.is("always") || kind.is_cut_off())

@@ -278,7 +278,8 @@ fn quote_non_finite_numbers(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len());
     let mut strings = StringTracker::default();
 
-    // A number is a whole piece, apart from whitespace and the delimiter that ends the piece.
+    // Split after each delimiter, so that a piece with a number holds nothing else but whitespace
+    // and the delimiter that ends the piece.
     for piece in text.split_inclusive([':', ',', '[', ']', '}']) {
         let value = piece.trim_end_matches([',', ']', '}']);
         let delimiter = &piece[value.len()..];

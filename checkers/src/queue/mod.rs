@@ -15,8 +15,9 @@
 //!
 //! The *drain* is the final phase, in which clients dequeue until the queue is empty. It is
 //! complete if the last dequeue of each [checked](crate::NodeRecord::checked) node followed all
-//! enqueues, and found the queue empty. Earlier empty results prove nothing, because a broker may
-//! hide an item for as long as it waits for the consumer that it has sent the item to.
+//! enqueues, and found the queue empty. Earlier empty results prove nothing, because a broker that
+//! has sent an item to one consumer may hide the item while it waits for that consumer's
+//! acknowledgment.
 
 #[cfg(test)]
 mod tests;

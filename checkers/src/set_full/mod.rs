@@ -194,8 +194,8 @@ fn states_after_adds(history: &History, rules: &Rules) -> Vec<ValueState> {
 struct NodeScan {
     /// The completion time of the read at each position.
     completed: Vec<Nanos>,
-    /// The position and operation of each read that was invoked after all reads that completed
-    /// later. The first entry at or after a position is thus the last-invoked read from that
+    /// The position and operation of each read that was invoked later than every read at a higher
+    /// position. The first entry at or after a position is thus the last-invoked read from that
     /// position on.
     latest: Vec<(usize, Index)>,
     /// For each value, `true` if it is currently present.

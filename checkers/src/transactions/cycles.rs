@@ -230,7 +230,8 @@ fn add_examples(
     let mut component_of = vec![None; graph.nodes as usize];
 
     for (index, &component) in components.iter().enumerate() {
-        // A transaction's two states may be in different components. Assign it to the current one.
+        // A transaction's two states may be in different components. Assign the transaction to the
+        // component that is about to be searched.
         for state in component {
             component_of[state.node() as usize] = Some(Index::new(index));
         }
@@ -289,8 +290,9 @@ fn classify_nonadjacent(
         .shortest(single, component)
         .or_else(|| search.shortest(view, component));
 
-    // Also count a cycle without any anti-dependency as G-single. It then has an inferred ww edge,
-    // which stands for an unobserved anti-dependency.
+    // Also count a cycle without any anti-dependency as G-single. Such a cycle has a ww edge that
+    // was inferred from a read. If the two writes were in the opposite order, that read would have
+    // an anti-dependency instead.
     let phenomenon = match &found {
         Some(cycle) if count_anti_dependencies(cycle) <= 1 => Phenomenon::GSingle,
         _ => Phenomenon::GNonadjacent,

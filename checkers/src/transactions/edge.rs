@@ -28,8 +28,8 @@ pub(super) enum EdgeKind {
     WwProcess = 1 << 7,
     /// A write dependency that was inferred from real time.
     WwRealtime = 1 << 8,
-    /// An edge that only continues a path, such as one out of an auxiliary node, which continues
-    /// the anti-dependency that led there.
+    /// An edge that only continues a path. For example, an anti-dependency can be routed through
+    /// auxiliary nodes, which are not transactions. The edges out of those nodes have this kind.
     Continuation = 1 << 9,
     /// A write dependency that holds only if the indeterminate target committed.
     WwIndeterminate = 1 << 10,

@@ -8,8 +8,9 @@
 //!
 //! 1. Its key has several final reads, and none of them returned it. The *final reads* are those
 //!    that began after the last write had committed, and not before the recovery phase of a run.
-//! 2. No other transaction read it, and the last read of its key has an append that began after its
-//!    commit. Without that append, the read may only be stale.
+//! 2. No other transaction read it, although the last read of its key contains a newer append,
+//!    which began after the missing one had committed. Without a newer append, the read might just
+//!    be stale.
 //!
 //! The loss is a violation if a requested model requires some read to contain the append. Not every
 //! model does: under serializability, for example, every later read may be stale. A loss of the

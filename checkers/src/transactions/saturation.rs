@@ -107,9 +107,9 @@ impl<'a> Reader<'a> {
 
     /// Returns the reads of `key` from index `first` on that a visible write constrains.
     ///
-    /// At most two reads are returned, because the first may be a read of that very write. The
-    /// constraints on later reads follow by transitivity, because those reads see the writers of
-    /// the earlier ones.
+    /// Constraining the first read would suffice, but that read may have returned the visible write
+    /// itself, so up to two reads are returned. The constraints on later reads follow by
+    /// transitivity, because those reads see the writers of the earlier ones.
     fn affected(&self, key: ValueId, first: usize) -> impl Iterator<Item = Access> {
         let start = self
             .by_key
@@ -450,7 +450,7 @@ impl<'a> Saturation<'a> {
                 continue;
             }
 
-            // The writes that happen before this one follow by transitivity.
+            // Skip the writes that happen before this one, because transitivity orders them too.
             visible &= !block.ancestors(writer);
 
             budget.spend(4 * EDGE)?;

@@ -15,7 +15,8 @@ const MIN_LENGTH: u32 = 2;
 /// A breadth-first search for cycles, which reuses its tables between searches.
 pub(super) struct CycleSearch<'a> {
     pub graph: &'a Graph,
-    /// For each state, the best path to it in the last search that reached it.
+    /// For each state, the best path to it in the last search that reached it. A *state* is a node
+    /// of the graph, together with whether the path reached it through an anti-dependency.
     reached: Vec<Reached>,
     /// The number of the current search, starting at 1.
     search: u32,

@@ -62,7 +62,8 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
         .filter_map(|listing| Forgotten::find(listing, &commits))
         .collect();
     // In a cluster of several nodes, report forgotten commits only if no reply ever listed a
-    // commit. Otherwise a node may just be stale, or know only the commits of its own clients.
+    // commit. If some reply did, a node that lacks a commit may just be stale, or know only the
+    // commits of its own clients.
     let mut listed = listings.iter().flat_map(|listing| listing.offsets.values());
     let may_be_stale = history.nodes.len() > 1 && listed.any(|&offset| offset > 0);
     if may_be_stale || forgotten.len() < MIN_FORGOTTEN {

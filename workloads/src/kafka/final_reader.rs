@@ -14,8 +14,9 @@ use super::{Messages, Offsets, PolledLog};
 const POLL_SIZE: usize = 32;
 
 /// The number of consecutive failed polls that end a round, once the node has answered a poll in
-/// it. It is one more than is needed to prove a hang, because the first failure may not count: a
-/// simulation can send that poll at the same instant as one that was answered.
+/// it. It is one more than is needed to prove a hang, because the first failure may not count. Only
+/// requests that were sent later than the last answered one count, and a simulation can send two
+/// polls at the same instant.
 pub(super) const MAX_ATTEMPTS: usize = MIN_UNANSWERED + 1;
 
 /// The progress of the final polls of one node.
@@ -35,7 +36,8 @@ impl FinalReader {
     /// Returns the offsets at which the next round starts. In each log, that is the last message up
     /// to which the node has returned all `expected` messages.
     ///
-    /// Asking for that message again shows whether a poll can start at the newest message.
+    /// Asking for that message again detects a node that returns nothing if a poll starts at the
+    /// newest message.
     pub(super) fn start_offsets(&self, expected: &Messages) -> Offsets {
         let mut offsets = Offsets::new();
         for (key, expected) in expected {

@@ -27,8 +27,9 @@ pub(super) struct Configuration<const W: usize> {
 pub(super) enum Scope {
     /// All moves are tried.
     Full,
-    /// The last move was a write that nothing has observed. Overwriting it is pointless, so only
-    /// some moves are tried, and their failure must not be memoized.
+    /// The last move was a write that nothing has observed. Overwriting it is pointless, so the
+    /// search neither applies another open write nor skips the target. A failure in this scope must
+    /// not be memoized, because the same configuration may succeed with all moves.
     AfterUnobservedWrite,
 }
 

@@ -93,7 +93,8 @@ impl Polygraph {
         let later = self.lifetime(order.later);
         let has_readers = earlier.release != earlier.commit;
 
-        // If the later writer is a single node, the edge from the readers implies that of the writer.
+        // If the later version's begin and commit are the same node, the edge from the earlier
+        // release implies the edge from the earlier commit, so leave the latter out.
         let orders_writers = !has_readers || later.begin != later.commit;
         // The last reader may be the later writer itself.
         let orders_readers = has_readers && earlier.release != later.commit;
@@ -208,7 +209,8 @@ impl Builder<'_> {
         }
     }
 
-    /// Orders a read after its writer and, if the next version is open, before the release.
+    /// Orders a read after the writer of the version that it returned. If it is not known which
+    /// version comes next, also orders the read before the release of the returned version.
     fn add_read(&mut self, read: &Access) {
         let Some(writer) = self.versions[read.version].writer else {
             return;

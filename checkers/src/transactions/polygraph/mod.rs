@@ -66,8 +66,9 @@ pub(super) fn check(
 /// Alternates between pruning and searching until one of them decides the polygraph.
 ///
 /// Pruning covers the whole history evenly and gives short proofs, but a wide window is expensive
-/// and the search rarely needs one. So the window only grows when the search has used up its turn.
-/// The next turn resumes from the order that the last one left.
+/// and the search rarely needs one. The window therefore grows only after a search has used up its
+/// share of the budget without a result. The next search resumes from the topological order that
+/// was reached so far.
 fn decide(polygraph: &mut Polygraph, budget: &mut Budget) -> Result<(), Failure<Refutation>> {
     polygraph.sort()?;
 

@@ -102,13 +102,14 @@ fn infer(
     let mut missing =
         same_key & forced_before(block, later, target) & !ordered_before(block, later);
     while let Some(source) = block.pop(&mut missing) {
-        // A version needs no order with itself, nor with the reader that overwrites it.
+        // Skip `later` itself. Also skip a version whose writer has read `later`, and so serves as
+        // its release. That version is already known to come after `later`.
         let [_, commit, _] = source.nodes;
         if commit == later.commit || commit == later.release {
             continue;
         }
 
-        // Writes that are forced to precede this one follow by transitivity.
+        // Skip the versions that must precede `source`, because transitivity orders them too.
         missing &= !Ancestors::of(block, commit).by_begin;
 
         budget.spend(RECORD)?;

@@ -6,8 +6,8 @@
 //! is violated, the order proves that the model holds.
 //!
 //! Dead ends are handled by conflict-directed backjumping (Prosser 1993) with nogood learning.
-//! Undoing a decision removes its edges but keeps the order, so unrelated decisions that a
-//! backjump passes over need not be made again.
+//! Undoing a decision removes its edges but keeps the topological order. That order still satisfies
+//! the unrelated decisions that a backjump has undone, so they need not be made again.
 
 use std::ops::RangeInclusive;
 

@@ -100,7 +100,8 @@ struct MissingRumor {
 }
 
 /// The time at which a rumor was last sent to a peer, if ever. This takes half the memory of an
-/// `Option<Time>`, and the lab keeps one for each message in flight.
+/// `Option<Time>`, which matters because a simulation of a large cluster keeps one for each message
+/// in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LastSent(Time);
 
@@ -367,7 +368,7 @@ impl<M: Policy> Strategy for Replica<M> {
             self.backlogs[index].retry(cx);
         }
 
-        // Free the allocation, because the lab runs up to a million mostly idle nodes.
+        // Free the allocation, because `swelkie lab` simulates up to a million mostly idle nodes.
         if self.backlogs.is_empty() {
             self.backlogs = Vec::new();
         }

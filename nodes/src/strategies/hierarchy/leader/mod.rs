@@ -46,8 +46,9 @@
 //! A normal rumor takes 2·(audience − 1) messages including acknowledgments, plus a ping and a pong
 //! per team when traffic stops. An urgent rumor takes about twice as many, and bulk rumors take
 //! fewer the more of them share a batch. An urgent rumor takes one hop, and any other at most twice
-//! the depth. An idle cluster sends only pings to suspected peers, about one per second. A
-//! successor receives every rumor once, and a restarted node resends every rumor over its links.
+//! the depth. An idle cluster sends only pings to suspected peers, about one per second. After a
+//! failover, every rumor is sent to the new leader. A restarted node resends every rumor over its
+//! links.
 //!
 //! State grows with a node's links. The top leader has (branching − 1)·(depth − 1) + team − 1
 //! links. The origin of an urgent rumor keeps a link to each member of the audience.
@@ -137,7 +138,8 @@ impl Leader {
                 break;
             }
 
-            // A child of level 0 is a single member, which is a target even if it is suspected.
+            // A child unit at level 0 is a single member, which is a target even if it is
+            // suspected.
             let child_leaders = hierarchy.children(unit).map(|child| match child.level {
                 0 => Peer(child.first),
                 _ => self.leader(child),
