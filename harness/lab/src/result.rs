@@ -1,4 +1,5 @@
-//! The stored result of a cell: one line of JSON in `cells.jsonl`.
+//! The stored result of a cell (one combination of an experiment's conditions): one line of JSON in
+//! `cells.jsonl`.
 //!
 //! A result holds sums rather than metrics. Metrics, intervals and reports are computed on demand,
 //! so results from several machines can be combined.

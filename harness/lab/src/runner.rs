@@ -1,4 +1,4 @@
-//! Runs trials in parallel.
+//! Runs the trials of a cell (one combination of an experiment's conditions) in parallel.
 //!
 //! Each trial's seed is derived from the cell's key and the trial number, and sums are exact.
 //! Results therefore do not depend on the number or speed of threads.

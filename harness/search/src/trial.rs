@@ -63,7 +63,8 @@ impl SearchOptions {
 }
 
 /// The bounds on the wall time of a search. After `min`, the search ends as soon as it has made
-/// [`DEFAULT_RUNS`] runs. At `max`, it ends in any case.
+/// [`DEFAULT_RUNS`] runs. Shrinking counts both the time and the runs from its last progress. At
+/// `max`, a search ends in any case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Limit {
     pub min: Duration,

@@ -146,8 +146,9 @@ fn rounding(
 
 /// Returns `true` if `ids` look like large integers that were rounded to the precision of an `f64`.
 ///
-/// IDs that merely end in zeros, such as a shifted or scaled timestamp, fit into an `f64` too. They
-/// are told apart by never using its last significant bit or digit.
+/// IDs that merely end in zeros, such as a shifted or scaled timestamp, fit into an `f64` too. Such
+/// IDs never use the last significant bit or digit of the `f64`, so at least one of `ids` must use
+/// it.
 fn are_rounded(ids: &[u128]) -> bool {
     if ids.len() < MIN_ROUNDED_IDS || ids.iter().any(|&id| spacing(id) == 1) {
         return false;

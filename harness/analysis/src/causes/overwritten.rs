@@ -24,7 +24,8 @@ use super::{Explanation, group_explained};
 
 /// A key is treated as a counter if at least this percentage of its writes are [`Increment`]s. The
 /// threshold is high because a few writes of any key look like increments by chance. It is below
-/// 100 because an increment is not recognized if its client had already given up.
+/// 100 because a write is recognized as an increment only if it was sent during a client's
+/// operation, and a node may send it after the client has timed out.
 const MIN_INCREMENT_PERCENT: usize = 90;
 
 /// The name of a key, and a log message or a transaction's value that was written to it.

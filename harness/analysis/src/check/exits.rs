@@ -39,7 +39,8 @@ fn series(run: &FinishedRun) -> impl Iterator<Item = Series<'_>> {
     all.into_values()
 }
 
-/// Returns an anomaly for each series of exits. The table of excuses decides whether it counts.
+/// Returns an anomaly for each series of exits. A later stage decides whether the circumstance of
+/// the exits, such as the removal of their node, excuses the anomaly.
 pub(super) fn check(run: &FinishedRun) -> Verdict {
     let mut verdict = Verdict::valid();
     for Series { first, count, .. } in series(run) {
@@ -60,7 +61,7 @@ pub(super) fn check(run: &FinishedRun) -> Verdict {
     verdict
 }
 
-/// Returns the circumstances of the anomalies of [`check`].
+/// Returns, for each anomaly of [`check`], the circumstance that may excuse it.
 pub(super) fn circumstances(run: &FinishedRun) -> impl Iterator<Item = Circumstance> {
     series(run).map(|series| {
         let text = match series.circumstance {

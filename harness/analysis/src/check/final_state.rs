@@ -1,5 +1,6 @@
-//! Compares the final reads of different nodes. Some excuses apply only if the nodes agree, or if a
-//! value could not have reached a node.
+//! Compares the final reads of different nodes. The comparison helps to decide whether a wrong
+//! final state has an *excuse*, which is an explanation other than a bug. One excuse requires that
+//! the nodes may disagree. Another requires that a missing value could not have reached its node.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -11,8 +11,9 @@ use swelkie_store::{BYTES_PER_OPERATION, MESSAGES_PER_OPERATION};
 use super::{majorities, progress};
 
 /// Nodes count as having stopped gossiping once they have been silent for this long. This is longer
-/// than most gossip intervals, but short enough that the last acknowledgments and the silence both
-/// fit into the default `--agreement` of 2 s.
+/// than most gossip intervals. It is shorter than the 2 s for which a live run continues by default
+/// after the nodes agree (`--agreement`), because the nodes may spend the start of that time on
+/// their last acknowledgments.
 const SILENCE: Duration = Duration::from_millis(1500);
 
 /// Sets the metrics of the network, of the phases of the run, and of the nodes.

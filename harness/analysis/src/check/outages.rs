@@ -13,8 +13,8 @@ use swelkie_protocol::Time;
 use swelkie_workloads::Workload;
 use swelkie_workloads::progress::{Probe, ProbeKind, is_success};
 
-/// An outage counts as long if its time without a fault is at least the base timeout of the
-/// progress phase, divided by this number.
+/// An outage counts as long if its time without a fault is at least the base timeout divided by
+/// this number. The base timeout is how long the progress phase normally waits for a success.
 const LONG_OUTAGE_DIVISOR: u32 = 20;
 /// The number of failures on one node that make an outage. A single timeout does not.
 const MIN_FAILURES: usize = 2;
@@ -61,8 +61,9 @@ struct Stuck<'a> {
 impl<'a> Stuck<'a> {
     /// Returns what was stuck at the end of the run, given the probes that never succeeded.
     fn at_end(unfinished: &[Probe], workload: &'a dyn Workload) -> Stuck<'a> {
-        // If even the probe that may write to any key has failed, treat no particular key as stuck.
-        // Earlier failures on the probed keys may well belong to an earlier outage.
+        // If the probe for a write to any key has failed too, writes are stuck in general, so treat
+        // no particular key as stuck. That keeps the earlier failures of other operations on the
+        // probed keys, which may belong to an earlier outage.
         let are_writes_stuck = unfinished
             .iter()
             .any(|probe| probe.kind == ProbeKind::Write);

@@ -65,7 +65,8 @@ pub(super) fn check_majority(run: &FinishedRun) -> Option<Anomaly> {
     Some(anomaly)
 }
 
-/// Returns the circumstances that the history shows for the phases that failed.
+/// Returns the circumstances (facts that may excuse a stall) that the history shows for the phases
+/// that failed.
 pub(super) fn circumstances(run: &FinishedRun) -> Vec<Circumstance> {
     let rounds = run.majority.iter().flat_map(|record| &record.rounds);
     rounds

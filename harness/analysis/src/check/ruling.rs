@@ -1,8 +1,9 @@
 //! Decides whether a run is valid, invalid or unknown, and which anomalies to report as reasons.
 //!
-//! The worst anomaly decides, once its excuse has been taken into account. A run that would
-//! otherwise be valid is unknown if it has [`Gaps`], which means that it tested less than it should
-//! have. Leaving an anomaly out of the report never changes the validity.
+//! The worst anomaly decides. An anomaly counts for less, or not at all, if it has an *excuse*: a
+//! fact about the run that can explain it without a bug. A run that would otherwise be valid is
+//! unknown if it has [`Gaps`], which means that it tested less than it should have. Leaving an
+//! anomaly out of the report never changes the validity.
 
 use swelkie_checkers::excuses::{Assessment, Effect};
 use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity};
@@ -31,7 +32,8 @@ pub(super) struct Ruling<'a> {
 }
 
 impl<'a> Ruling<'a> {
-    /// `was_unanswered` is `true` if no node replied to any request of the progress phase.
+    /// `was_unanswered` is `true` if no node replied to any request of the progress phase, which
+    /// checks at the end of a run that the cluster still works.
     pub(super) fn derive(
         assessments: &[Assessment<'a>],
         gaps: &'a Gaps,

@@ -80,8 +80,9 @@ pub(super) fn suggest_simulation(stderr: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns a circumstance for each process that could not reach an address, unless a fault had any
-/// effect. A node that works without faults has shown that it does not need the address.
+/// Returns a circumstance (a fact that may excuse an anomaly) for each process that could not reach
+/// an address. Returns none if any fault had an effect. A node that works until a fault strikes has
+/// shown that it does not need the address.
 pub(super) fn circumstances(run: &FinishedRun, requirements: &Requirements) -> Vec<Circumstance> {
     // Check the dropped messages too, because a loss rate that lasts for the whole run has no fault
     // record.

@@ -32,8 +32,9 @@ pub(super) fn check(run: &FinishedRun, verdict: &Verdict) -> Option<Anomaly> {
     Some(anomaly)
 }
 
-/// Returns the circumstance that the stuck member of a live run may only be backing off, because a
-/// fault was active while its first unanswered request was waiting.
+/// Returns a circumstance that may excuse the `stopped-answering` anomaly of a live run: if a fault
+/// was active while the member's first unanswered request was waiting, the member may only be
+/// backing off before a retry.
 pub(super) fn circumstance(run: &FinishedRun) -> Option<Circumstance> {
     let stuck = run.stuck_member()?;
     let mut circumstances = run.circumstances.iter();

@@ -232,9 +232,9 @@ fn requests_by_node(run: &FinishedRun) -> Vec<Vec<Request<'_>>> {
             continue;
         };
 
-        // The reply to the main request has caused the follow-up. Its time is recorded only if the
-        // follow-up has timed out. Otherwise, treat each of the two requests as lasting for the
-        // whole operation.
+        // The client sent the follow-up request when the reply to the main request arrived. That
+        // time is recorded only if the follow-up has timed out. Otherwise, treat each of the two
+        // requests as lasting for the whole operation.
         let sent = timed_out.map(|request| request.sent);
         requests.push(Request {
             kind: kinds.main,

@@ -52,8 +52,9 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     }
     verdict.metrics.0.extend(stats::metrics(&run.history).0);
 
-    // If the schedule ends the operations early, discard the latencies. Reads that end before the
-    // faults do would show only the start of a delay.
+    // If the schedule ends the operations early, discard the latencies. They are measured up to the
+    // last read that lacks a value. If the reads stop while a fault still holds the value back, the
+    // latencies come out too short.
     if run.operations_until.is_some() {
         set_full::discard_latencies(run.workload.name(), &mut verdict.metrics);
     }
@@ -61,12 +62,13 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
 }
 
 /// Adjusts the checker's `verdict` for a run that ended early. Anomalies that the rest of the run
-/// might have refuted are removed, or get a class that can be excused.
+/// might have refuted are removed, or are moved to a class that the early end can *excuse*. An
+/// excused anomaly does not count as proof of a bug.
 fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     if run.end_reason == EndReason::SafetyViolated {
-        // If a hunt has shortened the waits of this run, keep its losses by treating them as
-        // violations of safety. The hunt needs to see them, so that it can confirm them with a full
-        // run.
+        // If a hunt (a search for failures over many runs) has shortened the waits of this run,
+        // keep the anomalies about lost data, by treating them as violations of safety. The hunt
+        // needs to see them, so that it can confirm them in a run with the full waits.
         for anomaly in &mut verdict.anomalies {
             if run.was_shortened && anomaly.kind.is_loss() {
                 anomaly.class = Class::Safety;
@@ -78,7 +80,7 @@ fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     }
 
     // If the run ended early for another reason, class the values that may only be late as failures
-    // to converge. The table of excuses then deals with them.
+    // to converge. A later stage can excuse that class if the run ended early.
     if ended_before_recovery(run) {
         for anomaly in &mut verdict.anomalies {
             if anomaly.kind.is_provisional() {
@@ -97,9 +99,9 @@ fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     verdict
 }
 
-/// Limits the period of each anomaly in `verdict` to the main phase and the recovery, so that later
-/// circumstances cannot excuse it. The exception is a node that stayed silent in the progress
-/// phase, whose anomaly lasts until the end of the run.
+/// Limits the period of each anomaly in `verdict` to the main phase and the recovery, so that
+/// nothing that happens after the recovery can excuse it. The exception is a node that stayed
+/// silent in the progress phase, whose anomaly lasts until the end of the run.
 fn end_with_recovery(run: &FinishedRun, verdict: &mut Verdict) {
     for anomaly in &mut verdict.anomalies {
         let is_absent = |node| run.history.absentees.contains(&node);

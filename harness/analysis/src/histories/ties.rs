@@ -15,9 +15,10 @@
 //! invalid if it fails even when all operations that meet in a tie are treated as concurrent.
 //! Otherwise, the verdict is unknown.
 //!
-//! A tie excuses only the operations in it, and never takes a read out of the check. In every order,
-//! a final read that ties with the last writes therefore stays final: see [`TieRule`]. If it lacks
-//! only those writes, the verdict is unknown.
+//! A read normally counts as final only if it follows all writes, so ordering a tie could exempt a
+//! read from the check of the final state. To prevent that, a read that ties with the last writes
+//! can count as final in every order: see [`TieRule`]. If the read lacks only those writes, the
+//! verdict is unknown.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -92,7 +93,8 @@ pub(super) fn check(
     mut check_text: impl FnMut(&[u8], Order) -> Result<Verdict, Error>,
 ) -> Result<Verdict, Error> {
     // Accept the order of the file if it shows no violation, unless the workload has final reads.
-    // Only with final reads can one order of a tie check less than another.
+    // With final reads, the order of the file may have passed only because it puts a read before a
+    // write in a tie, so that the read did not count as final.
     let as_written = check_text(bytes, Order::Exact)?;
     if as_written.validity != Validity::Invalid && !has_final_state {
         return Ok(as_written);
@@ -112,8 +114,8 @@ pub(super) fn check(
         return Ok(as_written);
     }
 
-    // Move only the probes within each tie. The operations before them then keep the numbers that
-    // they have in the file.
+    // Move the probes to the end of their tie, and leave the other events in order. The operations
+    // before the probes then keep the numbers that they have in the file.
     lines.sort_by_key(|line| (line.time, line.is_probe));
     let text = join(&lines);
     if has_final_state {
@@ -140,8 +142,9 @@ fn search_orders(
     let mut rng = Seed(0).rng();
     let ambiguous = reorder(&mut lines, ties, &mut rng);
 
-    // Check again, and treat operations as concurrent only in the ambiguous ties. The others now
-    // keep the order within each process, which may be all that a violation depends on.
+    // Check again, and treat operations as concurrent only in the ambiguous ties. In the other
+    // ties, an operation now follows the previous one of its own process, which may be enough to
+    // prove a violation.
     let mut verdict = check_text(&join(&lines), Order::Overlapping(&ambiguous))?;
     if verdict.validity == Validity::Invalid {
         verdict.warn(

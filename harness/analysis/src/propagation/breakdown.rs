@@ -28,7 +28,8 @@ impl Propagation {
         let clauses: Vec<String> = shares
             .iter()
             .enumerate()
-            // The first clause has the verb.
+            // Leave out a share of 0%, except for the first one, whose clause has the verb that the
+            // other clauses rely on.
             .filter(|(index, (share, _))| *index == 0 || *share > 0.0)
             .map(|(_, (share, what))| format!("{share}% {what}"))
             .collect();

@@ -23,8 +23,8 @@ use crate::interval::{Confidence, Proportion};
 const TAIL: f64 = 0.005;
 
 /// Replaces `TAIL` for a setting that has lost no value. Other settings are tested again whenever
-/// they get more runs, so their chances of error add up. A setting stops being flawless for good at
-/// its first loss, so the chances do not add up here, and the test can be less strict.
+/// they get more runs, so their chances of error add up. Here they do not, because a single lost
+/// value bars a setting from this test permanently. The test can therefore be less strict.
 const TAIL_IF_FLAWLESS: f64 = 0.05;
 
 /// The fewest runs that can confirm a verdict. Several are needed to reveal differences between

@@ -1,7 +1,8 @@
 //! Presents the measured reliability of a program at each setting of its parameter: as a table, as
-//! summary sentences and as CSV. A setting is *enough* if it meets the target reliability. The
-//! *baselines* are the built-in strategies that the program is compared with: flooding and
-//! sampling.
+//! summary sentences and as CSV. A setting is *enough* if it meets the target reliability, and
+//! *flawless* if no broadcast value was lost with it. A *row* holds the measurements of one
+//! setting. The *baselines* are the built-in strategies that the program is compared with: flooding
+//! and sampling.
 
 use std::io::{self, Write};
 use std::ops::RangeInclusive;

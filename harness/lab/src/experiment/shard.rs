@@ -6,8 +6,8 @@
 //!                        └─ --shard 3/3 ─► shard-3-of-3/shard.json ─┘
 //! ```
 //!
-//! A cell is never split, and its trials depend only on the cell. The merged results are therefore
-//! identical to those of an unsharded run.
+//! A cell (one combination of conditions) is never split, and its trials depend only on the cell.
+//! The merged results are therefore identical to those of an unsharded run.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,5 @@
-//! Aggregated measurements of many trials, from which all metrics and intervals are computed.
+//! Aggregated measurements of many trials, from which all metrics and intervals are computed. A
+//! *rumor* is a value that is broadcast in a trial.
 //!
 //! The aggregates are exact integer sums. Trials can be added in any order and merged across
 //! threads or machines without changing the result.

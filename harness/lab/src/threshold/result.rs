@@ -146,7 +146,7 @@ impl Threshold {
     /// Returns the indices of the candidates that the trials put on neither side of the target.
     pub(crate) fn undecided(&self) -> Option<RangeInclusive<usize>> {
         let [low, high] = self.range;
-        // The sufficient end of the range is decided.
+        // Leave out the end of the range that is known to be sufficient.
         (low < high).then(|| {
             if self.is_falling {
                 low + 1..=high

@@ -219,7 +219,8 @@ impl Failure {
     }
 
     pub(super) fn severity(&self) -> Severity {
-        // Check for crashes first. A segfault has the class `Safety`, because nothing excuses it.
+        // Check for crashes first. A segfault has the class `Safety`, so that it always makes its
+        // run invalid, but its severity must be that of a crash.
         if self.is_crash() || matches!(self.class, Class::Exit | Class::Panic) {
             Severity::Crash
         } else if self.class == Class::Convergence {
@@ -387,16 +388,17 @@ fn class_of(cause: &Cause, report: &Report) -> Class {
         .filter(|anomaly| !anomaly.inconclusive)
         .map(|anomaly| anomaly.class)
         .min_by_key(|&class| (class.is_liveness(), class != Class::Convergence))
-        // A report lists only the first few missing values as anomalies. A cause without listed
-        // anomalies explains some of the others.
+        // Treat a cause without listed anomalies as a failure to converge. Such a cause is about
+        // missing values, of which a report lists only the first few.
         .unwrap_or(Class::Convergence)
 }
 
 /// Returns `true` if all anomalies of `cause` may concern only the state at the end of the run.
 fn may_be_late(cause: &Cause, report: &Report) -> bool {
     anomalies_of(cause, report).all(|anomaly| {
-        // More recovery time helps with the user's checker only if that time is fixed. Otherwise,
-        // the run does not wait for the state that the checker wants.
+        // More recovery time helps with the user's checker only under `--recovery-fixed`.
+        // Otherwise, the recovery can end early, without regard to the state that this checker
+        // wants.
         if anomaly.from_checker {
             return report.spec.recovery().fixed;
         }

@@ -75,8 +75,10 @@ pub(super) fn record(
         .collect();
 
     for mut failure in failures {
-        // If an earlier run had this failure without an optional fault, do not blame the fault. The
-        // rest of the search would otherwise avoid that fault for no reason.
+        // A failure may have been blamed on an *optional fault*, which a correct node need not
+        // tolerate, such as a duplicated message. If an earlier run had this failure without such a
+        // fault, do not blame the fault. The rest of the search would otherwise avoid that fault
+        // for no reason.
         let is_known_without_it = groups.iter().any(|group| {
             group.first_run < run
                 && group.failure.key == failure.key
@@ -104,8 +106,8 @@ fn add(groups: &mut Vec<FailureGroup>, mut new: FailureGroup) {
         return;
     };
 
-    // Keep the run with the lowest id as the group's first run. A postponed run arrives late, but
-    // can have a lower id.
+    // Keep the run with the lowest id as the group's first run. Runs do not always arrive in the
+    // order of their ids, because the hunt may postpone those with crashes.
     if new.first_run < known.first_run {
         std::mem::swap(known, &mut new);
     }

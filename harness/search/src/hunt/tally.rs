@@ -39,7 +39,8 @@ pub(super) struct Tally {
 
 impl Tally {
     /// Returns `true` if `draw` has an optional fault that the search avoids because of an earlier
-    /// failure.
+    /// failure. An *optional fault* is one that a correct node need not tolerate, such as a
+    /// duplicated message.
     pub(super) fn avoids(&self, draw: &Draw) -> bool {
         let groups = self.groups.iter();
         let mut avoided = groups.filter_map(|group| group.failure.avoided_fault());

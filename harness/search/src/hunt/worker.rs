@@ -1,4 +1,6 @@
-//! Executes one run of a hunt, with all its reruns. A worker knows nothing about other runs.
+//! Executes one run of a hunt, with all its reruns. A worker knows nothing about other runs. It
+//! also tests whether a failure needs an *optional fault*, which is one that a correct node need
+//! not tolerate, such as a duplicated message.
 //!
 //! Each execution of a run is called a *trial*. The first trial has
 //! [shortened](Rules::is_shortened) waits. Some of its failures, such as a stall or a lost value,

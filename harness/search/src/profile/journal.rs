@@ -110,7 +110,7 @@ impl Traffic {
                 .tuple_windows()
                 .filter(|(earlier, later)| earlier.link[0] == later.link[0])
                 .map(|(earlier, later)| later.time.since(earlier.time))
-                // A broadcast counts once.
+                // Drop the tiny intervals between the copies of one broadcast.
                 .filter(|&interval| interval > REACTION_TIME)
                 .collect_vec();
             periods.extend(regular_period(&intervals));
@@ -132,8 +132,9 @@ impl Traffic {
     pub(super) fn roles(&self) -> BTreeMap<MessageKind, MessageRole> {
         let mut roles = BTreeMap::new();
         for (kind, sent) in &self.node_messages {
-            // Require more than two thirds of the messages to be responses. Up to half of a
-            // broadcast goes back to the node that prompted it, and so looks like a response.
+            // Require more than two thirds of the messages to be responses. If a message prompts a
+            // node to broadcast, the copy to that message's sender looks like a response. With
+            // three nodes, that is half of the copies.
             let responses = sent.iter().filter(|sent| sent.is_response).count();
             let role = if 3 * responses > 2 * sent.len() {
                 MessageRole::Response

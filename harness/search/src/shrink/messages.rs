@@ -348,7 +348,8 @@ fn delays(kind: FaultKind) -> bool {
 
 /// Returns `true` if a message was on the links of a fault while the fault was active.
 fn covers(record: &FaultRecord, row: &Row, stream: Stream) -> bool {
-    // A hold examines a message when it is due, and the other kinds when it is sent.
+    // A `hold` fault applies to a message if it is active when the message is due to arrive. The
+    // other faults that delay or duplicate a message apply if they are active when it is sent.
     let latest = match record.scope.action {
         FaultKind::Hold => row.completed.unwrap_or(u64::MAX),
         _ => row.sent,

@@ -51,7 +51,8 @@ impl Recording {
         };
         let report = run_unimpeded(&spec, rules, runner, watcher)?;
 
-        // Nothing can be scheduled in a run whose nodes did not start.
+        // If the nodes did not start, use `Time::MAX`, so that `schedule_time` finds no time at
+        // which anything could be scheduled.
         let zero = report.milestones.zero.unwrap_or(Time::MAX);
         let directory = report.run.directory.clone();
         let archive = Archive::new(directory.unwrap_or_else(|| store.path().to_owned()), report);

@@ -44,7 +44,8 @@ const MIN_TIMEOUT_SCALES: f64 = 5.0;
 const LONG_TIMEOUT_SCALES: f64 = 15.0;
 const LONG_TIMEOUT_CHANCE: f64 = 0.35;
 
-/// The probability that a run does not use sticky clients, although most nodes refuse requests.
+/// The probability that a run turns off `--sticky-clients`, with which clients prefer the nodes
+/// that have served them. A hunt otherwise sets that option if the nodes refuse many requests.
 const UNSTICKY_CHANCE: f64 = 0.25;
 
 /// The probability that a run of a queue dequeues only in its final drain.
@@ -186,7 +187,8 @@ impl Swarm<'_> {
         if self.hints().keys == Keys::PerClientGroup {
             clients_per_node = pick(rng, load.grouped_clients);
             if self.profile.has_failover {
-                // Some clients must be free while others wait for a failed leader.
+                // Take the larger of two draws, so that some clients are still free while others
+                // wait for a failed leader.
                 clients_per_node = clients_per_node.max(pick(rng, load.grouped_clients));
             }
         } else if is_saturated && options.node_count == Some(1) {

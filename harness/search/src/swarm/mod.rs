@@ -510,8 +510,9 @@ impl<'a> Swarm<'a> {
 
     /// Returns the *pace*, which is the unit in which the length of a run is drawn.
     ///
-    /// The number of faults that fit into a run follows the time scale, but the cost of a run follows
-    /// the number of heartbeats. Where the two differ, their geometric mean is a compromise.
+    /// A length in time scales would fix the number of faults that fit into a run. A length in
+    /// operation scales would roughly fix the number of heartbeats, and hence the cost of the run.
+    /// As a compromise, the pace is the geometric mean of the two scales.
     fn pace(self) -> f64 {
         (self.scale() * self.operation_scale()).sqrt()
     }
@@ -688,7 +689,8 @@ impl<'a> Swarm<'a> {
             options.concurrency = Some(Concurrency::PerNode(16));
         }
         if properties.is_linearizable {
-            // With unique values, histories of any length can be checked.
+            // Give every write a unique value. A read then identifies the write that it saw, which
+            // lets the checker handle histories of any length.
             options.unique_values = Some(true);
         }
         options

@@ -48,7 +48,8 @@ pub(super) enum System {
 pub(super) struct Load {
     pub length: Length,
     pub operations: Operations,
-    /// The mean latency, in message scales.
+    /// The mean latency, as a multiple of the profile's `message_scale`, which is the time within
+    /// which nodes expect to hear from each other.
     pub latency: Range<f64>,
     /// The numbers of clients per node, and of keys, if the clients share their keys.
     pub clients: &'static [usize],
@@ -88,8 +89,9 @@ pub(super) struct Series {
     pub targets: &'static [Target],
     pub duration: Span,
     pub period: Period,
-    /// The probability that the series waits until the cluster works. Otherwise, it disturbs the
-    /// first election, in which all logs are equal.
+    /// The probability that the series waits until the cluster works. Otherwise, the series starts
+    /// at once, and disturbs the first election. That election is a special case, because the logs
+    /// of all nodes are still equal.
     pub warm_up: f64,
     /// The probability that a link fault affects one direction, if its kind leaves the choice.
     pub one_way: f64,
@@ -168,7 +170,8 @@ pub(super) enum Target {
     Followed,
     /// One node that is the same throughout the run, and in all rows.
     Victim,
-    /// The first or the second half of the other nodes in the victim's group.
+    /// The first or the second half of the other nodes in the victim's quorum group, which is a set
+    /// of nodes of which a majority must work.
     Half(usize),
     /// The links between those halves, as in Jepsen's `bridge`.
     Bridge,
@@ -193,8 +196,8 @@ pub(super) enum Span {
 
 /// The times at which the faults of a series are armed.
 ///
-/// A series that waits for a rare event ignores its period, and strikes at most occurrences of that
-/// event.
+/// A series that waits for a rare event ignores its period, and instead starts a fault at the
+/// majority of that event's occurrences.
 ///
 /// The last three variants make a series *follow* another one, namely the nearest earlier series
 /// that is not a follower itself. The follower adds one fault for each fault of that series.

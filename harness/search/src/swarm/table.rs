@@ -462,8 +462,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
             ..OUTAGE
         }],
     },
-    // Nodes keep losing their quorums, and get the messages of one round during a later one. A late
-    // message tests more than a lost one.
+    // Nodes keep losing their quorums, and get the messages of one round during a later one. Delays
+    // are preferred to partitions, because a node must also handle the stale message when it
+    // arrives.
     Pattern {
         name: "flapping",
         weights: [20.0, 3.0, 6.0, 0.0],
@@ -616,9 +617,10 @@ pub(super) const PATTERNS: &[Pattern] = &[
             },
         ],
     },
-    // Members are first replaced one after another, because a stale configuration is harmless until
-    // it is two changes old. Later requests overlap, and some go to a leader that has just been cut
-    // off.
+    // Members are first replaced one after another, so that a node can fall two changes behind.
+    // After a single change, the majorities of the old and the new members still overlap, so a
+    // stale configuration does no harm. Later requests overlap, and some go to a leader that has
+    // just been cut off.
     Pattern {
         name: "reconfiguration",
         weights: [50.0; 4],
@@ -740,8 +742,9 @@ pub(super) const BACKGROUNDS: &[Background] = &[
         chances: [0.25, 0.0],
         series: &[MAINTENANCE_CRASHES],
     },
-    // A node whose request to a service times out cannot tell whether it took effect. The delay must
-    // exceed a timeout that the profile does not reveal. Partitions spare services, as in Maelstrom.
+    // A node whose request to a service times out cannot tell whether it took effect. The delay
+    // must exceed a timeout that the profile does not reveal. This row is needed because the other
+    // rows' partitions spare the services, as Maelstrom's do.
     Background {
         name: "services",
         chances: [0.4, 0.4],

@@ -163,10 +163,10 @@ pub(super) fn causes(
 /// Returns `true` if the request that `node` sent at `time` can be the reason why it stopped
 /// answering clients.
 ///
-/// That requires two things. First, no client's request may have timed out between the node's last
-/// service and `time`, because the node would then have been hanging already. Second, some client
-/// must have sent a request after `time`, because the node's request could otherwise be just a
-/// retry from shortly before the end of the run.
+/// That requires two things. First, no client's request may have timed out between the last request
+/// that the node served and `time`, because the node would then have been hanging already. Second,
+/// some client must have sent a request after `time`, because the node's request could otherwise be
+/// just a retry from shortly before the end of the run.
 fn began_silence(history: &History, node: &str, time: Nanos) -> bool {
     let mut operations = history
         .operations

@@ -117,7 +117,8 @@ impl Observer for RequestReader<'_> {
     type Message = InFlight;
 
     fn on_send(&mut self, at: Stamp, sent: &SentMessage) -> Option<Self::Message> {
-        // A service's reply to a request with a forged `src` cannot be matched with that request.
+        // Give up if a request to a service has a `src` other than its actual sender, because the
+        // service's reply could not be matched with that request.
         let is_for_service = (self.is_service)(&sent.dest);
         self.is_incomplete |= is_for_service && sent.claimed_src.is_some();
 

@@ -14,8 +14,9 @@ use crate::experiment::conclusion::describe_conditions;
 use crate::interval::{Confidence, Proportion};
 use crate::threshold::{Candidates, Search, Threshold, adjective};
 
-/// The chart "Near the target" shows the settings that lose at most this many times as many values
-/// as the target allows.
+/// The chart "Near the target" shows a setting if its loss is at most this multiple of the loss
+/// that the target allows. The loss is the share of broadcasts that did not reach all nodes, so
+/// with a target of 99%, the chart shows the settings that achieve 97% or more.
 const CLOSE_UP_FACTOR: f64 = 3.0;
 
 /// Returns a chart by cluster size for each parameter that was searched at several sizes, and then
@@ -141,8 +142,9 @@ fn curve(search: &Search, targets: &[&Threshold]) -> Chart {
 /// Charts the whole curve of a program. Adds a close-up of the settings near the target, whose
 /// differences are too small to see in the first chart.
 ///
-/// The points have no error bars. An interval would have to assume that no rare failure loses all
-/// the values of a run.
+/// The points have no error bars. Unlike the trials in `curve`, the broadcasts in one run of a
+/// program are not independent: a rare failure can lose all of them at once. If no run happened to
+/// have that failure, a confidence interval would be too narrow.
 pub(super) fn program_charts(curve: &Curve) -> Vec<Chart> {
     let target = curve.target();
     let all: Vec<Point> = curve

@@ -17,8 +17,9 @@ use crate::swarm::random::{log_uniform, pick, round_time};
 
 /// The largest step of a wall clock, in time scales.
 pub(in crate::swarm) const MAX_CLOCK_STEP: f64 = 100.0;
-/// The longest delay on the links of services. A message can still be in flight when the fault ends,
-/// and a restarted node must get it within the default `--init-timeout`.
+/// The longest delay on the links of services. It is below the default `--init-timeout`, because a
+/// restarted node may wait for a service before it answers `init`. Ending the fault does not speed
+/// up a message that is already in flight.
 const MAX_SERVICE_DELAY: Duration = Duration::from_secs(8);
 /// The probability that a fault on all links affects only one type of message.
 const ONE_TYPE_CHANCE: f64 = 0.3;

@@ -19,8 +19,10 @@ impl Cluster<'_> {
     pub(super) fn has_target(self, target: Target, kind: FaultKind, trigger: Trigger) -> bool {
         let (given, profile) = (self.swarm.given, self.swarm.profile);
         let is_available = match target {
-            // If the user has a schedule, the drawn faults become `--nemesis`, which cannot strike
-            // these links.
+            // Allow these targets only if the user has no schedule. A run can have only one
+            // schedule, so with the user's, the hunt keeps only the kinds of the faults that it
+            // draws, and passes them as `--nemesis`. That option cannot aim a fault at the links of
+            // services or of a call.
             Target::Services | Target::Call => given.faults.is_none() && self.swarm.allows(kind),
             _ => self.swarm.is_available(kind, self.nodes.len()),
         };
@@ -40,12 +42,15 @@ impl Cluster<'_> {
     }
 
     /// Returns the victim (see [`Target::Victim`]), and the other nodes of its quorum group in
-    /// random order. A quorum group is a set of nodes of which a majority must work. The nodes of
-    /// other groups are left out, because faults on them could stop the cluster before it ever
-    /// depends on the victim.
+    /// random order. A quorum group is a set of nodes of which a majority must work. Some series of
+    /// faults cut off or kill half of the returned nodes, so that a majority needs the victim. The
+    /// nodes of other groups are left out, because such faults on them could stop the cluster
+    /// instead.
     ///
-    /// If possible, the victim is in a group that can spare a node. The first `corrupt` fault uses
-    /// the same ranking to choose among the nodes that have something to damage.
+    /// If possible, the victim is in a group that can spare a node. Nodes are ordered by
+    /// `victim_rank`. A `corrupt` fault does not name its node, because only the run shows which
+    /// nodes have files to damage. The engine breaks ties between such nodes by the same rank, so
+    /// it usually chooses this victim too.
     pub(super) fn victim(self) -> (String, Vec<String>) {
         let quorum = self.swarm.given.quorum(self.nodes);
         let mut groups: Vec<Vec<String>> = quorum
@@ -138,7 +143,8 @@ impl Generator<'_> {
         }
     }
 
-    /// Adds random nodes to `first`, because a cluster must tolerate the failure of any minority.
+    /// Returns the node `first` and some random nodes. The random nodes never bring the total above
+    /// half of the cluster.
     fn draw_minority(&mut self, first: String) -> Vec<String> {
         let nodes = self.run.cluster.nodes;
         let mut targets = vec![first];
@@ -163,7 +169,7 @@ impl Generator<'_> {
     }
 }
 
-/// Splits the other nodes of the victim's group.
+/// Splits the other nodes of the victim's quorum group into two halves.
 fn halves(cluster: Cluster) -> [Vec<String>; 2] {
     let (_, mut first) = cluster.victim();
     let second = first.split_off(first.len() / 2);
