@@ -300,9 +300,9 @@ impl CompareArguments {
     }
 
     fn builtin(&self, name: String, shared: &RunSpec, registry: &Registry) -> Contender {
-        // Make the node follow the default topology too, because it is a condition of the
-        // comparison. If the user has named a topology, leave this to planning, which makes an
-        // exception for the complete graph.
+        // If the run has the workload's default topology, make the node send only to its neighbors,
+        // because the topology is a condition of the comparison. If the user has named a topology,
+        // planning does this instead, unless that topology is the complete graph.
         let node = if shared.topology().is_some() && !shared.is_set(Key::Topology) {
             registry.for_named_topology(&name)
         } else {
@@ -313,7 +313,7 @@ impl CompareArguments {
             bin: None,
             ..shared.clone()
         };
-        // In a mixed comparison, the options for programs apply only to the programs.
+        // If programs are among the contenders too, the options for programs apply only to them.
         if !shared.bin().is_empty() || !self.contender.is_empty() {
             for key in PROGRAM_OPTIONS {
                 spec.unset(key);

@@ -1,7 +1,8 @@
 //! Reports results to CI systems: JUnit XML, annotations and the job summary.
 //!
-//! A command fails at its start if the JUnit file cannot be written. After that, reporting never
-//! changes a verdict or an exit status, and write errors become warnings.
+//! A command fails at its start if the JUnit file cannot be written, unless that file is a stream
+//! or this is a dry run. After that, reporting never changes a verdict or an exit status, and write
+//! errors become warnings.
 //!
 //! A process can be killed at any time. The JUnit file and the job summary therefore say from the
 //! start that the command did not finish, and only [`Reporter::finish`] removes that statement.
@@ -147,8 +148,7 @@ impl Reporter {
             case.compact();
             self.results.cases.push(case);
         }
-        // Ignore a write error here. `finish` writes the file again, with links to postponed
-        // reports, and warns if it cannot.
+        // Ignore a write error here. `finish` writes the file again, and warns if it cannot.
         let _ = self.checkpoint();
     }
 
@@ -238,7 +238,7 @@ fn notice() -> String {
 
 /// Appends a paragraph to the step summary that says that the command did not finish. Returns the
 /// position of its text. Writes nothing and returns `None` if the paragraph does not fit, or if the
-/// summary is not a regular file, from which it could later be erased.
+/// summary is not a regular file. Only in a regular file can the paragraph be erased later.
 fn append_notice(path: &Path) -> io::Result<Option<u64>> {
     let paragraph = notice() + "\n\n";
     let length = paragraph.len() as u64;
@@ -315,7 +315,8 @@ fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
     if let Some(parent) = path.parent() {
         fs::create_dir_all(parent)?;
     }
-    // Replace the target of a symbolic link, which would otherwise keep an earlier result.
+    // If the path is a symbolic link, replace its target and not the link. The target would
+    // otherwise keep an earlier result.
     let path = &path.canonicalize().unwrap_or_else(|_| path.to_owned());
 
     // The temporary file is in the same directory, because a rename cannot cross file systems.

@@ -425,7 +425,8 @@ impl<'a> PageSlot<'a> {
 
     /// Saves the page that `render` returns for the store.
     fn save(self, render: impl FnOnce(&Path) -> Page) {
-        // Render any postponed reports first, because the page links only to reports that exist.
+        // First render the HTML reports of runs that a signal has postponed, because the page links
+        // only to reports that exist.
         signals::render_postponed();
         if let Err(error) = render(self.store).save(&self.directory) {
             warn_about_page(self.store, &error);
@@ -466,8 +467,8 @@ struct IncrementalReport<'a> {
 
 impl IncrementalReport<'_> {
     fn flush(&mut self) {
-        /// The pause after a write, as a multiple of its duration. Each write replaces the whole file,
-        /// so one for every run would take quadratic time.
+        /// The pause after a write, as a multiple of its duration. Each write replaces the whole
+        /// file, so writing after every run would take quadratic time.
         const PAUSE_FACTOR: u32 = 20;
 
         if self.pending.is_empty() {

@@ -57,7 +57,8 @@ fn latest_run(store: &Path) -> Result<PathBuf> {
     }
 
     // A store that was downloaded from CI has no `latest` link. Choose the newest run that did not
-    // pass, as the link would after a sweep, or else the newest run.
+    // pass, or else the newest run. After a test with many seeds, the link would point to a failed
+    // run too.
     let names = archive::names(store).unwrap_or_default();
     let has_failed = |name: &&String| {
         Archive::open(&store.join(name))
@@ -210,7 +211,8 @@ pub(crate) fn announce(execution: &Execution) {
     eprintln!("{}", out.into_text());
 }
 
-/// Formats a variable as for `--env`. A value that is passed on may be a secret, and is not shown.
+/// Formats a variable as for `--env`. For `--env NAME`, which takes its value from this process,
+/// only the name is shown, because the value may be a secret.
 fn format_variable(variable: &Variable) -> String {
     match &variable.value {
         Some(value) => format!("{}={}", quote(&variable.name), quote(value)),

@@ -97,7 +97,8 @@ fn shrink(run: &Archive, options: &SearchOptions, harness: &Harness) -> Result<E
         Err(error) => return Err(usage_error(error)),
     };
     // Name the cause that was shrunk. The summary of the minimized run may start with another
-    // cause, such as a loss that the original run stopped too early to show.
+    // cause. For example, the minimized run may lose a value, whereas the original run stopped
+    // before that could be detected.
     print(&format!("{}: {shrunk}\n\n", safe(&shrunk.cause)))?;
     let regression_command = regression_command(harness, &shrunk.regression_test);
     if let Some(status) = signals.exit_status() {

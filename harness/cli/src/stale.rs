@@ -32,7 +32,8 @@ const MAX_DEPTH: usize = 3;
 /// If `status` is a failure or inconclusive, warns about each program of `specs` that is older than
 /// one of its sources.
 ///
-/// Only the first failure has an effect, because `--shrink` runs the same programs again.
+/// Only the first call with such a status can warn, because `--shrink` runs the same programs
+/// again.
 pub(crate) fn warn_after_failure<'a>(
     status: ExitStatus,
     specs: impl IntoIterator<Item = &'a RunSpec>,

@@ -40,13 +40,14 @@ pub(crate) fn run(
     let quiet = arguments.runner.quiet;
     let only_test = &suite.tests[0];
     let progress = match arguments.runner.shard {
-        // The sweep display announces consecutive seeds, but a shard runs only some of them.
+        // Use a suite's display for a shard. A sweep's display would announce consecutive seeds,
+        // but a shard runs only some of them.
         Some(_) => SuiteProgress::suite(&suite.title, &suite.tests, quiet),
         None => SuiteProgress::sweep(plan.spec(), only_test, quiet),
     };
 
-    // `--test-count` stops at the first failure. The stress options conflict with it, and run every
-    // seed.
+    // `--test-count` stops at the first failure. `--stress-count` and `--stress-duration`, which
+    // cannot be combined with it, keep going after a failure.
     let mut runner = Runner::new(&suite, &arguments.runner, harness, reporter)?;
     runner.fail_fast = arguments.test_count.is_some_and(|count| count > 1);
     runner.report_skipped = false;

@@ -307,7 +307,7 @@ pub struct HostInputs {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub missing_paths: BTreeSet<String>,
     /// A digest of each program, of each file that an argument names, and of the initial data, by
-    /// absolute path. It is empty if no records were to be kept.
+    /// absolute path. The map is empty with `--no-store` or `--keep none`.
     pub files: BTreeMap<String, String>,
     /// The effective user ID.
     pub user: u32,
@@ -346,13 +346,13 @@ pub struct RunInfo {
     /// The cost of the run in events. It is not stored.
     #[serde(skip)]
     pub events: EventCount,
-    /// See [`swelkie_engine::FinishedRun::was_shortened`]. The field is not stored, because a
-    /// search never stores a shortened run.
+    /// See [`swelkie_engine::FinishedRun::was_shortened`]. The field is not stored, because only
+    /// `swelkie hunt` and `swelkie shrink` shorten runs, and they never store such a run.
     #[serde(skip)]
     pub was_shortened: bool,
-    /// `true` if the run was stopped early, because it had violated safety. A search also stops
-    /// such runs during their recovery. The reproduce command then repeats the run up to that
-    /// point, but continues to the end.
+    /// `true` if the run was stopped early, because it had violated safety. `swelkie hunt` and
+    /// `swelkie shrink` also stop such a run while it waits for its nodes to recover. The reproduce
+    /// command of that run executes the same events, but does not stop there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ended_at_violation: bool,
     /// The run's directory, or `None` if the run was not stored.
@@ -389,7 +389,8 @@ pub struct RunInfo {
 }
 
 impl Report {
-    /// Returns `true` if the values could be followed through the messages of the nodes.
+    /// Returns `true` if Swelkie could tell which messages between nodes carried each of the values
+    /// that clients added.
     ///
     /// Swelkie has to infer where a program's messages contain values. It trusts the result if the
     /// messages and the reads agree on the number of values that reached all nodes. A node can also
@@ -440,8 +441,9 @@ impl Report {
     #[must_use]
     #[doc(hidden)]
     pub fn only_lost_values(&self) -> bool {
-        // Require a metric that only the workloads of sets have. Other workloads also report
-        // `lost`, but there it means that a database lost a write.
+        // Require the metric `ACKNOWLEDGED_LOST`, which exists only in the workloads that add
+        // values to a set. Other workloads also report the anomaly `lost`, but there it means that
+        // a database lost a write.
         let count = format!("{}.{ACKNOWLEDGED_LOST}", self.spec.workload());
         let mut kinds = self.anomalies.iter().map(|anomaly| &anomaly.kind);
         self.validity == Validity::Invalid
@@ -583,8 +585,9 @@ impl Report {
                 .anomalies
                 .iter()
                 .filter_map(|&index| self.anomalies.get(index));
-            // A report lists only the first few missing values as anomalies. A cause without listed
-            // anomalies explains some of the others, so it counts too.
+            // A report lists only the first few missing values as anomalies. A cause may therefore
+            // have no listed anomalies, because it explains only missing values that were left out.
+            // Such a cause counts too.
             let is_conclusive =
                 cause.anomalies.is_empty() || listed.any(|anomaly| !anomaly.inconclusive);
             self.exit_status == ExitStatus::Failure && is_conclusive

@@ -141,8 +141,9 @@ fn mentioned<'a>(text: &[u8], names: &'a [String]) -> BTreeSet<&'a str> {
             if !is_packed {
                 return neighbors == [b' '; 2];
             }
-            // A packed string can end anywhere, but rarely next to an underscore. So
-            // `BATCH_MSFANOUT` has `BATCH_MS` and `FANOUT`, but not `BATCH`.
+            // The boundaries between packed strings are invisible, so accept a name inside a longer
+            // word. Reject it next to an underscore, where a string rarely starts or ends. For
+            // example, `BATCH_MSFANOUT` mentions `BATCH_MS` and `FANOUT`, but not `BATCH`.
             !neighbors.contains(&b'_')
                 && (name.len() >= MIN_INNER_NAME_LENGTH || neighbors.contains(&b' '))
         })

@@ -1,8 +1,9 @@
 //! The environment variables that simulated programs inherit.
 //!
-//! Every variable is an input of a simulation, even one that the program never reads: the size of the
-//! environment moves the stack and the heap. Simulated programs therefore inherit only what toolchains
-//! need, and a run records that, so that it can be repeated from another shell.
+//! Every variable is an input of a simulation, even one that the program never reads: the size of
+//! the environment moves the stack and the heap. Simulated programs therefore inherit only the
+//! variables that toolchains need. A run records those variables, so that it can be repeated from
+//! another shell.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
@@ -46,12 +47,13 @@ impl Environment {
     /// Returns the environment that a run has `recorded`.
     ///
     /// If a path in the recorded value of a variable no longer exists, the variable keeps its value
-    /// from `self`. The names of such variables are returned too.
+    /// from `self`. The names of the variables that then differ from the record are returned too.
     pub(crate) fn restore(&self, recorded: &HostInputs) -> (Environment, Vec<String>) {
         let mut restored = BTreeMap::new();
         let mut replaced = Vec::new();
         for (name, value) in &recorded.variables {
-            // Skip the variables without a recorded value, because `--env` passes those on.
+            // Skip the variables without a recorded value. The user named those in `--env`, so they
+            // take their values from this process.
             let Some(value) = value.as_ref().filter(|_| is_inherited(name)) else {
                 continue;
             };

@@ -27,7 +27,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// log lines.
 const MAX_QUEUED_UPDATES: usize = 256;
 
-/// The usual stack size of a main thread, in bytes. Users' nodes run on this stack.
+/// The usual stack size of a main thread, in bytes. The thread of a run gets this much, because it
+/// runs the user's nodes if they are simulated in this process.
 const STACK_SIZE: usize = 8 << 20;
 
 /// A function that renders reports, and returns a warning for each that has failed.

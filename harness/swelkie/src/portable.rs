@@ -51,8 +51,9 @@ pub(crate) fn make_relative(spec: &mut RunSpec, project: &Path, checkout: &Path)
         }
     }
 
-    // Rewrite the wrapper's program and the nodes' arguments only if they name a file, because
-    // planning makes only such words absolute again.
+    // Make the wrapper's program and the nodes' arguments relative only if they name a file. Nodes
+    // run in other directories, and planning makes a relative word absolute again only if it names
+    // a file.
     let wrapper_program = spec.wrap.iter_mut().flatten().take(1);
     let node_arguments = spec.args.iter_mut().flatten();
     for word in wrapper_program.chain(node_arguments) {

@@ -199,7 +199,7 @@ pub(crate) fn project_directory(run: &Archive) -> PathBuf {
 /// Returns `harness` with the environment that the programs of a stored simulation inherited.
 ///
 /// If the recorded value of a variable has a path that no longer exists, the variable keeps its
-/// current value. The names of such variables are returned too.
+/// current value. The names of the variables that then differ from the record are returned too.
 #[must_use]
 pub fn stored_harness(report: &Report, harness: &Harness) -> (Harness, Vec<String>) {
     let Some(inputs) = &report.run.inputs else {
@@ -216,8 +216,9 @@ pub fn stored_harness(report: &Report, harness: &Harness) -> (Harness, Vec<Strin
 }
 
 /// Rewrites the paths in the nodes' arguments, wrapper and variables that lie inside the project at
-/// `recorded`, so that they point into `checkout`. The paths stay absolute, because planning
-/// resolves relative paths only for files, and not for directories such as a class path.
+/// `recorded`, so that they point into `checkout`. The paths stay absolute. Planning would make a
+/// relative path absolute again only if it named a file, so a relative path to a directory, as in a
+/// class path, would break.
 fn move_words(spec: &mut RunSpec, recorded: &Path, checkout: &Path) {
     // Rewrite nothing if the project was the root directory, because every path is inside the root.
     if recorded.parent().is_none() {

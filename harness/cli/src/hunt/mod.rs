@@ -303,7 +303,8 @@ pub(crate) fn publish(
         },
     )?;
 
-    // Render any postponed reports first, because the page links only to reports that exist.
+    // First render the HTML reports of runs that a signal has postponed, because the page links
+    // only to reports that exist.
     signals::render_postponed();
     let page = summary.page(spec.store(), results.exit_status, results.wall);
     if let Err(error) = directory.and_then(|directory| page.save(&directory)) {

@@ -231,8 +231,8 @@ fn notes(finding: &Finding, coverage: &Coverage, spec: &RunSpec) -> Vec<String> 
         };
         notes.push(format!("the rest of the search injected no {faults}"));
         if optional_fault == OptionalFault::DisklessCrash {
-            // Leave out the kinds that had no effect in this hunt. If the user named one of them,
-            // the next hunt would be inconclusive.
+            // Do not suggest the kinds that had no effect in this hunt. A hunt is inconclusive if a
+            // kind that the user names in `--nemesis` has no effect.
             let kinds = WITHOUT_CRASHES.into_iter();
             let mut kinds = kinds.filter(|&kind| !coverage.kinds.is_ineffective(kind));
             notes.push(format!(

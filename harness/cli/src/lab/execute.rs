@@ -223,8 +223,8 @@ fn run_tasks(
     )?;
 
     // Pair the results with their tasks by position, which works because an interrupt omits only
-    // the last results. Use only the stored measurements, because the labels and expected values
-    // may have been edited since.
+    // the last results. Take only the measurements from a stored result. Take the labels and
+    // expected values from the experiment, where the user may have edited them since.
     let cells = stored_cells
         .into_iter()
         .zip(&experiment.cells)
@@ -254,7 +254,7 @@ fn run_or_load<T, R: Record + Clone>(
     key: impl Fn(&T) -> String,
     mut execute: impl FnMut(usize, &T) -> Result<Option<R>>,
 ) -> Result<Vec<R>> {
-    // Without tasks of this kind, their file is neither created nor removed.
+    // If there are no tasks of this kind, neither create nor remove the file for their results.
     if tasks.is_empty() {
         return Ok(Vec::new());
     }

@@ -35,12 +35,13 @@ use crate::{environment, print, terminal, test};
 
 const WORKLOAD: &str = "broadcast";
 
-/// The time from the last broadcast to the end of the load. It is a short constant, because a whole
-/// interval between broadcasts would lengthen the wait for the final reads at a low rate.
+/// The time from the last broadcast to the end of the load. It is a short constant, and not one
+/// more interval between broadcasts. At a low rate, such an interval would give the values much
+/// more time to spread before the final reads.
 const LOAD_SLACK: Duration = Duration::from_millis(10);
 
-/// The minimum number of clients per node in a run with faults. A small cluster gets more: twice as
-/// many clients per node as each node receives values on average.
+/// The minimum number of clients per node in a run with faults. If a cluster is small, each node
+/// gets more clients: two for each value that clients send to the average node.
 const CLIENTS_PER_NODE: usize = 16;
 
 /// The number of runs per contender in the suggested `swelkie compare` command. With this many, a
@@ -131,9 +132,10 @@ impl NodeProgram {
         };
         spec.set_latency(cell.latency);
 
-        // All faults are healed at the time limit, but they must also hinder a node that repairs
-        // losses after the last broadcast. Extend the time limit to cover the wait for the final
-        // reads, and keep only the shortest recovery phase that planning allows.
+        // Keep the faults active while the nodes resend lost values after the last broadcast. All
+        // faults are healed at the time limit, so extend the time limit to cover the wait for the
+        // final reads. Shorten the recovery phase, which follows the heal, as far as planning
+        // allows.
         if let Some(file) = &cell.faults
             && faults::has_faults(file.spec.document())
         {
@@ -181,9 +183,10 @@ impl NodeProgram {
             .map_err(UsageError::Schedule)
     }
 
-    /// Returns the `compare` command that runs the program with the setting in `rematch`, and the
-    /// built-in strategy in `rematch`, under the conditions of `cell`. `schedule` is the file that
-    /// has the [`NodeProgram::comparison_schedule`].
+    /// Returns the `compare` command that runs two contenders under the conditions of `cell`: the
+    /// program with its parameter at `rematch.setting`, and the built-in strategy
+    /// `rematch.baseline`. `schedule` is the file that has the
+    /// [`NodeProgram::comparison_schedule`].
     pub(super) fn compare_command(
         &self,
         rematch: &Rematch,

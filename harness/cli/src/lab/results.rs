@@ -155,7 +155,7 @@ pub(crate) fn report_results(
         print(&format!("{}: {verdict}\n", experiment.name))?;
     }
 
-    // The page comes last, because a second signal may end the process while it is rendered.
+    // Save the page last. Rendering it can be slow, and a second Ctrl-C ends the process at once.
     save_page(experiment, results, directory)?;
     Ok(status)
 }

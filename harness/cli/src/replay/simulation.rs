@@ -96,7 +96,7 @@ impl Watcher for ReplayWatcher<'_> {
     }
 
     fn line(&mut self, now: Time, line: &str) {
-        // If stdout is unusable, printing the outcome reports that.
+        // Ignore a write error. It occurs again when the outcome is printed, and is reported then.
         _ = print(&format!("{now}  {line}\n"));
     }
 }
@@ -208,7 +208,7 @@ fn format_event(event: Option<&Event>) -> String {
     format!("{seconds}.{nanos:09} s  {}", describe(event))
 }
 
-/// Formats the verdict of the replay, and that of the stored run if it is another.
+/// Formats the verdict of the replay, and also that of the stored run if the two differ.
 fn format_verdicts(stored: &Report, replayed: &Report) -> String {
     let mut text = String::new();
     let stored = format_verdict(stored);

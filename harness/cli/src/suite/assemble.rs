@@ -242,9 +242,10 @@ impl LoadedSuite {
         test.spec
             .drop_unused(|key| self.file.defaults.is_set(key) && !flags.spec.is_set(key));
 
-        // In every added test, require that no node leaves all requests of one type unanswered,
-        // because the challenges ask every node to answer. The metric ignores requests that a fault
-        // may have lost, so this is fair in a test with faults too.
+        // In every test that Swelkie has added to a challenge, require that no node leaves all
+        // requests of one type unanswered, because the challenges ask every node to answer. The
+        // metric ignores requests that a fault may have lost, so this is fair in a test with faults
+        // too.
         if self.is_builtin() && written.added.is_some() {
             let assertions = test.spec.assert.get_or_insert_default();
             assertions.push(format!("{NEVER_ANSWERING} == 0"));

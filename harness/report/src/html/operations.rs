@@ -135,7 +135,8 @@ fn add_texts(columns: &mut Columns, operations: &Operations, budget: &mut ValueB
 
     let outputs = all.iter().map(|operation| match operation.completion {
         Completion::Ok => budget.fit(operations.output(operation)),
-        // The completion of an unsuccessful operation only repeats its input.
+        // Store no output for an unsuccessful operation, because its completion only repeats its
+        // input.
         _ => Cow::Borrowed(""),
     });
     columns.add_strings("operation.output", outputs);

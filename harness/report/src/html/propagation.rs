@@ -225,7 +225,8 @@ impl ValuePaths {
         rows: &RowIndex,
         endpoints: &Endpoints,
     ) {
-        // A service that received no messages is not an endpoint in the report. No path visits it.
+        // A service that received no messages is not an endpoint in the report. Give it the
+        // arbitrary index 0, which is never used, because no path visits such a service.
         let endpoint_ids: Vec<u64> = propagation
             .iter()
             .flat_map(|propagation| propagation.endpoints())

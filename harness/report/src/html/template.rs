@@ -122,7 +122,8 @@ fn summary(report: &Report, data: &ReportData) -> Markup {
 fn tabs(report: &Report, data: &ReportData) -> Vec<Tab> {
     let mut tabs = Vec::new();
 
-    // A valid run has no missing values to show, so its chart comes first.
+    // For a valid run, the chart of propagation comes first. Otherwise the matrix of nodes and
+    // values does, because it shows which values are missing.
     let mut values = ["propagation", "matrix"];
     if !report.anomalies.is_empty() {
         values.reverse();

@@ -176,8 +176,9 @@ fn write_examples(out: &mut SummaryWriter, report: &Report, cause: &Cause, detai
         shown += anomaly.count();
     }
 
-    // The remainder is labeled with `cause.key`. If the key names a kind of anomaly, count only
-    // that kind: the cause of a crash also includes the other anomalies that the crash led to.
+    // Count the anomalies that were not shown. The count is labeled with `cause.key`, so if the key
+    // names a kind of anomaly, count only that kind. A cause can include other kinds too, such as
+    // the anomalies that a crash led to.
     let named_kind_count = cause.kind.as_ref().and_then(|kind| cause.cases.get(kind));
     let total: u64 = match named_kind_count {
         Some(&count) => count,

@@ -109,8 +109,8 @@ fn early_stop(report: &Report) -> Option<SummaryLine> {
     if !report.run.ended_at_violation {
         return None;
     }
-    // Do not suggest `--run-to-end` if it is already set. The runs of a search can stop early
-    // despite that option.
+    // Do not suggest `--run-to-end` if it is already set. `swelkie hunt` and `swelkie shrink` can
+    // stop their runs early despite that option.
     let text = if report.spec.run_to_end() {
         "early, because the run had failed"
     } else {
@@ -321,9 +321,11 @@ fn messages_per_operation(report: &Report) -> Option<String> {
 
 /// Adds the time that values took to spread, overall and by priority.
 ///
-/// If the values could be followed through the messages, the time comes from their paths, and the
-/// overall line ends with `suffix`. Otherwise this falls back to the stable latency, which is
-/// measured by reads and misses part of the time.
+/// The values are those that clients have added, as in `broadcast`. If Swelkie could tell which
+/// messages carried each value, the time runs from the client's request until those messages had
+/// reached every node, and the overall line ends with `suffix`. Otherwise this shows the stable
+/// latency, which is measured by reads. That is an underestimate, because it starts only when a
+/// value is first acknowledged or read, and ends at the last read that lacks the value.
 fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
     let metrics = &report.metrics;
     let workload = report.spec.workload();
@@ -346,8 +348,9 @@ fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
 /// Adds the stable latency, overall and by priority. That is the time until a value was returned by
 /// all later reads.
 fn add_stable_latency(facts: &mut Vec<SummaryLine>, metrics: &Metrics, workload: &str) {
-    // Omit the stable latency if a value was lost. Maelstrom's definition pools the reads of all
-    // nodes, and is then misleading.
+    // Omit the stable latency if a value was lost. As in Maelstrom, the metric does not distinguish
+    // the nodes that were read. A value that one node never received can therefore count as stable,
+    // with a latency that only reflects when that node was last read.
     if metrics.count_of(&format!("{workload}.anomalies.lost")) > 0 {
         return;
     }
@@ -424,8 +427,9 @@ fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
     let text = match report.metrics.get("time.recovery") {
         Some(Metric::Duration(0)) => format!("as soon as {start}"),
         Some(duration) => format!("{} after {start}", format_metric(duration)),
-        // Say nothing if the run is valid although its reads never converged. A replica was then
-        // only behind, or was not required to catch up, and a warning says so.
+        // Say nothing if the run is valid although its reads never converged. The checker has then
+        // accepted that some replica still lacked data at the end, so "not within" would wrongly
+        // suggest a failure.
         None if report.validity == Validity::Valid => return,
         None => format!(
             "not within {} of reads",

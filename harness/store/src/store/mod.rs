@@ -223,8 +223,8 @@ impl Store {
         for entry in fs::read_dir(source).map_err(|error| path_error("read", source, &error))? {
             let name = entry?.file_name();
             let target = directory.join(&name);
-            // Skip an entry that the user's checker program has replaced with a link, or with a
-            // directory where this store has a file.
+            // Skip an entry that is a symbolic link, or that is a directory although this store has
+            // a file of that name. The user's checker program can leave such entries in `source`.
             let entry = source.join(&name);
             let is_replaced = entry.is_symlink() || (entry.is_dir() && target.is_file());
             if name != RESULTS && !is_replaced {

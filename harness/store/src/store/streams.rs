@@ -69,8 +69,8 @@ impl Streams {
         path_error("write", &self.directory.join(name), error)
     }
 
-    /// Returns an error unless writing `bytes` would leave the reserve free. Without the reserve,
-    /// a node that fails to write its own files would appear to be buggy.
+    /// Returns an error unless writing `bytes` would leave the reserve free. If our records filled
+    /// the disk, a node could fail to write its own files, and would appear to be buggy.
     fn check_free_space(&self, bytes: usize) -> io::Result<()> {
         let disk = rustix::fs::fstatvfs(&self.history)?;
         let size = disk.f_blocks * disk.f_frsize;

@@ -180,7 +180,8 @@ impl Plan {
         self.config.network.fifo
     }
 
-    /// Returns the time that is allowed for recovery, which a slow network raises.
+    /// Returns the time that is allowed for recovery. On a slow network, it can exceed
+    /// `--recovery`.
     #[must_use]
     pub fn recovery(&self) -> Duration {
         self.config.recovery.timeout
@@ -269,9 +270,9 @@ fn make_explicit(spec: &RunSpec, harness: &Harness) -> RunSpec {
     explicit.builtin = builtin::resolve_node(spec, &harness.registry);
 
     // If the run has a limit on messages, use a recovery phase of fixed length, as Maelstrom does.
-    // A shorter phase could let a node that gossips on a timer meet the limit unfairly. Repeated
-    // final reads could make a node miss the limit unfairly, because they cost messages but do not
-    // count as operations.
+    // If the phase ended early, a node that gossips on a timer would send fewer messages, and could
+    // meet the limit unfairly. A fixed phase also avoids repeated final reads. Those cost messages
+    // but do not count as operations, so they could make a node miss the limit unfairly.
     if spec.has_final_reads() && assertions::limits_traffic(spec) {
         explicit.recovery_fixed = Some(true);
     }

@@ -126,7 +126,8 @@ fn server_command(
 /// Returns the words of each distinct command in `spec`, except those that cannot be resolved and
 /// so cannot be started.
 ///
-/// This includes a program that no node runs, because a smaller cluster may assign it to one.
+/// This includes a program that no node of this run executes, because a node may get that program
+/// once `swelkie shrink` has made the cluster smaller.
 pub(crate) fn command_lines(spec: &RunSpec, harness: &Harness) -> Vec<Vec<OsString>> {
     let mut commands = Vec::new();
     for server in spec.server() {
@@ -299,7 +300,8 @@ fn program_command(
 
     // If `--bin` is a symbolic link, follow it as Maelstrom does, so that a script can find its
     // files through `dirname "$0"`. The path of the link is passed as `argv[0]`, because a compiled
-    // program may need it, such as the Python of a virtual environment.
+    // program may need it. For example, the Python interpreter of a virtual environment finds that
+    // environment through the link.
     //
     // Do not follow the link if there is a wrapper, which could not pass that `argv[0]` on. Do not
     // follow it for `--server` either, whose script often decides by its own name what to start.

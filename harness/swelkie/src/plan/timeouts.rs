@@ -12,8 +12,8 @@ use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
 
-/// The number of sequential messages that timeouts are raised to allow for, because a node may have
-/// to contact other nodes before it replies.
+/// Timeouts are raised, if necessary, to the time that this many messages take one after another. A
+/// node may have to contact other nodes before it replies.
 const SEQUENTIAL_MESSAGES: u32 = 10;
 
 /// The effective timeouts of a run.

@@ -49,8 +49,8 @@ fn check_target(spec: &RunSpec, harness: &Harness) -> Result<(), UsageError> {
         (Some(node), []) => check_builtin_options(spec, node, harness),
         (Some(_), _) => Err(UsageError::ProgramWithBuiltin),
         (None, []) if spec.server().is_empty() => {
-            // Without a workload, suggest the nodes for `broadcast`. Every node can run the
-            // workload `none`, so it would not narrow down the examples.
+            // Without a workload, suggest the nodes for `broadcast`. The workload is then called
+            // `none`, and every node can run that one, so it would not narrow down the examples.
             let workload = if spec.has_workload() {
                 spec.workload()
             } else {

@@ -96,7 +96,8 @@ fn end_of_records(run: &Archive) -> io::Result<Time> {
     for event in run.timeline()? {
         let event = event?;
         match event.kind {
-            // On a full disk, this marker replaces the end of the message journal.
+            // On a full disk, this marker replaces the end of the message journal. The records are
+            // then complete only up to the last send that remains.
             EventKind::Omit(Omitted::Everything) => return Ok(last_message),
             EventKind::Send(_) => last_message = event.time,
             _ => {}

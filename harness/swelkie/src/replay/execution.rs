@@ -13,7 +13,8 @@ use crate::plan::command_lines;
 /// The parts of a run that decide which code is executed.
 #[derive(Clone, Debug)]
 pub struct Execution {
-    /// The words of each distinct command, with its program resolved. Registered nodes have none.
+    /// The words of each distinct command, with its program resolved. A node of `--builtin` is not
+    /// listed, because its code is part of this program.
     pub commands: Vec<Vec<OsString>>,
     /// The variables that the programs get in addition to, or in place of, those of this process.
     pub variables: Vec<Variable>,
@@ -23,8 +24,8 @@ pub struct Execution {
 }
 
 impl Execution {
-    /// Returns what a run of `spec` executes. The result also covers any smaller run that is
-    /// derived from `spec`.
+    /// Returns what a run of `spec` executes. The result also covers any smaller run that
+    /// `swelkie shrink` derives from `spec`.
     #[must_use]
     pub fn new(spec: &RunSpec, harness: &Harness) -> Execution {
         let mut variables = harness.added_variables(spec);

@@ -43,8 +43,9 @@ pub(super) fn check(
     let outcome = &execution.outcome;
 
     let mut own_checks = OwnChecks::default();
-    // Run the model even if the run ended early, unless it was interrupted. A model judges any
-    // prefix of a history correctly, and may explain the early end.
+    // Run the model even if the run ended early, unless it was interrupted. A model describes
+    // correct behavior step by step, so it can judge a partial history, and what it finds may
+    // explain the early end.
     if let Some(model) = &resolved.model
         && outcome.milestones.zero.is_some()
         && !matches!(outcome.end_reason, EndReason::Interrupted { .. })

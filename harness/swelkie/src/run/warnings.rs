@@ -80,7 +80,8 @@ pub(super) fn relative_path(outcome: &FinishedRun, spec: &RunSpec) -> Option<War
 /// failed before it sent `init_ok`.
 pub(super) fn environment(outcome: &FinishedRun, spec: &RunSpec) -> Option<Warning> {
     let has_failed = matches!(outcome.end_reason, EndReason::StartFailed { .. });
-    // A program that lacks a variable does not exit with status 0.
+    // Ignore an exit with status 0, because a program that lacks a variable would exit with an
+    // error.
     let has_exited_early = outcome
         .exits
         .iter()

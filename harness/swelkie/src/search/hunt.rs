@@ -34,8 +34,9 @@ pub struct HuntOptions {
     /// A limit on the number of randomly configured runs, or on their time.
     ///
     /// If you set a count, and that many runs fit the budget, the result does not depend on the
-    /// speed of the machine or on the number of jobs. For a node that stores nothing on disk, the
-    /// runs without crashes must also fit into the first third of the search.
+    /// speed of the machine or on the number of jobs. There is one more condition if the node
+    /// stores nothing on disk. The hunt then postpones the runs that crash nodes for up to a third
+    /// of its search time, and all other runs must start within that period.
     pub stress: Stress,
     /// `true` to end the search with the first run that fails.
     pub fail_fast: bool,
@@ -175,8 +176,8 @@ impl swelkie_search::Seeds for StageSeeds<'_> {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct HuntReport {
     /// One finding for each cause of failure, in this order: violations of safety, wrong final
-    /// states, crashes, and other failures of liveness. Findings that only show that a node stores
-    /// nothing on disk come last.
+    /// states, crashes, and other failures of liveness. A finding comes last if it only shows that
+    /// a node which stores nothing on disk loses its data in a crash.
     pub findings: Vec<Finding>,
     /// The causes that some run showed, but that the hunt had no time to confirm. Maps the key of
     /// each cause to the command that repeats that run.

@@ -20,8 +20,9 @@ use crate::plan::Plan;
 use crate::run::render_report;
 use crate::suite::regression_test;
 
-/// The time for which a simulation waits for a write that seems lost, if the search has asked for
-/// short waits. Such a simulation also limits its wait for progress, but never to less than this.
+/// The time for which a simulation waits for a seemingly lost write to appear, if the search has
+/// asked for short waits. Such a simulation also shortens its wait for the cluster to serve
+/// requests again after the faults, but never to less than this.
 const SHORT_WAIT: Duration = Duration::from_secs(5);
 
 #[doc(hidden)]

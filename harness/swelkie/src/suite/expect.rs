@@ -77,8 +77,9 @@ fn is_vacuous(report: &Report) -> bool {
     report.exit_status == ExitStatus::Inconclusive
         && !report.anomalies.is_empty()
         && report.anomalies.iter().all(|Anomaly { kind, excuse, .. }| {
-            // Count an `Assertion` anomaly as untested. In an inconclusive run, it means that the
-            // run did not measure the assertion's metric.
+            // An `Assertion` anomaly, which is about a condition of `--assert`, also shows that the
+            // run exercised too little. In an inconclusive run, that anomaly means that the run did
+            // not measure the assertion's metric.
             let is_untested = kind.is_unexercised()
                 || matches!(kind, AnomalyKind::FaultNeverFired | AnomalyKind::Assertion);
             is_untested && excuse.is_none()

@@ -23,8 +23,9 @@ pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlie
 }
 
 /// Returns `true` if the failure of `test` only repeats that of `other`. Both must have the same
-/// program and the same causes. They must also have failed before their first operation, or only by
-/// data races, because a node with such a bug fails most tests of a suite.
+/// program and the same causes. In addition, either both failed before their first operation, or
+/// `test` failed only by data races. A node with such a bug fails most tests of a suite in the same
+/// way.
 fn fails_alike(test: &TestResults, other: &TestResults) -> bool {
     let reports = [test, other].map(|each| each.first_failure().and_then(RunResult::report));
     let [Some(first), Some(second)] = reports else {

@@ -232,7 +232,8 @@ impl RunSummary {
             }
         }
 
-        // Only a vacuous run can meet an expectation without having the expected validity.
+        // If a run meets the expectation without having the expected validity, it must have been
+        // accepted as vacuous.
         let is_vacuous = mismatch.is_none() && report.validity != test.expect.validity;
 
         let maelstrom_rejections = ViolationReport::rejected_by_maelstrom(&report.violations)

@@ -88,7 +88,7 @@ pub(super) fn scorecard(results: &Results) -> Option<Table> {
             row.push(score.remark.to_owned());
             rows.push(row);
             if test.counts().failed > 0 {
-                // The table will have the titles in its first row.
+                // This is the row's index in the table, where a row of titles comes first.
                 failed_rows.push(rows.len());
             }
         }
@@ -160,7 +160,8 @@ fn scores(test: &TestResults) -> Vec<Score> {
         .iter()
         .filter_map(|metric| score(test, metric))
         // For a test that Swelkie has added to a Gossip Glomers challenge, show only the limits
-        // that were not met or not measured. Its other figures describe its unusual load.
+        // that were not met or not measured. Such a test has an unusual load, so its other figures
+        // say little about the node.
         .filter(|score| test.test.added.is_none() || !score.remark.is_empty())
         .collect()
 }

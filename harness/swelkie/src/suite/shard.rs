@@ -44,7 +44,8 @@ pub fn select_shard(tests: &mut [TestCase], shard: Shard) {
         let shift = test.len().unwrap_or(1) % step;
         test.stride = Stride { first, step };
 
-        // Subtract the test's runs modulo the number of shards.
+        // Compute `first` for the next test: subtract this test's number of runs, modulo the number
+        // of shards.
         first = match first.checked_sub(shift) {
             Some(first) => first,
             None => step - (shift - first),

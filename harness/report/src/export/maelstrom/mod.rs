@@ -308,7 +308,7 @@ fn for_each_line(
 ) -> io::Result<()> {
     let file = archive.history_file()?;
     for line in BufReader::new(file).split(b'\n') {
-        // The last line is truncated if the disk filled up.
+        // Skip a line that does not parse, such as a last line that a full disk has cut short.
         if let Some(line) = HistoryRecord::parse(&line?) {
             visit(&line)?;
         }

@@ -238,8 +238,8 @@ impl Reader<'_> {
         if class == Class::Disk {
             digest.topic = received;
         } else if class == Class::Log {
-            // Leave `has_key` unset for a log line. It would exclude a line about another key from
-            // the excerpt, but a rare line is worth showing whichever key it is about.
+            // Leave `has_key` unset for a log line. Setting it could exclude a line about another
+            // key from the excerpt, but a rare line is worth showing whichever key it is about.
             let own = self.topic(text);
             digest.topic.subjects = own.subjects;
             if !own.has_key {

@@ -179,8 +179,8 @@ impl<'a> Entries<'a> {
 
     /// Returns `true` if no event from `time` on can add to the entries.
     fn is_done_at(&self, time: Time) -> bool {
-        // Cap `time` at the end of the run. Events that were recorded after the end need not be in
-        // order of time.
+        // Cap `time` at the end of the run. The events after the end need not be in order of time,
+        // so one that is too late for the filter may be followed by one that is not.
         self.filter.ends_before(time.min(self.end)) && self.in_flight.is_empty()
     }
 

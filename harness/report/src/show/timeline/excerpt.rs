@@ -30,8 +30,8 @@ const RESERVED_FOR_RARE: usize = 40;
 /// The maximum number of pieces of evidence that serve as anchors. With more, too few entries would
 /// be left around each anchor.
 const MAX_ANCHORS: usize = 8;
-/// The maximum number of fault starts that are shown. It is high, because every fault of a
-/// minimized run is needed for the failure.
+/// The maximum number of fault starts that are shown. The limit is high, because in a run that has
+/// been minimized, every remaining fault is needed for the failure.
 const MAX_FAULTS: usize = 40;
 /// The maximum number of fault ends, exits and restarts that are shown. Late deliveries have a
 /// separate limit of the same size.
@@ -83,7 +83,8 @@ pub(super) struct Excerpt {
 }
 
 impl Excerpt {
-    /// Chooses the entries for `focus`, which had this `index` when the `digests` were read.
+    /// Chooses the entries that lead up to the anomaly of `focus`. `index` is the position of
+    /// `focus` among the anomalies for which the `digests` were computed.
     pub(super) fn new(digests: &[Digest], focus: &Focus, index: usize) -> Excerpt {
         let Some(last) = digests.iter().rposition(|digest| digest.time <= focus.end) else {
             return Excerpt::default();
@@ -125,8 +126,8 @@ impl Selector<'_> {
     fn excerpt(&self) -> Excerpt {
         let digests = self.digests;
         let evidence = self.positions(|digest| digest.evidence & self.bit != 0);
-        // Locate the anomaly at its evidence if possible, because many other entries can have the
-        // same time.
+        // Find the position of the anomaly. Prefer a piece of evidence that has the anomaly's time,
+        // because many unrelated entries can have that time too.
         let anomaly = evidence
             .iter()
             .copied()
@@ -397,7 +398,8 @@ impl Selector<'_> {
         positions
     }
 
-    /// Returns `true` if an entry differs from the previous one of its series in more than a counter.
+    /// Returns `true` if an entry differs from the previous one of its series in a field that is
+    /// not a counter. A counter is a field that changes routinely, such as `msg_id`.
     fn is_news(&self, digest: &Digest) -> bool {
         let statistics = self.series.get(&(digest.places, digest.shape));
         statistics.is_some_and(|statistics| statistics.is_news(digest.changes))

@@ -31,7 +31,8 @@ pub(super) struct Focus<'a> {
     pub featured: BTreeSet<usize>,
     /// The faults of the run.
     pub faults: &'a [FaultRecord],
-    /// The reports of the node assertion that failed, if that is the anomaly.
+    /// If the anomaly is a failed assertion in a node's code, the reports that nodes logged about
+    /// that assertion.
     reports: &'a [Evidence],
 }
 
@@ -97,8 +98,8 @@ impl<'a> Focus<'a> {
             }
             Activity::Assertion { text, failed } => self.reports.iter().any(|report| {
                 let is_same_step = report.node == process.node && report.time_ns == time.nanos();
-                // If two reports of an assertion disagree, only the second is marked as failed.
-                // Recognize the first by its key.
+                // An assertion can fail because two reports with the same key disagree. Only the
+                // second report is then marked as failed, so recognize the first by its key.
                 is_same_step && (*failed || self.is_conflicting_report(text, report))
             }),
             Activity::Start

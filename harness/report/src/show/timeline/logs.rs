@@ -19,7 +19,8 @@ const MAX_LINE_CHARS: usize = 200;
 /// The size of the end of the event log that is searched, in bytes.
 const MAX_SEARCHED: u64 = 32 << 20;
 
-/// Returns the last lines that the nodes of an anomaly logged up to its last evidence.
+/// Returns the last lines that the nodes involved in an anomaly logged, up to the time of the
+/// anomaly's last piece of evidence.
 ///
 /// The node that the anomaly is about comes first, and the others share the remaining lines.
 /// Lines that differ only in numbers count once, so that routine lines do not displace a warning.

@@ -14,8 +14,9 @@ use rustc_hash::FxHashMap;
 
 use super::digest::{Digest, hash};
 
-/// A set of fields. A *field* is a word of a text together with the values that follow it. Its bit
-/// is the field's position in the fixed order of the text's distinct words.
+/// A set of fields. A *field* is a word of a text together with the values that follow it. The
+/// distinct words of a text are sorted by their hashes, and a field's bit is the position of its
+/// word in that order.
 type FieldSet = u32;
 const MAX_FIELDS: usize = FieldSet::BITS as usize;
 

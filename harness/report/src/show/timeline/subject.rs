@@ -116,7 +116,7 @@ impl Subject {
             let edges = group.cycles.iter().flat_map(|cycle| &cycle.edges);
             keys.extend(edges.filter_map(|edge| parse(edge.key.as_deref()?)));
         }
-        // The first number of an argument is a key.
+        // Skip the first number of each argument, because that number is a key and not a value.
         let values = arguments
             .flat_map(|argument| numbers(argument).into_iter().skip(1))
             .filter(|&(slot, _)| slot != Slot::Key)

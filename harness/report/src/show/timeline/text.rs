@@ -200,7 +200,8 @@ impl fmt::Display for Line {
 
 /// Formats an entry in aligned columns: a mark for evidence, time, place, label and text.
 ///
-/// `earlier` are the entries that share the line, and whose texts come first.
+/// `earlier` are a node's preceding disk calls that are printed on the same line. Their texts come
+/// before that of `entry`.
 pub(super) fn row(
     earlier: &[Entry],
     entry: &Entry,
@@ -237,7 +238,8 @@ pub(super) fn row(
     )
 }
 
-/// Formats a time in seconds, rounded down to a microsecond so that `--from` includes its event.
+/// Formats a time in seconds. The time is rounded down to a microsecond, so that passing an event's
+/// printed time to `--from` selects that event.
 pub(super) fn seconds(time: Time) -> String {
     let elapsed = time.since(Time::ZERO);
     format!("{}.{:06}s", elapsed.as_secs(), elapsed.subsec_micros())

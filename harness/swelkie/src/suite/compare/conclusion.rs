@@ -26,8 +26,8 @@ const SUGGESTED_RUNS: u64 = 10;
 /// halve the width of a confidence interval.
 const MORE_RUNS: u64 = 4;
 
-/// The strategy that the conclusion recommends starting with, as the guide does. It applies to a
-/// survey, which is the comparison of all strategies that `--all` asks for.
+/// The strategy that the conclusion recommends trying first. The user guide recommends the same
+/// one. It applies to a survey, which is the comparison of all strategies that `--all` asks for.
 const FIRST_CHOICE: &str = "flood-retry";
 
 /// The answer of a comparison.

@@ -37,7 +37,8 @@ const MAX_WIDTH: usize = 100;
 /// columns are left out.
 const MIN_NAME_WIDTH: usize = 20;
 
-/// The length at which a name is truncated. The parameters of a strategy should stay within it.
+/// The length at which a name is truncated. It is long enough for the name of a strategy with its
+/// parameters.
 const MAX_NAME_LENGTH: usize = 100;
 
 /// The caveat before the results if runs are missing.
@@ -434,7 +435,7 @@ impl Ranking<'_> {
         };
         let titles: Vec<&str> = figures.iter().map(|figure| figure.title()).collect();
         let mut table = Table::new(labels, &titles, &rows);
-        // The table has the titles in its first row.
+        // Add 1 to each index, because the table has the titles in its first row.
         let failed = nodes
             .iter()
             .positions(|node| ContenderOutcome::of(node) == ContenderOutcome::Failed);

@@ -3,10 +3,10 @@
 //!
 //! A difference in cost or latency counts if it is significant across runs, because only runs are
 //! independent of each other. The values within one run are not: a node may choose its peers once,
-//! and one fault affects many values. It also counts if the figures differ by a large factor in
-//! every run, which is all that a single run can show. That is a rule of thumb, so the conclusion
-//! suggests more runs if there was only one. Reliability is compared over the values of all runs
-//! together.
+//! and one fault affects many values. A difference also counts if the figures differ by a large
+//! factor in every run. With a single run, no other test is possible. The factor is only a rule of
+//! thumb, so the conclusion suggests more runs if there was only one. Reliability is compared over
+//! the values of all runs together.
 //!
 //! A node that sends nothing is cheap, but useless. In both the conclusion and the charts, a
 //! contender is therefore better than another only if it is not [less reliable](is_less_reliable).
@@ -107,7 +107,8 @@ pub(super) fn acknowledged(node: &TestResults) -> Option<f64> {
 fn loses_more(first: &TestResults, second: &TestResults) -> bool {
     match [first, second].map(reach_in_total) {
         [Some(own), Some(other)] => share_is_lower(own, other),
-        // If the losses were not counted, then any loss has to count as a clear one.
+        // Without counts, compare the outcomes: a contender that lost any value loses more than one
+        // that lost none.
         _ => ContenderOutcome::of(first) > ContenderOutcome::of(second),
     }
 }

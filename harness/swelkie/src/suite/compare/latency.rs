@@ -23,7 +23,8 @@ pub(super) const MAX: &str = "max";
 ///
 /// Clients stop reading at the time limit, which cuts short the latency of every value that is
 /// still spreading. However slow a node is, its measured median therefore only approaches half of
-/// the time limit, and its maximum the whole time limit.
+/// the time limit, and its maximum the whole time limit. The limits here stay well below those
+/// ceilings.
 const LONGEST_MEDIAN: f64 = 0.25;
 const LONGEST_MAX: f64 = 0.75;
 
@@ -63,8 +64,8 @@ impl LatencySource {
         priority: Option<Priority>,
         quantile: &str,
     ) -> Result<Option<f64>, Obstacle> {
-        // Look up the latency by messages for either source. If it exists but reads measured
-        // nothing, the reason may be that the reads ended before the faults did.
+        // Look up the latency by messages even if the source is reads. If only the messages give a
+        // latency, the reads may have ended too early, while a fault still held the values back.
         let by_messages = report
             .time_to_all(priority, quantile)
             .filter(|_| report.metrics.get(MESSAGES_PER_OPERATION).is_some());
@@ -116,8 +117,9 @@ pub(super) fn obstacles(nodes: &[TestResults]) -> Vec<Obstacle> {
 /// Returns a `quantile` of the latency as reads measure it: the time for which reads still missed a
 /// value that eventually reached all nodes.
 fn stable(report: &Report, priority: Option<Priority>, quantile: &str) -> Option<Duration> {
-    // Return `None` for a run that ended early, as in a message storm. Such a run has only some of
-    // its latencies, and is recognized by its lack of messages per operation.
+    // Return `None` for a run that ended early, as in a message storm. Such a run has measured only
+    // some of its latencies. It is recognized by the absence of the metric
+    // `MESSAGES_PER_OPERATION`.
     report.metrics.get(MESSAGES_PER_OPERATION)?;
 
     let workload = report.spec.workload();

@@ -370,8 +370,8 @@ fn messages_per_value(node: &TestResults) -> Option<Spread> {
         let values = report.metrics.count_of(&acknowledged);
         let messages = report.metrics.count_of("net.servers.msgs");
         let spreads_values = report.spec.workload_properties().propagates && values > 0;
-        // Leave out a run that ended early, because its values were still spreading. Such a run
-        // lacks the messages per operation.
+        // Leave out a run that ended early, because its values were still spreading. Such a run is
+        // recognized by the absence of the metric `MESSAGES_PER_OPERATION`.
         let has_cost = report.metrics.get(MESSAGES_PER_OPERATION).is_some();
         Ok((spreads_values && has_cost).then(|| messages as f64 / values as f64))
     })
@@ -380,8 +380,8 @@ fn messages_per_value(node: &TestResults) -> Option<Spread> {
 /// Returns the share of acknowledged values that are in the final reads of all nodes, counted over
 /// all runs.
 ///
-/// The share has no confidence interval. A whole run can fail at once, and an interval computed
-/// from a few lucky runs would hide that risk.
+/// The share has no confidence interval. A rare failure can lose most values of one run. If none of
+/// the few runs had that failure, an interval would be narrow, and would hide the risk.
 fn reached_all(node: &TestResults) -> Option<f64> {
     reach_in_total(node)?.estimate()
 }

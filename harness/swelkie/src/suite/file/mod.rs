@@ -168,7 +168,8 @@ impl SuiteFile {
 
 /// Returns the nearest directory, from `directory` upward, that has the file `marker`.
 fn find_root(directory: &Path, marker: &Path) -> Option<PathBuf> {
-    // The directory of a bare file name is empty.
+    // Prepend `.`, because `directory` is the empty path if the suite was given as a bare file
+    // name.
     let start = Path::new(".").join(directory).canonicalize().ok()?;
     let root = start.ancestors().find(|root| root.join(marker).is_file())?;
     Some(root.to_owned())
