@@ -398,10 +398,11 @@ fn cluster_can_mix_programs() {
     for record in files.records.iter().filter(|record| record.event == "send") {
         let node = record.src.as_deref().expect("a sender");
         let body = record.body.as_ref().expect("a body").get();
-        // Python puts a space after each colon, Perl does not.
+        // The Python node writes the type first, and the Perl node sorts its fields.
+        let starts_with_type = body.starts_with(r#"{"type":"#);
         match node {
-            "n0" | "n2" => assert!(body.contains(": "), "{node} runs flood.py: {body}"),
-            "n1" | "n3" => assert!(!body.contains(": "), "{node} runs flood.pl: {body}"),
+            "n0" | "n2" => assert!(starts_with_type, "{node} runs flood.py: {body}"),
+            "n1" | "n3" => assert!(!starts_with_type, "{node} runs flood.pl: {body}"),
             _ => {}
         }
     }

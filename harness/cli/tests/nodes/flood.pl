@@ -10,7 +10,7 @@ my @neighbors;
 
 sub send_to {
     my ($dest, $body) = @_;
-    print encode_json({ src => $id, dest => $dest, body => $body }), "\n";
+    print JSON::PP->new->canonical->encode({ src => $id, dest => $dest, body => $body }), "\n";
 }
 
 while (my $line = <STDIN>) {
