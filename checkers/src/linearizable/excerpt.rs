@@ -36,8 +36,10 @@ pub(super) struct Excerpt {
     pub calls: Vec<usize>,
     /// The calls that contradict each other, whichever of the others take effect.
     pub required: Vec<usize>,
-    /// The call to blame, which is one of the required calls. It is the last suspected read if
-    /// there is one, or else the last failed cas, or else the last read or cas.
+    /// The call to blame, which is one of the required calls. The first choice is a *suspected*
+    /// read, which is a read that the `is_suspect` argument of `Excerpt::new` selects. The second
+    /// choice is a failed cas, and the third is any read or cas. Among equal choices, the call that
+    /// completed last is blamed.
     pub blamed: usize,
     /// A superset of the values that the other calls allow the blamed one to observe. Empty if
     /// unknown.
@@ -75,7 +77,9 @@ impl Excerpt {
         if let Some(source) = unshown_source(calls, &shown, blamed, prefix_end) {
             shown.push(source);
         }
-        // If the anchor is a read that follows a shown write, show what changed the value.
+        // If the anchor only observes the register, and an earlier write is shown, also show the
+        // write of the value that the anchor observed. Otherwise, the register would seem to change
+        // from the earlier write's value to the anchor's value without a cause.
         if let Some(anchor) = window.anchor
             && calls[anchor].operation.is_read_only()
             && shown.iter().any(|&index| index < anchor)

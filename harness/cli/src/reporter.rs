@@ -139,7 +139,9 @@ impl Reporter {
         self.provider.section(&section, text)
     }
 
-    /// Adds finished `cases`, and writes the JUnit file. Call this before printing them.
+    /// Adds finished `cases`, and writes the JUnit file. Call this before printing the cases'
+    /// results to the terminal, so that the file has every printed failure even if the process is
+    /// killed.
     pub(crate) fn add(&mut self, cases: impl IntoIterator<Item = Case>) {
         if !self.needs_all_cases() {
             return;

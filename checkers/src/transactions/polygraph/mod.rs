@@ -7,8 +7,9 @@
 //! first discards alternatives that close a cycle, and [`solve`] then backtracks over the rest.
 //!
 //! Snapshot isolation and prefix consistency split a transaction into a begin event, which reads,
-//! and a commit event, which writes. For serializability both are one node. If version A precedes
-//! version B:
+//! and a commit event, which writes. For serializability both are one node. Each version also has a
+//! *release*, a graph node that follows every read of that version. If version A precedes version
+//! B:
 //!
 //! ```text
 //!   commit(A) ─────────────────────► begin(B)     the writers do not overlap (except in prefix)

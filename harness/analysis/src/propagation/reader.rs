@@ -259,8 +259,9 @@ impl<'a> PropagationReader<'a> {
         legs
     }
 
-    /// Returns `true` if the analysis serves a verdict, and not a query for particular values. Its
-    /// metrics are then useful even if there are no paths.
+    /// Returns `true` if the analysis serves a verdict, and not a query for particular values. For
+    /// a verdict, metrics such as the arrival times of values are useful even if the analysis
+    /// cannot trace the path that each value took from node to node.
     fn explains_verdict(&self) -> bool {
         matches!(self.query.selection, Selection::Missing(_))
     }

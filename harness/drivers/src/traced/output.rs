@@ -33,8 +33,10 @@ impl Driver<'_> {
         self.write_stderr_log(process.id.process, &chunks);
 
         // Report the disk calls before the socket commands, which is normally the order in which
-        // they happened. After a send on a socket, the tracer returns instead of skipping ahead in
-        // time, so a later disk call is still waiting for its latency.
+        // they happened. A disk call normally completes only after its latency has passed in
+        // virtual time. Once a node has sent on a socket, `Tracer::run` returns without advancing
+        // that time any further. A disk call that started after the send has therefore not
+        // completed yet, and is not among `calls`.
         let mut chunks = chunks.into_iter();
         let mut reported = 0;
         let mut has_sent = false;

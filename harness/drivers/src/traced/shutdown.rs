@@ -37,7 +37,8 @@ impl Driver<'_> {
             .shut_down()
             .map_err(|error| Error::new("failed to stop the node processes", error))?;
 
-        // The caller's hook must also see what the nodes logged while they exited.
+        // Call the caller's `Hooks::tick` callback one last time, so that the callback also sees
+        // what the nodes logged while they exited.
         self.tick()?;
 
         Ok(TracedReport {
@@ -136,8 +137,9 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns the warnings about nondeterminism, files that power failures did
-    /// not test, and logs that could not be written.
+    /// Returns the warnings about nondeterminism, about a log that could not be written, and about
+    /// a file that a node wrote outside its data directory. Simulated power failures do not undo
+    /// unsynced changes to such a file, so they cannot reveal a missing sync.
     fn warnings(&self) -> Vec<Warning> {
         let mut warnings = Vec::new();
         for (source, &count) in self.tracer.nondeterminism() {

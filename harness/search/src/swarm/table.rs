@@ -154,7 +154,7 @@ const CUT_AT_REQUEST: Series = Series {
 };
 
 /// Faults on the calls from one tier to another. Their durations vary widely, because a stall must
-/// exceed the caller's timeout, which the profile does not reveal.
+/// exceed the caller's timeout, and the hunt does not know that timeout.
 const CALLS: Series = Series {
     targets: &[Target::Call],
     duration: Span::Share(0.3..2.5),
@@ -230,7 +230,8 @@ pub(super) const STEADY: Load = Load {
     latency: 0.002..0.12,
     clients: &[1, 4, 8],
     keys: &[2, 4, 10, 10],
-    // With many keys, a lost write is likely to be read before it is overwritten.
+    // Each key has its own group of clients here, so more clients mean more keys. With many keys, a
+    // read is likely to reveal a lost write before another write to that key hides the loss.
     grouped_clients: &[2, 4, 16, 16],
     nodes: &[(3, 0.85), (5, 0.15)],
     is_heavy: false,
@@ -270,8 +271,9 @@ const FAILOVERS: Load = Load {
     ..FOCUSED
 };
 
-/// A load with very many operations. It costs as much as five to ten other runs, unless operations
-/// need no messages.
+/// A load with very many operations. A run with this load usually costs as much as five to ten
+/// other runs. It is cheaper for a `System::Local`, whose nodes complete operations without sending
+/// messages to each other.
 const BULK: Load = Load {
     length: Length::Paces(12.0..36.0),
     operations: Operations::Total(700.0..4000.0),
@@ -438,8 +440,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
             },
         ],
     },
-    // Each leader is cut off soon after its first acknowledgment, and replicates only part of its
-    // log. The logs then diverge over several terms.
+    // Leaders are cut off in quick succession, usually just as a follower's acknowledgment reaches
+    // them. Each leader therefore replicates only part of its log. The logs then diverge over
+    // several terms.
     Pattern {
         name: "churn",
         weights: [9.0, 0.0, 0.0, 0.0],
@@ -619,8 +622,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
     },
     // Members are first replaced one after another, so that a node can fall two changes behind.
     // After a single change, the majorities of the old and the new members still overlap, so a
-    // stale configuration does no harm. Later requests overlap, and some go to a leader that has
-    // just been cut off.
+    // stale configuration does no harm. Later, the operator may request a change of members while
+    // another change is still in progress. Some of these requests go to a leader that has just been
+    // cut off.
     Pattern {
         name: "reconfiguration",
         weights: [50.0; 4],
@@ -742,9 +746,10 @@ pub(super) const BACKGROUNDS: &[Background] = &[
         chances: [0.25, 0.0],
         series: &[MAINTENANCE_CRASHES],
     },
-    // A node whose request to a service times out cannot tell whether it took effect. The delay
-    // must exceed a timeout that the profile does not reveal. This row is needed because the other
-    // rows' partitions spare the services, as Maelstrom's do.
+    // A node whose request to a service times out cannot tell whether it took effect. The delays
+    // vary widely, because they must exceed the node's timeout, and the hunt does not know that
+    // timeout. This row is needed because the other rows' partitions spare the services, as
+    // Maelstrom's do.
     Background {
         name: "services",
         chances: [0.4, 0.4],
@@ -807,9 +812,11 @@ pub(super) const BACKGROUNDS: &[Background] = &[
             },
         ],
     },
-    // Healthy nodes usually hide the damage to a corrupted node, the victim. One half of them is
-    // therefore down before the corruption, and the other half after it. The victim is then the
-    // only node in both quorums, so the cluster depends on what it remembers.
+    // Healthy nodes usually hide the damage to a corrupted node, the victim. To expose the damage,
+    // this row makes the victim the only node that is in both the quorum before the corruption and
+    // the quorum after it. One half of the healthy nodes is down or cut off until the corruption.
+    // That half then returns, and the other half is killed or cut off instead. The cluster then
+    // depends on what the victim remembers.
     Background {
         name: "corruption",
         chances: [0.8, 0.8],

@@ -35,7 +35,8 @@ pub enum ChangedInput {
     },
     /// The inherited variable with this name has another value, or is set in only one run.
     Variable(String),
-    /// `--env` passes on the variable with this name, so its values cannot be compared.
+    /// The variable with this name may have changed. `--env` passes it on to the nodes without
+    /// recording its value, so the values in the two runs cannot be compared.
     UnrecordedVariable(String),
     /// The nodes saw different CPUs. `None` is the simulated one.
     Cpu {

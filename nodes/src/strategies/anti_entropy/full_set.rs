@@ -27,7 +27,8 @@
 //! Tolerates message loss, partitions, kills and wiped storage.
 //!
 //! # References
-//! Demers et al., CSL-89-1 (1987), section 1.3, without and with "a checksum of its database
+//! Demers et al., CSL-89-1 (1987), section 1.3. `full-set` follows the basic algorithm of that
+//! section. `set-hash` follows the variant in which each site keeps "a checksum of its database
 //! contents, recomputing the checksum incrementally".
 
 use super::{

@@ -64,7 +64,7 @@ const LATE_FACTOR: u32 = 5;
 pub(super) enum Relevance {
     Evidence,
     Context,
-    /// A disk call that shares its line with the node's next one.
+    /// A disk call that is printed on the same line of the timeline as the node's next disk call.
     Continued,
 }
 
@@ -279,9 +279,10 @@ impl Selector<'_> {
         digest.topic.subjects & self.bit != 0
     }
 
-    /// Returns `true` if the excerpt shows only the traffic of the anomaly's value. Values mostly
-    /// spread independently, so other values are included only if the run has so few operations
-    /// that all of them are shown.
+    /// Returns `true` if the excerpt shows only the traffic of the anomaly's value. Other values
+    /// are normally left out, because values mostly spread independently. The exception is a run
+    /// with very few operations. `Focus::featured` then lists the operations to show whatever their
+    /// value, and the traffic of other values is included too.
     fn ignores_other_values(&self) -> bool {
         matches!(self.focus.subject, Subject::Value(_)) && self.focus.featured.is_empty()
     }

@@ -137,8 +137,9 @@ impl Classifier<'_> {
 
     fn fallocate(&mut self, fd: i32, mode: i32) -> Option<Handling> {
         // Treat a call that shifts blocks as durable at once, because ext4 flushes the file first.
-        // If only the new length survived, the file would be in a state that no real failure
-        // produces.
+        // If the call were treated as a plain `Resize`, a simulated power failure could keep the
+        // new length with the old, unshifted contents. No real power failure leaves a file in that
+        // state.
         let shifts = mode & (libc::FALLOC_FL_COLLAPSE_RANGE | libc::FALLOC_FL_INSERT_RANGE) != 0;
         if shifts || self.is_synchronous(fd) {
             self.resize(fd, DiskEffect::DurableChange)
@@ -215,8 +216,9 @@ impl Classifier<'_> {
             _ => self.call.fd_metadata(self.call.int_argument(0)),
         };
 
-        // For anything but a regular file, read the whole tree again. The disk knows the names of
-        // regular files only, and a symbolic link may lead anywhere.
+        // For anything but a regular file, return `DiskEffect::Entries`, which makes the disk model
+        // rescan the whole data directory. The change cannot be narrowed to one path, because the
+        // model knows the names of regular files only, and a symbolic link may lead anywhere.
         match file.filter(Metadata::is_file) {
             Some(file) => self.observe(DiskEffect::EntriesAt(vec![disk.name_of(&file)?.into()])),
             None => self.observe(DiskEffect::Entries),
