@@ -118,13 +118,17 @@ impl Traffic {
         periods.into_iter().max().unwrap_or_default()
     }
 
-    /// Returns `true` if the largest message in the last third of the messages is more than 1.5
+    /// Returns `true` if the largest messages in the last third of the messages are more than 1.5
     /// times as large as the largest in the first third.
     pub(super) fn has_growing_messages(&self) -> bool {
+        // Compare the tenth largest of each third. A few messages can be large by chance, for example
+        // because a leader has batched the requests that arrived together.
+        const RANK: usize = 10;
+
         let third = self.sizes.len() / 3;
         let sizes = self.sizes.iter().map(|&(_, size)| size);
-        let early = sizes.clone().take(third).max().unwrap_or(0);
-        let late = sizes.rev().take(third).max().unwrap_or(0);
+        let early = sizes.clone().take(third).k_largest(RANK).min().unwrap_or(0);
+        let late = sizes.rev().take(third).k_largest(RANK).min().unwrap_or(0);
         2 * late > 3 * early
     }
 
