@@ -108,15 +108,19 @@ pub(crate) struct CostCurves {
 }
 
 /// Returns the row (the measurements of one setting) that stands for the program: the cheapest that
-/// is confirmed to meet the target. If there is none, it is the cheapest that is about as reliable as
-/// the best.
+/// is confirmed to meet the target. If there is none, it is the most reliable row. If even that row
+/// misses the target, it is the cheapest that is about as reliable.
 pub(super) fn compared(rows: &[Row]) -> Option<&Row> {
     if let Some(row) = cheapest(rows) {
         return Some(row);
     }
 
-    // The best row may be ahead only by chance, and cost much more than its closest rival.
     let best = best(rows)?;
+    if best.leaning == Side::Enough {
+        return Some(best);
+    }
+
+    // The best row may be ahead only by chance, and cost much more than its closest rival.
     let lowest_share = best.independent.interval(Confidence::P95).low;
     let rivals = rows.iter().filter(|row| row.share() >= lowest_share);
     let cheapest_rival = rivals
