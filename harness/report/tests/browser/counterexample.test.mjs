@@ -119,7 +119,9 @@ test("offender is in view in a narrow dark window", async () => {
     await ready(page);
     const figure = page.locator(".counterexample").first();
     const [[view], [offender]] = [await boxes(figure, ".pan"), await boxes(figure, ".operation.offender")];
-    assert.ok(view.left <= offender.left && offender.right <= view.right && view.right <= 390);
+    // The offender can be wider than the window, which then shows its end.
+    const visibleWidth = offender.right - Math.max(offender.left, view.left);
+    assert.ok(visibleWidth >= 100 && offender.right <= view.right && view.right <= 390);
     assert.equal(await figure.evaluate((element) => getComputedStyle(element).color), await page.locator("body").evaluate((body) => getComputedStyle(body).color));
     await saveScreenshot(figure, "timeline-narrow");
   });

@@ -161,7 +161,7 @@ test("one search finds messages and log lines", async () => {
     assert.match(await search(page, "LEARNED 4 "), /^0 messages and 4 other events/);
     assert.deepEqual(await page.locator(".entry .source").allTextContents(), ["n2", "n1", "n0", "n3"]);
 
-    assert.match(await search(page, '"message": 4}'), /^5 messages and 0 other events/);
+    assert.match(await search(page, '"message":4}'), /^5 messages and 0 other events/);
     assert.equal(await page.locator(".entry", { hasText: "send" }).count(), 5);
     assert.match(await textOf(page, "#diagram .period"), /: 5 messages, filtered/);
 

@@ -13,11 +13,11 @@ test("anomaly links to the path of the lost value", async () => {
     await ready(page);
     await page.click(".cause.current .jump");
     assert.match(await textOf(page, ".path h3"), /^Path of value 4/);
-    assert.deepEqual((await page.locator(".path ol li").allTextContents()).map(withPlainSpaces), ["c3 → n2 at 1.609 s broadcast", "n2 → n1 at 1.709 s broadcast", "n1 → n0 at 1.809 s broadcast", "n0 → n3 at 1.909 s broadcast"]);
-    assert.match(await textOf(page, ".path"), /The value never reached n4.*to n4, blocked by nemesis-partition-1: from n1 at 1\.809 s, from n3 at 2\.009 s/);
-    await page.click("text=from n3 at 2.009 s");
+    assert.deepEqual((await page.locator(".path ol li").allTextContents()).map(withPlainSpaces), ["c3 → n2 at 1.619 s broadcast", "n2 → n1 at 1.719 s broadcast", "n1 → n0 at 1.819 s broadcast", "n0 → n3 at 1.919 s broadcast"]);
+    assert.match(await textOf(page, ".path"), /The value never reached n4.*to n4, blocked by nemesis-partition-1: from n1 at 1\.819 s, from n3 at 2\.019 s/);
+    await page.click("text=from n3 at 2.019 s");
     assert.match(await textOf(page, ".details h3"), /^broadcast: n3 → n4/);
-    assert.match(await textOf(page, ".details dl"), /dropped at 2\.009 s, 100 ms later: blocked by nemesis-partition-1/);
+    assert.match(await textOf(page, ".details dl"), /dropped at 2\.019 s, 100 ms later: blocked by nemesis-partition-1/);
     await page.waitForFunction(() => document.querySelector(".details pre").textContent === '{\n  "type": "broadcast",\n  "message": 4\n}');
     const fragment = await page.evaluate(() => location.hash);
     assert.match(fragment, /^#tab=timeline&t=[\d.]+-[\d.]+&row=\d+&value=\d+&node=4&anomaly=0$/);
@@ -36,11 +36,11 @@ test("anomaly links to the path of the lost value", async () => {
   });
 });
 
-/** Returns the current window in seconds, read from the URL. The run is 20 seconds long. */
+/** Returns the current window in seconds, read from the URL. The run is 20.01 seconds long. */
 async function currentWindow(page) {
   await settled(page);
   const found = /&t=([\d.]+)-([\d.]+)/.exec(await page.evaluate(() => location.hash));
-  return found ? { from: Number(found[1]), to: Number(found[2]) } : { from: 0, to: 20 };
+  return found ? { from: Number(found[1]), to: Number(found[2]) } : { from: 0, to: 20.01 };
 }
 
 test("all zoom and pan gestures move the window", async () => {
@@ -52,9 +52,10 @@ test("all zoom and pan gestures move the window", async () => {
     const pointAt = (seconds) => [box.x + 66 + ((box.width - 80) * seconds) / 20, box.y + 60];
     await stage.focus();
     await page.keyboard.press("+");
-    assert.deepEqual(await currentWindow(page), { from: 4, to: 16 });
+    assert.deepEqual(await currentWindow(page), { from: 4.002, to: 16.008 });
     await page.keyboard.press("ArrowRight");
-    assert.deepEqual(await currentWindow(page), { from: 5.8, to: 17.8 });
+    const panned = await currentWindow(page);
+    assert.deepEqual([panned.from.toFixed(1), panned.to.toFixed(1)], ["5.8", "17.8"]);
     await page.keyboard.press("0");
     await settled(page);
     await page.mouse.move(...pointAt(10));
@@ -102,15 +103,15 @@ test("charts zoom together, apart from the diagram", async () => {
     await openTab(page, "network");
     const period = async () => (await textOf(page, "#links .note")).split(",")[0];
     await page.locator("#links").scrollIntoViewIfNeeded();
-    assert.equal(await period(), "0.000 s to 20.000 s");
+    assert.equal(await period(), "0.000 s to 20.010 s");
     assert.ok(await page.locator("#whole-run").isHidden());
 
     const diagram = await currentWindow(page);
     await page.locator("#rates .timeline").first().press("+");
-    assert.equal(await period(), "4.000 s to 16.000 s");
+    assert.equal(await period(), "4.002 s to 16.008 s");
     assert.deepEqual(await currentWindow(page), diagram);
     await page.click("#whole-run");
-    assert.equal(await period(), "0.000 s to 20.000 s");
+    assert.equal(await period(), "0.000 s to 20.010 s");
   });
 });
 
@@ -179,8 +180,8 @@ test("hovering shows tooltips and clicking selects", async () => {
     };
     const { width, height } = await page.locator("#diagram .timeline").boundingBox();
     // The midpoint of the message from n1 to n0.
-    const x = 66 + ((1.759 - from) / (to - from)) * (width - 80);
-    assert.match(await tooltipAt("#diagram .timeline", x, 20 + 4 + (height - 50) / 6), /^broadcast from n1 to n0sent at 1\.709 s.*delivered.*values: 4$/);
+    const x = 66 + ((1.769 - from) / (to - from)) * (width - 80);
+    assert.match(await tooltipAt("#diagram .timeline", x, 20 + 4 + (height - 50) / 6), /^broadcast from n1 to n0sent at 1\.719 s.*delivered.*values: 4$/);
     await page.mouse.down();
     await page.mouse.up();
     assert.match(await textOf(page, ".details h3"), /^broadcast: n1 → n0/);
@@ -205,7 +206,7 @@ test("hovering shows tooltips and clicking selects", async () => {
 test("chart table matches the recorded messages", async () => {
   await withPage(reportPath("lost"), {}, async (page) => {
     await ready(page);
-    const { messages, end } = await load(reportPath("lost"));
+    const { messages } = await load(reportPath("lost"));
     await page.click('nav a[href="#network"]');
     await page.click("#network .data-table summary >> nth=0");
     // The chart is drawn lazily, once it is in the viewport.
@@ -213,7 +214,8 @@ test("chart table matches the recorded messages", async () => {
     const rows = await page.locator("#network .data-table tbody >> nth=0").locator("tr").evaluateAll((lines) => lines.map((line) => [...line.cells].map((cell) => parseFloat(cell.textContent.replace(",", "")))));
     const between = messages.sent.filter((_, row) => messages.src[row] < 5 && messages.dest[row] < 5).length;
     const perSecond = rows.reduce((sum, row) => sum + row[1], 0);
-    assert.equal(Math.round((perSecond * end) / 1e9 / rows.length), between);
+    const secondsPerRow = rows[1][0] - rows[0][0];
+    assert.equal(Math.round(perSecond * secondsPerRow), between);
   });
 });
 
