@@ -115,13 +115,11 @@ test("graph agrees with results.json", async () => {
 });
 
 test("offender is in view in a narrow dark window", async () => {
-  await withPage(reportPath("staleReads"), { viewport: { width: 390, height: 800 }, colorScheme: "dark" }, async (page) => {
+  await withPage(reportPath("staleValue"), { viewport: { width: 390, height: 800 }, colorScheme: "dark" }, async (page) => {
     await ready(page);
     const figure = page.locator(".counterexample").first();
     const [[view], [offender]] = [await boxes(figure, ".pan"), await boxes(figure, ".operation.offender")];
-    // The offender can be wider than the window, which then shows its end.
-    const visibleWidth = offender.right - Math.max(offender.left, view.left);
-    assert.ok(visibleWidth >= 100 && offender.right <= view.right && view.right <= 390);
+    assert.ok(view.left <= offender.left && offender.right <= view.right && view.right <= 390);
     assert.equal(await figure.evaluate((element) => getComputedStyle(element).color), await page.locator("body").evaluate((body) => getComputedStyle(body).color));
     await saveScreenshot(figure, "timeline-narrow");
   });

@@ -48,6 +48,8 @@ export const RUNS = {
   allFaults: { status: 0, args: [...retry, "--latency", "100", "--time-limit", "20", "--nemesis", "partition,one-way,hold,loss,duplicate,reorder,latency,slow,bandwidth,kill,stop,pause,restart", "--nemesis-interval", "2", "--seed", "1"] },
   // A deposed leader in the minority partition answers reads.
   staleReads: { status: 1, args: ["-w", "lin-kv", "--builtin", "broken-raft-stale-reads", "--sim", "--run-to-end", "--latency", "10", "--rate", "100", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "2", "--no-messages"] },
+  // The same node returns an old value. The bar of that read is narrow enough for a phone's screen.
+  staleValue: { status: 1, args: ["-w", "lin-kv", "--builtin", "broken-raft-stale-reads", "--sim", "--latency", "10", "--rate", "100", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1", "--no-messages"] },
   // Transactions overwrite each other, which causes cycles and other anomalies.
   lostUpdates: { status: 1, args: ["-w", "txn-list-append", "--builtin", "broken-lost-update", "--sim", "--run-to-end", "--latency", "10", "--rate", "100", "--time-limit", "5", "--seed", "1"] },
   // Nodes that log lose a value. There is no latency, so the times of an exchange coincide.
