@@ -1,5 +1,6 @@
 // Facts about pipes, and about other transfers between processes.
 #include "check.h"
+#include <linux/futex.h>
 #include <sys/msg.h>
 #include <sys/resource.h>
 #include <sys/select.h>
@@ -111,10 +112,41 @@ static bool message_wakes_its_receiver(void) {
     return has_received;
 }
 
+static int futex_word;
+
+static void *wait_on_futex(void *unused) {
+    syscall(SYS_futex, &futex_word, FUTEX_WAIT_PRIVATE, 0, NULL);
+    return NULL;
+}
+
+// Returns `true` if calls of FUTEX_WAKE with this count wake two waiters, one at a time.
+static bool wakes_one_at_a_time(int count) {
+    for (int i = 0; i < 2; i++) {
+        pthread_t waiter;
+        pthread_create(&waiter, NULL, wait_on_futex, NULL);
+    }
+
+    int total = 0;
+    for (int waited = 0; total < 2 && waited < PATIENCE; waited += 10) {
+        sleep_ms(10);
+        long woken = syscall(SYS_futex, &futex_word, FUTEX_WAKE_PRIVATE, count);
+        if (woken > 1) {
+            return false;
+        }
+        total += woken;
+    }
+    return total == 2;
+}
+
+static bool futex_wake_below_one_wakes_one(void) {
+    return wakes_one_at_a_time(0) && wakes_one_at_a_time(-1);
+}
+
 int main(void) {
     CHECK(writes_to_full_pipe_wait);
     CHECK(hopeless_reads_do_not_wait);
     CHECK(select_sees_high_descriptor);
     CHECK(semaphore_wakes_its_waiter);
     CHECK(message_wakes_its_receiver);
+    CHECK(futex_wake_below_one_wakes_one);
 }

@@ -40,7 +40,7 @@ impl FutexCall<'_> {
         self.call.argument(5) as u32
     }
 
-    /// Returns `val` as a number of waiters. A negative number means all of them.
+    /// Returns `val` as the number of waiters of a requeue. A negative number means all of them.
     fn count(&self) -> usize {
         self.call.int_argument(2) as usize
     }
@@ -48,6 +48,13 @@ impl FutexCall<'_> {
     /// Like [`FutexCall::count`], but for `val2`, which takes the place of the timeout.
     fn second_count(&self) -> usize {
         self.call.int_argument(3) as usize
+    }
+
+    /// Returns how many waiters a wake operation wakes at most, if its count is the argument at
+    /// `index`. Linux checks the count only after it has woken a waiter, so it wakes one even if
+    /// the count is zero or negative.
+    fn wake_limit(&self, index: usize) -> usize {
+        self.call.int_argument(index).max(1) as usize
     }
 
     fn read_word(&self) -> Option<u32> {
@@ -132,7 +139,7 @@ fn block(tracer: &mut Tracer, futex: &FutexCall, bitset: u32) -> CallAction {
 }
 
 fn wake(tracer: &mut Tracer, futex: &FutexCall, bitset: u32) -> CallAction {
-    let woken = tracer.wake_futex(futex.key, futex.count(), bitset);
+    let woken = tracer.wake_futex(futex.key, futex.wake_limit(2), bitset);
     CallAction::Return(woken as i64)
 }
 
@@ -160,10 +167,10 @@ fn wake_op(tracer: &mut Tracer, futex: &FutexCall) -> CallAction {
         .call
         .write(futex.uaddr2(), &operation.apply(old).to_le_bytes());
 
-    let mut woken = tracer.wake_futex(futex.key, futex.count(), MATCH_ANY);
+    let mut woken = tracer.wake_futex(futex.key, futex.wake_limit(2), MATCH_ANY);
     if operation.matches(old) {
         let target = futex_key(tracer, futex.call, futex.uaddr2());
-        woken += tracer.wake_futex(target, futex.second_count(), MATCH_ANY);
+        woken += tracer.wake_futex(target, futex.wake_limit(3), MATCH_ANY);
     }
     CallAction::Return(woken as i64)
 }

@@ -623,6 +623,7 @@ impl Tracer {
     fn step_over(&mut self, call: &Call) -> Result<(), StopReason> {
         self.sync_clock_reads(call.thread);
         self.observe_file_change(call);
+        self.observe_ipc_key(call);
         self.step_thread(call.thread)?;
         if call.row().is_query() {
             self.finish_query(call, sys::registers(call.tid).result());
