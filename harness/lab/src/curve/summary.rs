@@ -173,10 +173,18 @@ impl Curve {
     pub fn answer(&self) -> String {
         let rows = self.rows();
         let parameter = &self.question.parameter;
-        let enough: Vec<String> = borders(&rows, Side::Enough)
-            .iter()
-            .map(|row| self.label(row))
-            .collect();
+
+        // Usually one setting marks where the results change, and the sentence names only that one.
+        // If there are several, name every sufficient setting, so that none seems to fall short.
+        let mut named = borders(&rows, Side::Enough);
+        if named.len() > 1 {
+            named = rows
+                .iter()
+                .filter(|row| row.verdict == Some(Side::Enough))
+                .collect();
+        }
+
+        let enough: Vec<String> = named.iter().map(|row| self.label(row)).collect();
         let subject = if let [only] = enough.as_slice() {
             format!("{only} is")
         } else if !enough.is_empty() {

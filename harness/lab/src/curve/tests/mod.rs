@@ -308,6 +308,13 @@ fn notes_explain_the_wait() {
 }
 
 #[test]
+fn answer_names_every_sufficient_setting_if_the_results_change_twice() {
+    let hump = model(|x| f64::from((2.0..=4.0).contains(&x)));
+    let answer = search(curve("1..5"), &hump, 0).answer();
+    assert!(answer.contains(" x=2, x=3 and x=4 are enough"), "{answer}");
+}
+
+#[test]
 fn page_shows_code_without_backticks() {
     let found = search(curve("1..2"), &model(|_| 1.0), 0);
     let page = crate::experiment::html::render_curves(&[found]).into_string();
