@@ -41,8 +41,7 @@ pub(crate) struct ShrinkArguments {
     /// makes progress, up to 5m]
     #[arg(long, value_name = "TIME", value_parser = parse::positive_seconds)]
     budget: Option<Duration>,
-    /// Execute N runs in parallel, which does not change the result [default: one per core, or
-    /// three if they are live]
+    /// Execute N runs in parallel [default: one per core, or three if they are live]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = parse::count)]
     jobs: Option<usize>,
 }

@@ -531,7 +531,9 @@ fn documented_defaults_match_the_library() {
             .to_string();
         let default = help
             .split_once("[default: ")
-            .and_then(|(_, rest)| rest.strip_suffix(']'));
+            .and_then(|(_, rest)| rest.strip_suffix(']'))
+            // The usual default comes first, as in `1s, or 200ms with --sim`.
+            .and_then(|defaults| defaults.split(", or ").next());
         // A default with spaces is a description.
         if let Some(default) = default.filter(|default| !default.contains(' ')) {
             let line = format!("--{} {default}", option.get_long().unwrap());

@@ -12,7 +12,6 @@ use swelkie_checkers::excuses::{self, Circumstance, CircumstanceKind, Scope, WHO
 use swelkie_checkers::{Anomaly, AnomalyKind, History, Nanos, Outcome};
 use swelkie_network::LinkFault;
 use swelkie_protocol::Time;
-use swelkie_protocol::units::short_duration;
 
 use crate::config::Config;
 use crate::context::Context;
@@ -52,8 +51,7 @@ impl Circumstances {
             );
         }
         if !config.simulated {
-            let wait = short_duration(config.recovery.timeout);
-            let text = format!("a live run waits only for {wait}");
+            let text = "a live run does not wait as long as a simulation";
             let help = "pass --sim to wait much longer in virtual time";
             all.add(Circumstance::new(CircumstanceKind::Live, WHOLE_RUN, text).with_help(help));
         }

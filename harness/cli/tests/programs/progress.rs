@@ -293,7 +293,7 @@ fn live_run_is_unknown() {
             options.sim = Some(false);
             options.recovery = Some(Duration::from_millis(200));
         });
-    assert_excused(&run, "a live run waits only for");
+    assert_excused(&run, "a live run does not wait as long");
 }
 
 #[test]

@@ -308,7 +308,11 @@ impl Strategy for Leader {
                 "700ms",
                 "time without a reply after which a leader's successor takes over",
             ),
-            duration("batch", "250ms", "time that a bulk value waits at each hop"),
+            duration(
+                "batch",
+                "250ms",
+                "longest time that a bulk value waits at each hop",
+            ),
             duration(
                 "watch",
                 "2s",
