@@ -63,7 +63,7 @@ pub fn suspects(history: &History) -> Vec<bool> {
     suspects
 }
 
-/// Returns `true` if the last request to some checked node timed out.
+/// Returns `true` if the last request to some checked node timed out, and got no late reply.
 #[must_use]
 pub fn has_suspect(history: &History) -> bool {
     let suspects = suspects(history);

@@ -173,8 +173,8 @@ pub fn required_probes(workload: &dyn Workload, history: &History) -> Vec<Probe>
         }
     });
 
-    // Probe a follow-up request only if it failed through every node during the final reads. Those
-    // reads usually show already that it works.
+    // Probe a follow-up request only if, during the final reads, its last attempt failed on every
+    // node that got one. Those reads usually show already that it works.
     probes.retain(|probe| {
         probe.kind != ProbeKind::FollowUp || has_failed_everywhere(probe, workload, history)
     });
@@ -245,8 +245,8 @@ pub fn split_off_probes(workload: &dyn Workload, history: &mut History) -> Vec<A
         return Vec::new();
     }
 
-    // Keep only violations of safety and proved hangs. The other anomalies may just be about values
-    // that have not spread yet.
+    // Keep only violations of safety, and the proved hangs of nodes in `history.absentees`. The
+    // other anomalies may just be about values that have not spread yet.
     let mut revealed = workload.check(history).anomalies;
     revealed.retain(|anomaly| {
         let is_absent = |node| history.absentees.contains(&node);

@@ -244,8 +244,8 @@ impl Workload for SetWorkload {
         self.check_final_reads(history, &self.audiences)
     }
 
-    /// Checks the final reads. If there are none, applies Maelstrom's rule, which checks only the
-    /// last read of the whole history.
+    /// Checks the final reads. If there are none, applies Maelstrom's rule, under which only the
+    /// last read of the whole history must contain every known value.
     fn check_imported(&self, imported: &mut ImportedHistory) -> Verdict {
         let audiences = stated_audiences(imported);
         if audiences.any_restricted() && imported.nodes.is_empty() {

@@ -113,7 +113,8 @@ pub enum CircumstanceKind {
     CorruptedPeer,
     /// The node is corrupted, and its cluster cannot spare it.
     CorruptedQuorum,
-    /// The missing data is known to have been only on corrupted nodes that have stopped working.
+    /// Corrupted nodes that have stopped working may have had the only copy of the missing data. No
+    /// other node is known to have had it.
     OnlyCopy,
     /// Like `OnlyCopy`, but some values are also missing because the topology has no path around those
     /// nodes.

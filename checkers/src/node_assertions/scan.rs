@@ -168,8 +168,8 @@ impl Scanner<'_> {
                 // The object may be a log record whose logger has named a field `assert`.
                 let has_nested_assertions = self.scan_fields(fields, depth);
 
-                // A nested object that has only the key `assert` is more likely to be the node's
-                // own data than an assertion.
+                // A nested object that has the key `assert`, but lacks the other fields of an
+                // assertion, is more likely to be the node's own data than an assertion.
                 let is_meant_as_assertion = depth == 0 || fields.has_assertion_fields();
                 if is_meant_as_assertion && !has_nested_assertions {
                     self.emit_malformed(text, problem);

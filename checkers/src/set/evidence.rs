@@ -177,7 +177,7 @@ impl EvidenceWriter<'_> {
         self.add(&mut verdict, Partial, found.partial, Self::partial);
         self.add(&mut verdict, Vanished, found.vanished, Self::vanished);
 
-        // Only the first `unexpected` anomaly lists all that its read returned, because
+        // Only the first `unexpected` anomaly shows the contents of its read, because
         // reconstructing a read takes a pass over the history.
         let first_index = verdict.anomalies.len();
         let first_sighting = found.unexpected.examples.first().copied();

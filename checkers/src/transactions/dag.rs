@@ -1,5 +1,5 @@
-//! A graph of "must precede" constraints between transactions. Edges can be added, and the graph
-//! maintains a topological order of its nodes.
+//! A graph of "must precede" constraints between transactions. The graph also stores an order of
+//! its nodes, which `Dag::sort` makes topological. Adding an edge does not update that order.
 
 use std::collections::BinaryHeap;
 use std::ops::{Range, RangeInclusive};

@@ -19,8 +19,9 @@ use super::log::{DataType, TransactionId, TransactionLog};
 use super::versions::{VersionId, VersionRead, Versions};
 use crate::history::Outcome;
 
-/// The number of readers or writers of one version up to which an edge from each reader to each
-/// writer takes no more room than going through auxiliary nodes.
+/// If a version has at most this many readers, or at most this many writers of a next version, each
+/// reader gets a direct edge to each writer. That takes no more room than going through auxiliary
+/// nodes.
 const MAX_DIRECT_GROUP: usize = 2;
 
 /// A dependency graph under construction.

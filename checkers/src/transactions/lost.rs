@@ -310,7 +310,7 @@ impl Reads {
 }
 
 /// Returns the step and the version of each append of a transaction. Skips the appends without a
-/// version, whose values are not unique.
+/// version, such as all appends to a key to which some value was appended twice.
 fn appends(
     log: &TransactionLog,
     versions: &Versions,

@@ -73,7 +73,7 @@ struct KeyedRead {
     index: usize,
 }
 
-/// The reads of one transaction, apart from those that returned its own writes.
+/// The reads with which one transaction observed an initial version or another transaction's write.
 #[derive(Default)]
 struct Reader<'a> {
     /// The reads, in program order.

@@ -300,9 +300,10 @@ impl CompareArguments {
     }
 
     fn builtin(&self, name: String, shared: &RunSpec, registry: &Registry) -> Contender {
-        // If the run has the workload's default topology, make the node send only to its neighbors,
-        // because the topology is a condition of the comparison. If the user has named a topology,
-        // planning does this instead, unless that topology is the complete graph.
+        // Treat the default topology as if the user had named it, because it is a condition of the
+        // comparison. A node that follows named topologies then gets `among=neighbors`, unless it
+        // sets `among` itself. If the user has named a topology, planning does this instead, unless
+        // that topology is the complete graph.
         let node = if shared.topology().is_some() && !shared.is_set(Key::Topology) {
             registry.for_named_topology(&name)
         } else {

@@ -165,8 +165,8 @@ impl Reporter {
         if !status.is_interrupted() {
             self.results.cases.remove(0);
         }
-        // Add an error if there are no cases, as in a shard that got no runs. A CI system would
-        // show an empty report as a success.
+        // Add an error if the command is inconclusive and has no cases, as in a shard that got no
+        // runs. A CI system would show an empty report as a success.
         if status == ExitStatus::Inconclusive && self.results.cases.is_empty() {
             self.results.cases.push(Case {
                 name: "no runs".to_owned(),

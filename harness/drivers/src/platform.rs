@@ -34,8 +34,8 @@ pub(crate) fn poll(fds: &mut [PollFd], timeout: Option<Duration>) -> io::Result<
     }
 }
 
-/// Calls `action` under a lock that is shared by all code that creates file descriptors or spawns a
-/// process.
+/// Calls `action`, which creates a pipe or a socket pair or spawns a process, under a lock that all
+/// such calls share.
 ///
 /// macOS sets `FD_CLOEXEC` in a second system call. A supervisor that is spawned between the two
 /// calls would keep a pipe or socket of another run open. Linux needs no lock.

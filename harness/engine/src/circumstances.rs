@@ -258,7 +258,8 @@ pub(crate) fn note_silent_adapter(period: RangeInclusive<Time>, node: usize, cx:
 }
 
 /// Records the circumstances that follow from the current state of the nodes, such as a member that
-/// is still down. Call this whenever the engine concludes that the cluster has stopped working.
+/// is still down. Call this whenever the engine concludes that the cluster has stopped working, and
+/// when the run ends.
 pub(crate) fn record_node_states(now: Time, history: &History, fleet: &Fleet, cx: &mut Context) {
     let membership = fleet.membership();
     for node in membership.uncertain() {

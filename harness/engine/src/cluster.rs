@@ -64,8 +64,8 @@ impl Cluster {
         nemesis.observe_log(now, node, line, &mut target, &cx.directory);
     }
 
-    /// Shows the nemesis a crash point that `node` has reached: a point in a disk call at which a
-    /// fault can be triggered.
+    /// Shows the nemesis a crash point that `node` has reached: a disk call, or a send with
+    /// unsynced changes, at which a fault can be triggered.
     pub(crate) fn observe_crash_point(
         &mut self,
         now: Time,

@@ -79,8 +79,8 @@ impl Config {
         if !self.simulated {
             return recovery;
         }
-        // Wait for twice the time limit, because a node with exponential backoff can pause for
-        // about as long as the faults have lasted.
+        // Wait for at least twice the time limit, because a node with exponential backoff can pause
+        // for about as long as the faults have lasted.
         let longest_backoff = self.time_limit.saturating_mul(2);
         longest_backoff.max(recovery.saturating_mul(RECOVERY_TIMEOUTS))
     }
@@ -94,8 +94,8 @@ pub struct EngineOptions {
     pub max_operations: usize,
     /// The number of [events](crate::EventCount) after which the run is cut short.
     pub max_events: Option<u64>,
-    /// An upper limit on how long the progress phase retries its requests, and on how long it
-    /// applies a steady load.
+    /// An upper limit on how long the progress phase of a simulation retries its requests without a
+    /// success, and on how long it applies a steady load without one.
     ///
     /// If this limit ends a wait, the cluster might still have recovered later, so a run without
     /// the limit must confirm the failure. See

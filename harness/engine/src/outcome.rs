@@ -79,7 +79,7 @@ pub struct FinishedRun {
     pub circulation: Option<Circulation>,
     /// The nodes' protocol violations.
     pub violations: ViolationLog,
-    /// The messages that were not delivered, although neither a fault nor a violation applied.
+    /// The messages that were dropped or held back, although no injected fault applied to them.
     pub undelivered: UndeliveredLog,
     /// The assertions that the nodes reported.
     pub assertions: NodeAssertions,
@@ -87,9 +87,9 @@ pub struct FinishedRun {
     pub races: DataRaces,
     /// The outcome of each activation of a fault, followed by the faults that never started.
     pub faults: Vec<FaultRecord>,
-    /// The faults that waited until the time limit for a trigger, for a message that fits their
-    /// `match`, or for their targets to become known. This includes corruptions that damaged
-    /// nothing, and requests that no node supports.
+    /// The faults that waited in vain for a trigger, for the end of another fault, or for a message
+    /// that fits their `match`. This also includes faults that found no targets, corruptions that
+    /// damaged nothing, and requests that no node supports.
     pub unfired: Vec<UnfiredFault>,
     /// The types of the messages sent in the main phase. Empty unless the schedule has a pattern.
     pub message_types: MessageTypes,

@@ -53,8 +53,8 @@ pub struct LoggedPanic {
 pub struct UnreadInput {
     /// The number of messages.
     pub count: u64,
-    /// The time since which the node has read nothing although input was waiting, or `None` if no
-    /// input is waiting.
+    /// The time at which input was first seen waiting, with nothing read since. `None` if no input
+    /// is waiting.
     pub since: Option<Time>,
     /// An excerpt of the last line that the node has read in full, escaped for display.
     pub last_line: String,

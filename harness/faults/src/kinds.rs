@@ -301,7 +301,7 @@ const DEFAULT_DISK_ERRORS: ProcessFault = ProcessFault::DiskError(DiskErrors {
     call: None,
     probability: DEFAULT_PROBABILITY,
 });
-/// Random corruptions prefer to flip a bit in synced data. A correct node may mistake any other
+/// Random corruptions flip bits, in synced data if possible. A correct node may mistake any other
 /// damage for a write that a crash cut short, and discard the data.
 const DEFAULT_CORRUPTION: ProcessFault = ProcessFault::Corrupt(Corruption {
     mode: DamageMode::Flip,

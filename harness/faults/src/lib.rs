@@ -19,7 +19,8 @@
 //! unresolved, and the engine evaluates them.
 //!
 //! Time zero is when operations start. After the time limit, the *final heal* ends the faults that
-//! are still active. Faults compose: ending one leaves the others active.
+//! are still active, except those with `forever`. Faults compose: ending one leaves the others
+//! active.
 //!
 //! # Example
 //! ```

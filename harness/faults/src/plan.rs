@@ -217,7 +217,7 @@ pub struct Fault {
     /// It counts from time zero, or from the end of the fault [`Reactive::after`].
     pub at: Duration,
     /// The duration. With `None`, the fault lasts until the final heal, unless its `until` or
-    /// `count` ends it. Ignored for an instantaneous fault, such as `restart`.
+    /// `count` ends it. An instantaneous fault, such as `restart`, has `None` and ends at once.
     pub duration: Option<Duration>,
     /// The effect and its targets. It has no targets if [`Reactive::targets`] is set.
     pub action: Action,

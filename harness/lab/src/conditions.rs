@@ -166,7 +166,8 @@ pub struct Broadcast {
 pub enum Origin {
     /// A fixed node.
     Node(Peer),
-    /// A node chosen at random in each trial, from those that no fault has stopped permanently.
+    /// A node chosen at random for each broadcast, from those that no fault has stopped
+    /// permanently.
     Random,
 }
 

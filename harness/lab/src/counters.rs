@@ -3,8 +3,8 @@
 //! of the audience.
 //!
 //! The cost per message is kept low. A message to several nodes is recorded in one step. The
-//! progress of a rumor is updated only when a node first learns it, which few deliveries cause. The
-//! load of each node is updated on every delivery, but only if it was requested.
+//! progress of a rumor is updated only when a node first learns it, and most deliveries are
+//! duplicates. The load of each node is updated on every delivery, but only if it was requested.
 
 use std::num::NonZeroU64;
 use std::time::Duration;

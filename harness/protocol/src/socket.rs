@@ -219,8 +219,8 @@ pub enum Command {
         /// The address that the node asked for.
         address: SocketAddrV4,
     },
-    /// A background process of the node, probably its server, has failed while another of its
-    /// processes was trying in vain to connect.
+    /// A background process of the node, probably its server, has been killed by a signal such as
+    /// SIGSEGV, or has failed while another of its processes was trying in vain to connect.
     ServerFailed,
     /// The node looked up a name outside the cluster, which failed. This only informs the user.
     UnknownHost {

@@ -86,7 +86,8 @@ pub struct Report {
     pub planned_faults: usize,
     /// The anomalies, most informative first.
     pub anomalies: Vec<Anomaly>,
-    /// The anomalies that were excused, and therefore do not affect the verdict.
+    /// The excused anomalies that have no bearing on the verdict. An excused anomaly that makes the
+    /// verdict unknown is listed in `anomalies` instead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excused: Vec<Anomaly>,
     /// The anomalies, grouped by root cause.

@@ -236,9 +236,9 @@ pub struct NetworkSettings {
     pub nodes: Arc<[NodeId]>,
     /// A random number that selects the first ephemeral port.
     pub port_seed: u64,
-    /// The maximum number of [unread bytes](Tracer::unread_socket_bytes) in the node's sockets. A
-    /// thread that exceeds the limit is blocked forever, and [`Tracer::run`] returns. The caller
-    /// must then end the run.
+    /// The maximum number of [unread bytes](Tracer::unread_socket_bytes) in the node's sockets. If
+    /// a call on a socket leaves more than that, its thread is blocked forever, and [`Tracer::run`]
+    /// returns. The caller must then end the run.
     pub unread_limit: u64,
 }
 
@@ -336,7 +336,7 @@ pub struct Refusals {
     /// The number of refused calls after which the node has shown that it can continue, for example
     /// by sending a message.
     pub tolerated: u64,
-    /// The last refused call, if the node has not yet shown that it can continue without that call.
+    /// The latest refused call that the node has not yet shown it can continue without.
     pub unresolved: Option<RefusedCall>,
     /// Like `unresolved`, but only for a refusal that can explain why a running node is silent:
     /// the thread that made the call has exited, or keeps repeating the call.
@@ -346,8 +346,8 @@ pub struct Refusals {
 /// A system call that the tracer has refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RefusedCall {
-    /// The name of the call. If only some arguments are refused, the name includes the argument, as
-    /// in `socket(AF_INET6)`.
+    /// The name of the call. It may include the argument that was refused, as in
+    /// `socket(AF_INET6)`.
     pub name: &'static str,
     /// The error with which the call failed.
     pub errno: i32,

@@ -174,8 +174,9 @@ impl<'a, S: Strategy> Context<'a, S> {
         self.parts.names.key(rumor)
     }
 
-    /// Returns the rumor with this key, or `None` if the driver has not seen its value. This node
-    /// may not know the rumor, because in the lab all nodes share one table of values.
+    /// Returns the rumor with this key, or `None` if the driver has not seen its value. A result
+    /// does not imply that this node knows the rumor. In the lab, for example, all nodes share one
+    /// table of values.
     #[must_use]
     pub fn find(&self, key: u64) -> Option<Rumor> {
         self.parts.names.find(key)

@@ -18,7 +18,8 @@ pub(super) fn add(causes: &mut Vec<Cause>, anomalies: &[Anomaly], records: &Reco
         reply.outcome != Outcome::Ok && reply.cause_kind() == Some(&CauseKind::MalformedReply)
     };
 
-    // If all operations that an anomaly cites had malformed replies, returns their name (`f`).
+    // For an unexcused `never-succeeded` or `no-final-read` that cites only operations with
+    // malformed replies, returns the name (`f`) of the first of those operations.
     let malformed_kind = |anomaly: &Anomaly| {
         let is_symptom = matches!(
             anomaly.kind,

@@ -202,8 +202,8 @@ fn add_stall_evidence(
     }
 }
 
-/// Adds the stacks of one node to the anomaly `no-progress`, if no request of the final check for
-/// progress got a reply. All nodes run the same code, so they usually hang in the same place.
+/// Adds the stacks of one node to the anomaly `no-progress`, if no attempt at the stalled requests
+/// got a reply. The nodes usually run the same code, so they tend to hang in the same place.
 fn add_hang_evidence(run: &FinishedRun, journal: &JournalAnalysis, anomaly: &mut Anomaly) {
     let Some(hang) = run
         .progress

@@ -88,8 +88,8 @@ pub struct Requirements {
     pub operation_source: Source,
 }
 
-/// The results of the programs with which the user checks a run. They never outweigh an anomaly
-/// that another check has found.
+/// The results of the programs with which the user checks a run. They never remove or excuse an
+/// anomaly that another check has found.
 #[derive(Clone, Debug, Default)]
 pub struct OwnChecks {
     /// The result of `--checker`.

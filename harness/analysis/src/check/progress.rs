@@ -93,8 +93,9 @@ fn was_silent(record: &ProgressRecord) -> bool {
     })
 }
 
-/// Returns the time from the final heal until the first success of an operation invoked since. The
-/// time in which no client sends a request, as with `--recovery-fixed`, does not count.
+/// Returns the time from the final heal until the first success of an operation invoked since. If
+/// the cluster was ready before the first such operation was invoked, as with `--recovery-fixed`,
+/// that idle time does not count.
 pub(super) fn time_to_first_success(run: &FinishedRun) -> Option<Nanos> {
     let healed = run.milestones.healed?.nanos();
     let settled = run.milestones.settled?.nanos();

@@ -186,7 +186,7 @@ fn found_no_victim(fault: &FaultRecord) -> bool {
 }
 
 /// Warns if the nodes accepted no `operator` request for some action that the schedule requires, or
-/// if they accepted none of the random requests.
+/// if there were random requests and the nodes accepted no request at all.
 fn ineffective_requests(run: &FinishedRun) -> Option<Warning> {
     let requests: Vec<_> = run
         .faults

@@ -66,9 +66,9 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
 /// excused anomaly does not count as proof of a bug.
 fn without_unproved(run: &FinishedRun, mut verdict: Verdict) -> Verdict {
     if run.end_reason == EndReason::SafetyViolated {
-        // If a hunt (a search for failures over many runs) has shortened the waits of this run,
-        // keep the anomalies about lost data, by treating them as violations of safety. The hunt
-        // needs to see them, so that it can confirm them in a run with the full waits.
+        // If `swelkie hunt` or `swelkie shrink` has shortened the waits of this run, keep the
+        // anomalies about lost data, by treating them as violations of safety. The search needs to
+        // see them, so that it can confirm them in a run with the full waits.
         for anomaly in &mut verdict.anomalies {
             if run.was_shortened && anomaly.kind.is_loss() {
                 anomaly.class = Class::Safety;

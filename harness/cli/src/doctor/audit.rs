@@ -145,8 +145,8 @@ fn report_divergent_calls(first: &Recording, second: &Recording) -> Result<bool>
             "{name} diverges at system call {position}:\n{difference}"
         ))?;
 
-        // Unless the cause is known, show the file that was opened last before the divergence. It
-        // may hold state from outside the run.
+        // Unless the cause is known, show the last `open` among the calls shortly before the
+        // divergence. That file may hold state from outside the run.
         let mut recent_calls = calls[..difference.index].iter().rev().take(RECENT_CALLS);
         if !has_known_cause && let Some(open) = recent_calls.find(|call| call.starts_with("open")) {
             print(&format!("last open before the divergence: {open}\n"))?;

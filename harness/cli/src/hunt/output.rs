@@ -78,8 +78,8 @@ pub(super) fn summary(
     }
     warnings.extend(coverage.warnings.lines());
 
-    // Warn here about faults that had no effect. The hunt's random faults are marked as optional,
-    // so no single run warns about them.
+    // Warn here about faults that had no effect. The hunt sets `optional = true` on the faults in
+    // its schedules, so no single run warns about them.
     let missing = coverage.kinds.missing();
     if report.findings.is_empty() {
         if let Some(reason) = &coverage.undecided.first_reason

@@ -19,8 +19,8 @@ use super::logs::{LogBatch, LogLines, Stream};
 pub(crate) const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// The name of the file, which is next to the node's data directory.
 pub(crate) const FILE_NAME: &str = "antithesis.jsonl";
-/// The maximum number of bytes that are read at once. It also limits the bytes that have been read
-/// but still take up disk space.
+/// The maximum number of bytes that are read at once. Any further unread bytes are skipped. This
+/// also limits the bytes that have been read but still take up disk space.
 const MAX_BYTES: u64 = 16 << 20;
 
 /// Returns `true` if the user has set [`VARIABLE`] for the node.

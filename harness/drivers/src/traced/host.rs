@@ -29,8 +29,8 @@ pub(super) fn describe_shared_file(path: &Path) -> String {
 }
 
 impl Driver<'_> {
-    /// Returns the files that nodes have written in directories such as `/run`, which should be
-    /// private to each node but are shared on this host.
+    /// Returns the files that nodes have created or tried to write in directories such as `/run`,
+    /// which should be private to each node but are shared on this host.
     fn volatile_files(&self) -> Vec<HostFile> {
         let shared = &self.layout.shared_directories;
         let mut files = self.tracer.host_files();

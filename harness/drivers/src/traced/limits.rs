@@ -1,5 +1,5 @@
-//! Ends a run that cannot continue, either because a node has run away or because it has reached a
-//! limit of the simulator.
+//! Ends a run that cannot continue, either because a node misbehaves, for example by looping
+//! forever, or because the simulator has reached one of its limits.
 
 use std::env::consts::ARCH;
 use std::io;

@@ -92,7 +92,7 @@ pub struct TimedOutRequest {
 pub(super) struct Timeouts {
     /// The requests, by the index of their operation.
     pub requests: BTreeMap<usize, TimedOutRequest>,
-    /// The operations without a reply, by client and `msg_id`. A client program may repeat an id.
+    /// The operations without a reply, by client and `msg_id`.
     unanswered: FxHashMap<(Endpoint, u64), Vec<usize>>,
     /// The time of the latest late reply.
     last_reply: Option<Time>,

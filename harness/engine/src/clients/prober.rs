@@ -30,7 +30,8 @@ pub(super) enum Persistence {
     /// Give up at the first failure after the timeout. This keeps live runs short.
     UntilTimeout,
     /// Give up once the remaining probes have failed through every node after the timeout, and this
-    /// many sweeps have failed in a row.
+    /// many sweeps have failed in a row. If more than `MAX_EXAMPLES` probes remain, only that many
+    /// must have failed.
     Sweeps(u32),
 }
 

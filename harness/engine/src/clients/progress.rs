@@ -399,7 +399,7 @@ impl ProgressPhase {
         let probe = self.prober.probe();
 
         // A member that ignores requests may be blocked on a single key, so every second attempt
-        // uses a key that the run has not used. A trial without retries keeps to the usual key.
+        // uses a new key, if the workload has keys. A trial without retries keeps to the usual key.
         let rules = self.rules();
         let is_ignoring = rules.demand == Demand::Answer
             && rules.patience.timeout != Timeout::Zero

@@ -575,7 +575,8 @@ fn deadline(now: Time, timeout: Duration, operations: &Operations, cluster: &Clu
     };
 
     // Extend the deadline after a clock fault, because a node whose clock has stepped back may be
-    // silent until the clock has caught up.
+    // silent until the clock has caught up. Workloads that check a final state get no such
+    // extension.
     let catch_up = if operations.workload().properties().final_state.is_some() {
         Duration::ZERO
     } else {

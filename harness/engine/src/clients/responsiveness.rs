@@ -54,9 +54,9 @@ impl Exchanges {
         is_most(self.immediate, sent) || is_most(self.prompt, sent.max(requests))
     }
 
-    /// Returns `true` if at least a quarter of the `sent` messages immediately followed a request
-    /// of their own type. They need not be the majority, because `sent` includes the node's own
-    /// requests.
+    /// Returns `true` if at least a quarter of the `sent` messages, and at least `MIN_EXCHANGES`,
+    /// immediately followed a request of their own type. They need not be the majority, because
+    /// `sent` includes the node's own requests.
     fn are_same_type_responses(&self, sent: u64) -> bool {
         self.immediate >= MIN_EXCHANGES.max(sent / 4)
     }

@@ -220,9 +220,9 @@ impl Slots {
     /// Some nodes assume that no two requests that they receive have the same `msg_id`. That holds
     /// in Maelstrom if a node has a single client, because the client counts from 1 and is not
     /// replaced after a timeout. To keep such nodes working, each slot of the generator counts from
-    /// 1, and keeps counting when it gets a new client id. Once more clients have been added, such
-    /// as those of the final reads, every request continues after the highest `msg_id` that its
-    /// node has been sent.
+    /// 1, and keeps counting when it gets a new client id. After further clients have been added,
+    /// such as those of the final reads, every request continues after the highest `msg_id` that
+    /// its node has been sent.
     pub(super) fn next_msg_id(&mut self, slot: usize) -> u64 {
         let has_added_clients = self.slots.len() > self.concurrency;
         let slot = &mut self.slots[slot];

@@ -1,5 +1,6 @@
 //! Passes the events of simulated disks to the nemesis, and to the fleet, which tracks the nodes'
-//! processes. A *crash point* is a point in a disk call at which a fault can be triggered.
+//! processes. A *crash point* is a disk call, or a send with unsynced changes, at which a fault can
+//! be triggered.
 
 use swelkie_checkers::liveness;
 use swelkie_protocol::{CallPhase, Damage, FallibleCall, Intact, Time};

@@ -35,8 +35,9 @@ use crate::stage::EndReason;
 use crate::storm::{StormDetector, StormEvidence};
 use crate::violations::{MAX_QUOTED_FIELD, MAX_QUOTED_MESSAGE, ViolationKind};
 
-/// A failed run mentions a message that had to wait at least this long for its recipient's `init_ok`,
-/// even if it was then delivered. Such a delay can make a node's own timeout expire.
+/// A failed run mentions a message that had to wait at least this long for its recipient's
+/// `init_ok`, even if it was then delivered. That applies only during the first startup. Such a
+/// delay can make a node's own timeout expire.
 const NOTABLE_HOLD: Duration = Duration::from_millis(100);
 
 /// The state that only routing needs.

@@ -3,7 +3,8 @@
 //!
 //! A node that stops is *written off*: it counts as down for good, like the target of a permanent
 //! kill. If its process is still running, the engine leaves it running, in order to test that it
-//! does not harm the healthy nodes.
+//! does not harm the healthy nodes. The exception is a node that has failed to start up, which is
+//! killed.
 //!
 //! A fault that wipes the node brings it back, as when an operator replaces a disk. From its next
 //! start on, the damage excuses nothing that the node does.
@@ -35,8 +36,8 @@ pub struct WriteOff {
 }
 
 impl WriteOff {
-    /// Returns `true` if `operation` was sent to this node before a wipe brought the node back, or
-    /// if no wipe did. Whatever the node stored for such an operation is gone.
+    /// Returns `true` if `operation` was sent to this node, unless a wipe had already brought the
+    /// node back. Whatever the node stored for such an operation is gone.
     #[must_use]
     pub fn includes(&self, operation: &Operation) -> bool {
         operation.node == self.node

@@ -51,9 +51,9 @@ const PAUSE_AFTER_INIT: Duration = Duration::from_millis(10);
 /// more time for a slow program thereby also protects that program for longer.
 const HOLD_DIVISOR: u32 = 10;
 
-/// The longest time for which a node's messages are still held back, once the node has itself sent
-/// a message to a node. It is long enough for an `init_ok` that follows at once, and shorter than
-/// the usual timeouts of requests and elections.
+/// The longest time for which the messages to a node are still held back, once the node has itself
+/// sent a message to a node. It is long enough for an `init_ok` that follows at once, and shorter
+/// than the usual timeouts of requests and elections.
 const HOLD_AFTER_SENDING: Duration = Duration::from_millis(50);
 
 /// The classification of a message to the *control client*, which sends `init` and `topology`.
@@ -115,8 +115,8 @@ impl Fleet {
 
     /// Records that `node` is sending a message to a node, which may be itself.
     ///
-    /// If the sender has not answered `init`, it may be waiting for a response, so its messages are
-    /// held back only a little longer.
+    /// If the sender has not answered `init`, it may be waiting for a response, so the messages to
+    /// it are held back only a little longer.
     pub(crate) fn on_message_to_node(&mut self, now: Time, node: usize) {
         let process = ProcessId::of_node(node);
         if let Some(end_of_hold) = &mut self.processes[process].end_of_hold

@@ -10,8 +10,8 @@ use swelkie_protocol::{Damage, FailedCall, Intact, Time};
 
 use crate::io::Exit;
 
-/// The outcome of one *activation*, which is one start of a scheduled fault, or of a fault that
-/// never started.
+/// The outcome of one *activation*, which is one start of a fault. A fault that never started has a
+/// record too.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FaultRecord {
     /// The fault's name in the schedule. If its trigger can fire several times, the number of the

@@ -43,7 +43,8 @@ impl<'a> KeyOperation<'a> {
     /// Parses a request to `service`.
     ///
     /// # Errors
-    /// Returns the error reply if the type is unknown, or the key is nested too deeply.
+    /// Returns the error reply if the type is missing or unknown, or if the key is nested too
+    /// deeply.
     pub(super) fn parse(
         service: &str,
         request: &Request<'a>,

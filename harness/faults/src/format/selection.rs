@@ -15,8 +15,8 @@ pub type Sides = Vec<Vec<Spanned<String>>>;
 pub type SendersByReceiver = BTreeMap<Spanned<String>, Spanned<NameList>>;
 
 impl NameList {
-    /// Returns the keyword, if the value is a single string that names a random choice such as
-    /// `majority`. A string in a list is always a name.
+    /// Returns the keyword, if the value is a single string such as `majority` or `all`. A string
+    /// in a list is always a name.
     pub(crate) fn keyword(&self) -> Option<Keyword> {
         match self {
             NameList::One(text) => Keyword::parse(text),

@@ -114,7 +114,7 @@ impl Resolver<'_> {
             // must stay well ahead of the next start.
             reactive.on = draw_crash_point(&action, slot.gap_after / 2, self.cluster, rng);
         }
-        // Mark the faults that may never fire as optional. An operator may have no member to add or
+        // Mark the faults that may never fire as optional. An operator may have no node to add or
         // remove, and the nodes may have no files to corrupt.
         let kind = action.kind();
         reactive.optional =

@@ -166,9 +166,9 @@ impl SamplingCurve {
             return Ok(None);
         }
 
-        // Give the last point, at probability 1, more trials only if the program sends more
-        // messages than even that point. That point is expensive to measure, and otherwise does not
-        // affect the comparison.
+        // If the program sends more messages than even the last point, at probability 1, give that
+        // point more trials, because it may decide the winner. The point is expensive to measure,
+        // so it otherwise gets more trials only if it is about as reliable as the program.
         if self.performance(STEPS).is_cheaper_than(program) {
             self.extend(STEPS, trials, control)?;
         }

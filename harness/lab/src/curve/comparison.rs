@@ -3,8 +3,9 @@
 //!
 //! A program may be far more reliable than the target requires, which costs extra messages. It is
 //! therefore compared with sampling that is just as reliable, and not with sampling that only meets
-//! the target. A winner is named only if one measurement is both cheaper and more reliable than the
-//! other, and their confidence intervals do not overlap:
+//! the target. Sampling wins if it loses no value at probability 1, and still costs less than the
+//! program. Otherwise a winner is named only if one measurement is both cheaper and more reliable
+//! than the other, and their confidence intervals do not overlap:
 //!
 //! ```text
 //!   reliability │      ┼ program    · ·     The point `s` is less reliable than the program, and
@@ -23,9 +24,10 @@ use super::{Curve, SAMPLING, VALUES_PER_RUN};
 use crate::estimate::Estimate;
 use crate::interval::{Confidence, Moments};
 
-/// The confidence of the intervals that decide a comparison. It is high, because the search has
-/// picked the setting (the value of the program's parameter) for its good results, which may partly
-/// be luck.
+/// The confidence of the intervals of all costs, and of the reliability of sampling. It is high,
+/// because the search has picked the setting (the value of the program's parameter) for its good
+/// results, which may partly be luck. The program's reliability instead keeps the interval with
+/// which it was tested against the target.
 pub(super) const CONFIDENCE: Confidence = Confidence(0.01);
 
 /// The measured reliability and cost of a setting, with their intervals.
@@ -172,7 +174,8 @@ impl Curve {
         (1.0 - loss).max(0.0)
     }
 
-    /// Returns the curves of the program and of sampling, or `None` if the cost of either is unknown.
+    /// Returns the curves of the program and of sampling. Returns `None` if there are no baselines,
+    /// or if the cost of the compared setting is unknown.
     pub(crate) fn cost_curves(&self) -> Option<CostCurves> {
         let baselines = self.baselines.as_ref()?;
         let mut rows = self.rows();

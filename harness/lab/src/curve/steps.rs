@@ -134,9 +134,9 @@ impl Planner<'_> {
         };
 
         // Limit how finely an undecided range is divided, because the leanings that guide the
-        // bisection may be due to chance. If runs tend to lose all their values together, only
-        // halve the range: the first runs of a setting then say almost nothing, and the budget
-        // allows for few verdicts.
+        // bisection may be due to chance. If runs tend to lose all their values together and the
+        // default budget applies, only halve the range: the first runs of a setting then say almost
+        // nothing, and the budget allows for few verdicts.
         let do_whole_runs_fail = best.design_effect > VALUES_PER_RUN as f64 / 2.0;
         let parts = if do_whole_runs_fail && self.curve.question.trials.is_none() {
             2
@@ -165,7 +165,8 @@ impl Planner<'_> {
                 neighbors[..],
                 [low, high] if low.leaning != high.leaning && self.are_close(low, high)
             );
-            // Postpone a flawless row between flawless rows. Every flawless row takes the same
+            // While some row has losses and no setting is confirmed to be enough, postpone a
+            // flawless row whose neighbors are flawless too. Every flawless row takes the same
             // number of runs to confirm, and confirming the one next to the lossy rows implies the
             // others.
             let can_wait = has_losses

@@ -91,8 +91,8 @@ impl Estimate {
             return format!("{percent}%");
         }
 
-        // Show three significant digits. Near 100%, show more, so that the distance to 100% has two
-        // significant digits.
+        // Aim for three significant digits, or near 100% for two significant digits of the distance
+        // to 100%. Show fewer if the interval is too wide to support them.
         let wanted = places_for(percent, 3).max(places_for(100.0 - percent, 2));
         let half_width = self.interval.half_width() * 100.0;
         let places = supported_places(half_width, wanted.min(MAX_PERCENT_PLACES));

@@ -63,7 +63,8 @@ pub enum CandidatesError {
     /// The bounds are not a range of real numbers or of integers.
     #[error("expected ascending bounds such as 0..1 or 0.0..4.0, or whole numbers such as 1..24")]
     Bounds,
-    /// The bounds exclude every value that the strategy's parameter can have.
+    /// The bounds do not fit the strategy's parameter, such as a fraction above 1, real numbers for
+    /// an integer, or a lower bound that exceeds the number of peers.
     #[error("`{parameter}` needs bounds within {limits}")]
     OutOfLimits {
         /// The name of the parameter.
@@ -83,7 +84,7 @@ const MAX_STEP: f64 = 0.5;
 /// more peers than this, the number of peers is the largest candidate instead.
 const MAX_COUNT: u32 = 100;
 
-/// By default, the range between explicit bounds is divided into at least this many steps.
+/// By default, an explicit range of real numbers is divided into at least this many steps.
 const MIN_STEPS: f64 = 50.0;
 
 /// The largest allowed bound of a range of real numbers. It ensures that the number of candidates

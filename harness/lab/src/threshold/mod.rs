@@ -56,7 +56,8 @@ pub struct Search {
     /// The maximum number of trials per candidate.
     pub trials: u64,
     /// The number of simulated events after which the search stops, and returns the range that it
-    /// has found so far. Unlike a time limit, this keeps the result reproducible.
+    /// has found so far. Until a candidate is known to be sufficient, the search may use up to
+    /// eight times as many. Unlike a time limit, this keeps the result reproducible.
     pub budget: Option<u64>,
     /// The expected threshold.
     pub expect: Option<ExpectedValue>,

@@ -53,8 +53,8 @@ pub(super) fn heading(
         return violation.to_owned();
     };
 
-    // Mention a restart or pause only for a stale value, and only if it ended after the start of
-    // the newer operation, which proves that the value was stale.
+    // A value is proved stale by a newer operation. Mention a restart or pause only for such a
+    // value, and only if the restart or pause ended after that newer operation began.
     let newer_invoked = match register.reason {
         Reason::Stale { newer, .. } => find(register, newer).and_then(|newer| newer.origin.invoked),
         _ => None,

@@ -27,9 +27,9 @@ use crate::shell;
 /// The version of the data format, which `assets/model.js` reads.
 const FORMAT_VERSION: u32 = 3;
 
-/// The journal (the record of all messages) is read in two passes, which run in parallel if it has
-/// at least this many bytes. For a smaller journal, starting a thread would take longer than it
-/// saves.
+/// If the workload spreads values, the journal (the record of all messages) is read once for the
+/// messages and again for the paths of the values. The two run in parallel if the journal has at
+/// least this many bytes. For a smaller journal, starting a thread would take longer than it saves.
 const MIN_PARALLEL_JOURNAL_BYTES: u64 = 1 << 20;
 
 /// The encoded data of an HTML report.

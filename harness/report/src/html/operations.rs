@@ -13,9 +13,8 @@ use super::index::Endpoints;
 const MAX_VALUE_BYTES: usize = 16 << 10;
 /// The length to which values are truncated once the size budget for all values is exhausted.
 const OVER_BUDGET_BYTES: usize = 64;
-/// The largest process number that JavaScript represents exactly. A history that another program
-/// wrote may have a process that is not a number. The number that stands in for such a process is
-/// larger than this.
+/// The limit up to which JavaScript represents every integer exactly. Larger process numbers are
+/// capped at this value.
 const MAX_PROCESS: u64 = 1 << 53;
 
 /// A size budget for the inputs, outputs and errors of operations.

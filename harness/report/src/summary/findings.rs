@@ -402,8 +402,9 @@ pub(super) fn write_faults(out: &mut SummaryWriter, report: &Report, detail: Det
 }
 
 /// Splits the faults into the `count` that are most relevant to the first anomaly, and the others.
-/// The most relevant are those that the first cause names, and then those closest in time. Both
-/// lists keep the original order.
+/// The most relevant are those that the first cause names, and then those closest before the
+/// anomaly. If the anomaly has no time, the first `count` faults are taken. Both lists keep the
+/// original order.
 fn split_faults(report: &Report, count: usize) -> (Vec<&FaultRecord>, Vec<&FaultRecord>) {
     let blamed = report.causes.first().map_or(&[][..], |cause| &cause.faults);
     let time = report

@@ -3,7 +3,8 @@
 //! A bug that shows in every run must not hide a rare one. Each safety violation is therefore
 //! reported, whatever else went wrong in its run. A violation is merged with another failure only
 //! if both describe the same anomaly or occur in the same runs, and the merged finding still names
-//! both. Lost data is listed as a symptom only of other lost data.
+//! both. Lost data is listed as a symptom only of other lost data, or of a crash in the same run
+//! that explains the loss.
 //!
 //! An *optional fault* is one that a correct node need not tolerate, such as a duplicated message.
 

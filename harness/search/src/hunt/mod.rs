@@ -370,8 +370,8 @@ fn validate_first_run(swarm: Swarm, runner: &dyn Runner) -> Result<RunSpec, Usag
 /// Investigates the groups of failures, worst first, and adds the findings to `outcome`.
 ///
 /// Each group may use all of the remaining time, because one minimized run helps the user more than
-/// several large ones. A group is given up once shrinking has made no progress for the time
-/// `patience`.
+/// several large ones. A group is given up once shrinking has made no progress for at least the
+/// time `patience` and at least `DEFAULT_RUNS` runs.
 fn investigate_all(
     investigator: &Investigator,
     budget: Budget,

@@ -115,8 +115,9 @@ impl Tally {
         }
 
         // A control run repeats a run without an optional fault, to see if the failures need that
-        // fault. If it was canceled, record the failures only as unconfirmed. They may be known
-        // failures that need an optional fault, and would wrongly appear as new findings.
+        // fault. If it was canceled and the hunt already has a finding, record the failures only as
+        // unconfirmed. They may be known failures that need an optional fault, and would wrongly
+        // appear as new findings.
         if run.lacks_control && !self.groups.is_empty() {
             let spec = as_judged(draw.spec.clone(), &run.report);
             for failure in &run.failures {

@@ -64,8 +64,8 @@ const MAX_RECOVERY_SCALES: u32 = 600;
 /// The longest recovery that a profile waits for in a live run, whatever the time scale.
 pub(crate) const MAX_LIVE_RECOVERY: Duration = Duration::from_secs(120);
 
-/// A run with faults is cut short once it has this many times the events of an equally long run
-/// without faults, plus [`SPARE_EVENTS`].
+/// A simulation of programs with faults is cut short once it has this many times the events of an
+/// equally long run without faults, plus [`SPARE_EVENTS`].
 const MAX_EVENT_GROWTH: u64 = 5;
 /// A constant that is added to the limit on the events of a run with faults, to allow for the
 /// events that its operations cause.

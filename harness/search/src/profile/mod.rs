@@ -196,8 +196,8 @@ impl Profile {
 
     /// Executes the calibration runs, and returns the profile of their nodes.
     ///
-    /// `given` has the user's options, and `first_run` is the hunt's fault-free run, which adds
-    /// drawn options to them. If `given` does not set `recovery`, this function waits up to
+    /// `given` has the user's options, and `first_run` is a fault-free run with a light load, which
+    /// adds drawn options to them. If `given` does not set `recovery`, this function waits up to
     /// [`MAX_LIVE_RECOVERY`] for live nodes to recover.
     ///
     /// # Errors

@@ -30,8 +30,8 @@ use super::times::{UNITS, round_down};
 
 /// The maximum number of single-message faults in one candidate. More would make each trial slow.
 const MAX_NEW_FAULTS: usize = 1000;
-/// With random latency, a message counts as delayed if it takes at least this multiple of the mean.
-/// With exponential latency, 5% of the messages do.
+/// With random latency, the first candidate treats a message as delayed only if it takes at least
+/// this multiple of the mean. With exponential latency, 5% of the messages do.
 const OUTLIER_FACTOR: u32 = 3;
 
 /// The faults and network conditions that are to be replaced with faults on single messages. They
@@ -307,7 +307,8 @@ impl<'a> Attribution<'a> {
         let messages = &self.recording.messages;
         match messages.faults.get(fault as usize) {
             Some(name) => self.activations.iter().any(|record| record.name == *name),
-            // A drop without the name of a fault is due to a permanent condition of the network.
+            // Permanent conditions of the network have no names, so a random loss without the name
+            // of a fault is due to such a condition.
             None => {
                 self.sources.permanent
                     && messages.reasons[reason as usize]

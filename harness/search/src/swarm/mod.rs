@@ -382,8 +382,9 @@ impl<'a> Swarm<'a> {
     }
 
     /// Draws a run in which all nodes lose power at once, about halfway through. This exposes a
-    /// write that is acknowledged before it is synced. Such a write survives any smaller failure,
-    /// because another node still has it.
+    /// write that is acknowledged before it is synced. A smaller failure can hide that bug: a kill
+    /// leaves the unsynced data intact, and after a power failure of only some nodes, the others
+    /// may still have the write.
     fn draw_blackout(self, seed: Seed) -> Draw {
         let extent = self.simple_extent(20.0 * self.pace(), 200.0);
         let at = round_time(0.6 * extent.time_limit);

@@ -528,8 +528,9 @@ pub(super) const PATTERNS: &[Pattern] = &[
             ..OUTAGE
         }],
     },
-    // Each type of message on each link gets its own delay, so the phases of concurrent operations
-    // reach each node in a different order. Equal delays would mostly slow the whole cluster down.
+    // Randomly chosen types of message on randomly chosen links are delayed, so the phases of
+    // concurrent operations reach each node in a different order. Delaying all messages alike would
+    // mostly slow the whole cluster down.
     Pattern {
         name: "jitter",
         weights: [0.0, 36.0, 3.0, 0.0],
@@ -787,9 +788,9 @@ pub(super) const BACKGROUNDS: &[Background] = &[
     },
     // The remaining rows apply only if `--nemesis` names their kind.
     //
-    // A crash follows each disk error, because only a restart shows what a node has failed to
-    // store. It comes soon, before later writes can repair the damage. Crashing all nodes also
-    // keeps the others from repairing it.
+    // In most runs, a crash follows each disk error, because only a restart shows what a node has
+    // failed to store. It comes soon, before later writes can repair the damage. Crashing all nodes
+    // also keeps the others from repairing it.
     Background {
         name: "disk-errors",
         chances: [0.8, 0.8],

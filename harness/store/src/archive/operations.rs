@@ -37,7 +37,8 @@ pub struct StoredOperation {
     pub completed: Option<Nanos>,
     /// The type of the completion.
     pub completion: Completion,
-    /// `true` for a read of the recovery phase, which begins when the last fault has ended.
+    /// `true` for a read of the recovery phase, which follows the final heal at the end of the main
+    /// phase.
     pub recovery: bool,
     /// `true` for an operation of the progress phase, which follows the final reads.
     pub progress: bool,

@@ -11,8 +11,8 @@ use swelkie_workloads::topology::Shape;
 use super::{build_topology, unused_option};
 
 /// Returns the built-in node to run, with its parameters. If the user has named a topology other
-/// than the complete graph, and the node's parameters do not say whether to follow it, the node is
-/// told to follow it.
+/// than the complete graph, a node whose `TopologyUse` is `WhenNamed` gets `among=neighbors`,
+/// unless its parameters already set `among`.
 pub(super) fn resolve_node(spec: &RunSpec, registry: &Registry) -> Option<String> {
     let node = spec.builtin.as_ref()?;
     if spec.is_set(Key::Topology) && has_sparse_topology(spec) {

@@ -13,7 +13,8 @@ use swelkie_workloads::Workload;
 use swelkie_workloads::topology::Topology;
 
 /// Timeouts are raised, if necessary, to the time that this many messages take one after another. A
-/// node may have to contact other nodes before it replies.
+/// node may have to contact other nodes before it replies. An explicit `--rpc-timeout` is never
+/// raised.
 const SEQUENTIAL_MESSAGES: u32 = 10;
 
 /// The effective timeouts of a run.

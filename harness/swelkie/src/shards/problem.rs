@@ -46,7 +46,7 @@ pub enum ShardProblem {
         /// The path of the record that is included.
         included: PathBuf,
     },
-    /// A shard ran with different settings from most of the other shards. It is left out.
+    /// A shard's settings differ from the most common settings among the shards. It is left out.
     Mismatched {
         /// The shard.
         shard: Shard,

@@ -1,5 +1,5 @@
 //! The queue from which worker threads take the runs of a suite. Each queue holds one wave, which
-//! is a group of tests that can run at the same time.
+//! is either a group of simulated tests that can run at the same time, or a single live test.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

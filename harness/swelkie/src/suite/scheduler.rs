@@ -1,5 +1,5 @@
-//! Schedules the tests of a suite in waves. A wave is a group of tests that can run at the same
-//! time.
+//! Schedules the tests of a suite in waves. A wave is either a group of simulated tests that can
+//! run at the same time, or a single live test.
 //!
 //! ```text
 //!   wave 1  simulated tests without dependencies    core 1  a1 a3 b1 …

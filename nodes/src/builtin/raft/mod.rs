@@ -281,9 +281,9 @@ impl Raft {
         self.propose(NodeId::default(), cx.id().clone(), no_op, cx);
     }
 
-    /// Steps down if a majority has not replied for a long time. Otherwise a leader that can send
-    /// but not receive would prevent elections forever with its heartbeats (section 6.2 of Ongaro's
-    /// dissertation).
+    /// Steps down unless the followers that have replied recently form a majority together with
+    /// this node. Otherwise a leader that can send but not receive would prevent elections forever
+    /// with its heartbeats (section 6.2 of Ongaro's dissertation).
     fn check_quorum(&mut self, cx: &mut Context) {
         let RaftRole::Leader(followers) = &self.role else {
             return;

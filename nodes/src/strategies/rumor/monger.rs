@@ -31,9 +31,9 @@
 //!
 //! # Cost
 //! The *residue* is the fraction of nodes that a rumor never reaches. With any push variant, the
-//! residue is e^(−m) if each node sends the rumor m times on average. Pull leaves less. Push with k
-//! = 4 has m = 5.6 and a residue of 0.0036, and pull with k = 2 has m = 4.5 and a residue of 6e-4.
-//! Spreading takes about ln n + log2 n cycles. Feedback adds one message without rumors per
+//! residue is e^(−m) if each node sends the rumor m times on average. Pull leaves less. Push with
+//! k = 4 has m = 5.6 and a residue of 0.0036, and pull with k = 2 has m = 4.5 and a residue of
+//! 6e-4. Spreading takes about ln n + log2 n cycles. Feedback adds one message without rumors per
 //! contact. Push sends nothing while no rumor is hot, but pull always sends one message per node
 //! and cycle.
 //!

@@ -98,7 +98,8 @@ impl WaitTracker {
     /// Returns the earliest request that each node may be waiting for.
     pub(super) fn finish(self) -> BTreeMap<String, PendingRequest> {
         // A `msg_id` alone does not prove that the sender waits for a reply. Ignore a type of
-        // request if any node went on serving clients while such a request was unanswered.
+        // request if any node went on serving clients after such a request, and never got a reply
+        // to it.
         let not_awaited: BTreeSet<String> = self.outlived.into_values().collect();
 
         let mut blocked = BTreeMap::new();

@@ -95,8 +95,8 @@ pub(super) fn parse<'a>(lines: &[&'a str]) -> impl Iterator<Item = StackTrace<'a
             ..StackTrace::default()
         };
 
-        // Try the formats that are recognized by their frames first. A heading is less reliable,
-        // because a message may quote an error from another language.
+        // Try C++ and Rust last, because they are recognized by their headings alone. That is less
+        // reliable than frames, since a message may quote an error from another language.
         trace.language = python(lines, &mut trace)
             .or_else(|| at_frames(lines, &mut trace))
             .or_else(|| ruby(own_lines, &mut trace))

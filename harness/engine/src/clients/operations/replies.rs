@@ -49,8 +49,7 @@ struct ErrorBody {
 }
 
 impl Operations {
-    /// Handles a message from a node to a client other than the control client, which sends `init`
-    /// and `topology`.
+    /// Handles a message from a node to a client of the workload, or to a client program.
     pub(crate) fn on_reply(
         &mut self,
         now: Time,
@@ -60,8 +59,7 @@ impl Operations {
     ) -> ReplyOutcome {
         let fields = ReplyFields::parse(&packet.payload.body);
 
-        // Check every reply to a client program against the requests that have timed out. The
-        // program chooses its own `msg_id`s, so an earlier request may have had the same id.
+        // Check every reply to a client program against the requests that have timed out.
         if self.has_programs
             && let Some(in_reply_to) = fields.in_reply_to()
         {

@@ -311,8 +311,9 @@ impl Selector<'_> {
                 *counts.entry((digest.places, digest.shape)).or_default() += 1;
             }
 
-            // The shapes of routine entries, such as heartbeats or retries, that have been shown.
-            // Only the first entry of each shape is shown.
+            // The shapes of routine entries, such as heartbeats or retries, that have been shown
+            // since the last landmark. A later entry of such a shape is shown only if it says
+            // something new.
             let mut routines = FxHashSet::default();
             // The shapes that have been shown since the last operation on the subject.
             let mut shown = FxHashSet::default();

@@ -133,8 +133,8 @@ pub fn write_default(out: &mut dyn Write, archive: &Archive, format: Format) -> 
 }
 
 /// Returns a map from the index of each of the first few anomalies to the events that lead up to
-/// it. Events are indices into the run's timeline. Skips an anomaly if the propagation path of its
-/// value can be shown instead.
+/// it. Events are indices into the run's timeline. Skips an anomaly if it has no time, or if the
+/// propagation path of its value can be shown instead.
 pub(crate) fn excerpts(
     archive: &Archive,
     operations: &Operations,

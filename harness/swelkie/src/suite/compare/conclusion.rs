@@ -1,9 +1,10 @@
 //! Writes the conclusion that `swelkie compare` prints above its table, in at most three sentences.
 //!
 //! The conclusion says how reliable the most reliable contenders were, which of those was the
-//! cheapest and the fastest, and why the other contenders are ruled out. It names a winner only if
-//! the [evidence](super::evidence) shows that the winner is better than all its rivals. A contender
-//! is one of the programs or built-in nodes being compared.
+//! cheapest and the fastest, and why the other contenders are ruled out. It names a single winner
+//! by a metric only if the [evidence](super::evidence) shows that it beats the other most reliable
+//! contenders by that metric. A contender is one of the programs or built-in nodes being compared.
+//! With `--all`, the conclusion normally recommends strategies instead.
 
 use itertools::Itertools as _;
 use swelkie_protocol::text::{counted, list, quantity};
@@ -143,8 +144,8 @@ impl Writer<'_> {
     }
 
     /// Returns a sentence that names the cheapest and the fastest of `nodes`. If it names any
-    /// contender, the sentence starts with the prefix `among`. Returns `None` if neither metric was
-    /// measured.
+    /// contender, the sentence starts with the prefix `among`. Returns `None` if neither metric has
+    /// any leaders.
     fn name_winners(&mut self, nodes: &[&TestResults], among: &str) -> Option<String> {
         // Name the winners by two metrics: the messages, and the metric that the user sorts by. If
         // the user sorts by messages or lost values, the second metric is the median latency.

@@ -474,7 +474,8 @@ impl Ranking<'_> {
                 LatencySource::Messages => "latency: the time until messages had taken a value to all nodes; lost values are left out",
             });
         }
-        // Explain missing latencies only if they come from reads. Messages can always measure them.
+        // Explain missing latencies only if they come from reads. Rare reads and short runs are no
+        // obstacle to measuring by messages.
         if self.source == LatencySource::Reads {
             for obstacle in obstacles(nodes) {
                 table.notes.push(match obstacle {

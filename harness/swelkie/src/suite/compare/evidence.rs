@@ -86,8 +86,8 @@ pub(super) fn refuses_more(first: &TestResults, second: &TestResults) -> bool {
     )
 }
 
-/// Returns the share of the values sent to `node` that it acknowledged. Returns `None` if its
-/// workload has no such values.
+/// Returns the share of the values sent to `node` that it acknowledged. Returns `None` if no values
+/// were sent, as in a workload that has none.
 pub(super) fn acknowledged(node: &TestResults) -> Option<f64> {
     let workload = node.test.spec.workload();
     let total = |name: &str| -> u64 {
@@ -116,9 +116,9 @@ fn loses_more(first: &TestResults, second: &TestResults) -> bool {
 /// Returns `true` if the `first` share is lower than the `second`, by a two-proportion z-test.
 ///
 /// Unlike the t-test for costs and latencies, this test treats the values of a run as independent,
-/// and so may see a difference where there is none. That error is the safer one, because it only
-/// keeps a contender from winning. A test across just three runs could let a contender win although
-/// it loses every tenth value.
+/// and so may see a difference where there is none. That error is the safer one, because it can
+/// only rule out a contender that did lose a larger share in these runs. A test across just three
+/// runs could let a contender win although it loses every tenth value.
 fn share_is_lower(first: Proportion, second: Proportion) -> bool {
     let mut both = first;
     both += second;

@@ -230,8 +230,8 @@ fn wait_until_ready(
     }
 }
 
-/// Answers a `ppoll` on a single file descriptor that is ready, without the kernel. Returns `false`
-/// for any other call.
+/// Answers a `ppoll` without the kernel, if it has no signal mask and polls a single file
+/// descriptor that is known to be ready. Returns `false` for any other call.
 ///
 /// This is an optimization. The kernel would overwrite the timeout, and restoring it would take
 /// another ptrace stop.

@@ -42,7 +42,8 @@ struct Refusal {
     has_succeeded: bool,
     /// `true` if `thread` has slept since the refusal.
     has_slept: bool,
-    /// `true` if `thread` has exited, or has repeated a refused call after a sleep.
+    /// `true` if `thread` has exited, or if this refusal replaces an earlier one of the same
+    /// process whose thread had slept or was stuck.
     is_stuck: bool,
 }
 
@@ -97,8 +98,8 @@ impl RefusalLog {
             return;
         }
 
-        // Only the thread whose call was refused can show that it has recovered. Other threads keep
-        // working even while that thread is failing.
+        // Resuming work resolves only the refusals of the calling thread. Other threads keep
+        // working even while the refused thread is failing.
         if resumes_work(call) {
             self.resolve(|refusal| refusal.thread == call.thread);
         }

@@ -73,9 +73,8 @@ pub(super) fn nanosleep(tracer: &mut Tracer, call: &Call) -> CallAction {
 ///
 /// If such a thread takes many short sleeps, it is usually polling memory, as the monitor threads
 /// of some language runtimes do after every message. Each sleep costs a ptrace stop, and these
-/// threads can cause most stops of a run. Linux allows a sleep to end late, so the tracer makes
-/// each of a series of short sleeps longer than the one before, and the thread needs fewer of them
-/// to pass the same time.
+/// threads can cause most stops of a run. Linux allows a sleep to end late, so the tracer lengthens
+/// the first few sleeps of a series, and the thread needs fewer of them to pass the same time.
 pub(crate) struct Poller {
     /// The node time at which the thread was created.
     created_at: u64,

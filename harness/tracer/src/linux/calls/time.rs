@@ -14,9 +14,9 @@ use crate::system::time::clock::{ClockKind, SECOND};
 /// The size of the kernel's `struct rusage`. Some C libraries pad theirs.
 pub(super) const RUSAGE_SIZE: usize = 144;
 
-/// Reads a clock for a program that bypasses the vDSO. The call takes as much virtual time as a
-/// poll that finds nothing, because a node that does nothing but read the clock is waiting for time
-/// to pass.
+/// Reads a clock for a system call. As with a poll that finds nothing, the virtual time that the
+/// call takes grows if it is repeated, because a node that does nothing but read the clock is
+/// waiting for time to pass.
 fn read_clock(tracer: &mut Tracer, call: &Call, kind: ClockKind) -> u64 {
     let host = &mut tracer.nodes[call.node];
     host.charge_polling_call();

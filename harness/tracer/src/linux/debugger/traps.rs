@@ -1,4 +1,5 @@
-//! Inserts and removes gdb's breakpoints and watchpoints, which are together called *traps*.
+//! Inserts and removes gdb's breakpoints and watchpoints. Like the stops that they cause, they are
+//! called *traps*.
 //!
 //! They are inserted when a thread is resumed, and removed whenever gdb takes over. gdb thus reads
 //! unmodified code, and its traps reach new threads, forked processes and later incarnations.

@@ -65,8 +65,8 @@ pub(crate) struct Inodes {
     creation: Option<Creation>,
     directories: FxHashMap<PathBuf, SavedDirectory>,
     next_number: u64,
-    /// The real time at the start of the run, in nanoseconds since 1970. Every file that the run
-    /// changes has a timestamp at or after it.
+    /// The real time at the start of the run, rounded down to a whole second, in nanoseconds since
+    /// 1970. The kernel gives no earlier timestamp to a file that the run changes.
     pub(crate) real_start: u64,
     /// `true` if a node may have opened a file for writing.
     pub(crate) has_writers: bool,

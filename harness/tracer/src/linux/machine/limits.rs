@@ -76,7 +76,8 @@ const KINDS: [Kind; 16] = {
     ]
 };
 
-/// The resources whose limits apply to each process alone, and not to all processes of the user.
+/// The resources that a process can run out of by itself, regardless of what the user's other
+/// processes do.
 const PER_PROCESS: [Resource; 6] = [
     Resource::Cpu,
     Resource::Fsize,

@@ -8,9 +8,9 @@
 //!
 //! The [`Stack`] holds all state and data, and the tracer emulates every call on its sockets. The
 //! file descriptors that programs hold are [placeholders](placeholder): real Unix sockets that
-//! carry no data, but are ready whenever their simulated sockets are. To signal a hangup, the
-//! tracer closes its own end of a placeholder. The placeholder is then *detached*, and the tracer
-//! is no longer told when the program closes it.
+//! carry none of the program's data, but are ready whenever their simulated sockets are. To signal
+//! a hangup, the tracer closes its own end of a placeholder. The placeholder is then *detached*,
+//! and the tracer is no longer told when the program closes it.
 
 mod host;
 pub(crate) mod interfaces;

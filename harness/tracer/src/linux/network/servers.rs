@@ -84,7 +84,8 @@ impl Tracer {
             return;
         }
 
-        // A death by signal always counts, because no helper command reports its result that way.
+        // A death by any other signal counts even if the process did not run in the background,
+        // because no helper command reports its result that way.
         if is_bystander || matches!(exit, Exit::Signal(_)) {
             network.stack.report_failed_server();
         } else if let Some(parent) = self.processes.get(&process).and_then(|state| state.parent) {

@@ -6,9 +6,8 @@
 //! in the timer's period, which is otherwise unused.
 //!
 //! Without `pidfd_getfd`, the tracer can get a duplicate only during a call of the program. It then
-//! keeps the duplicate while the timer is armed, and checks before each `epoll` wait whether the
-//! program has closed the timerfd. If so, it drops the duplicate, so that `epoll` does not report
-//! the timer.
+//! keeps the duplicate while the timer is armed. Before each `epoll` wait, it drops the duplicates
+//! of the readable timerfds that the program has closed, so that `epoll` does not report them.
 
 use std::os::fd::OwnedFd;
 

@@ -21,10 +21,11 @@
 //! # Failover
 //! A node *suspects* a peer that owes it a reply and has sent nothing for `timeout`. For each node,
 //! the leader of a unit is the first member that it does not suspect. When the leader's successor
-//! learns of a suspicion, it pings the leader, and takes over if there is no reply within `retry`.
-//! Suspected peers are pinged repeatedly, and any message from a peer clears the suspicion, so a
-//! leader that returns leads again. Two simultaneous leaders only cause duplicates, because a node
-//! resends a rumor until it is acknowledged, regardless of leadership.
+//! learns of a suspicion and has not heard from the leader for `timeout` either, it pings the
+//! leader, and takes over if there is no reply within `retry`. Suspected peers are pinged
+//! repeatedly, and any message from a peer clears the suspicion, so a leader that returns leads
+//! again. Two simultaneous leaders only cause duplicates, because a node resends a rumor until it
+//! is acknowledged, regardless of leadership.
 //!
 //! ```text
 //!   n2  gossip ──► n0 ✗  retry ──► n0 ✗  retry ──► n0 ✗   the timeout expires

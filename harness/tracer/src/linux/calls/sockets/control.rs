@@ -134,9 +134,10 @@ pub(crate) fn getsockopt(context: &mut SocketCall) -> Result<u64, Failure> {
     Ok(0)
 }
 
-/// Converts the `error` of `getsockopt` or `setsockopt` to a failure. If Linux has the option but
-/// the simulator does not, the call is recorded as refused, in case the node fails because of it.
-/// If Linux would reject the option too, it is an ordinary error.
+/// Converts the `error` of `getsockopt` or `setsockopt` to a failure. If the simulator does not
+/// know the option, but its level is valid for the socket, Linux may have the option. The call is
+/// then recorded as refused, in case the node fails because of it. Any other error is an ordinary
+/// one.
 fn option_failure(context: &mut SocketCall, name: OptionName, error: Errno) -> Failure {
     if error == Errno::NOPROTOOPT && name.applies_to(context.socket().kind) {
         let call = context.call.name();
