@@ -53,8 +53,9 @@ pub enum Phase {
     Recovery,
     /// The last round of final reads, which determines the final state of each node.
     Final,
-    /// The phase after the final reads, in which the cluster must work again. Its operations can
-    /// reveal anomalies, and show that an operation works, but count toward no statistic.
+    /// The phase after the final reads, in which the cluster must work again, or the majority
+    /// phase, in which a majority of its nodes must. These operations can reveal anomalies, and
+    /// show that an operation works, but count toward no statistic.
     Progress,
 }
 

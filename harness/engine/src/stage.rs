@@ -9,6 +9,10 @@ use crate::io::Exit;
 use crate::storm::StormEvidence;
 
 /// A stage of a run. A run goes through the stages in order, but may skip some.
+///
+/// The history labels each operation with a [`Phase`](swelkie_checkers::Phase), which divides the
+/// run differently. The last round of reads in `Recovery` is labeled `Final`, and the probes of both
+/// `Majority` and `Progress` are labeled `Progress`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// Nodes are being spawned and initialized.

@@ -15,7 +15,7 @@ use crate::messaging::Packet;
 /// The recent activity of one node, which shows what prompted it to send a message. A pause in its
 /// output suggests that it waited for a timer.
 #[derive(Clone, Default)]
-pub(super) struct Activity {
+pub(super) struct RecentActivity {
     last_output: Time,
     /// The latest period without output that lasted at least [`SHORT_PAUSE`].
     short_pause: Range<Time>,
@@ -25,7 +25,7 @@ pub(super) struct Activity {
     pub has_new_request: bool,
 }
 
-impl Activity {
+impl RecentActivity {
     /// Records that the node has sent a message to anyone.
     pub(super) fn on_output(&mut self, now: Time) {
         let silence = now.since(self.last_output);
@@ -110,7 +110,12 @@ impl TrackedMessage {
     }
 
     /// Records that `sender` sends a copy. Returns the lap that this completes, if it completes one.
-    pub(super) fn on_send(&mut self, now: Time, packet: &Packet, sender: &Activity) -> Option<Lap> {
+    pub(super) fn on_send(
+        &mut self,
+        now: Time,
+        packet: &Packet,
+        sender: &RecentActivity,
+    ) -> Option<Lap> {
         self.sends += 1;
         self.latest_id = packet.id;
 

@@ -43,7 +43,7 @@ use swelkie_protocol::{Body, Time};
 
 use crate::messaging::{Directory, Packet};
 use crate::storm::fingerprint::fingerprint;
-use message::{Activity, TrackedMessage};
+use message::{RecentActivity, TrackedMessage};
 
 /// The required number of consecutive laps without a pause. Timers are unlikely to produce this
 /// many by chance.
@@ -123,7 +123,7 @@ pub(crate) struct CirculationDetector {
     is_live: bool,
     sampler: Sampler,
     /// The activity of each node.
-    nodes: Vec<Activity>,
+    nodes: Vec<RecentActivity>,
     /// The messages of the current window, by fingerprint.
     messages: BTreeMap<u64, TrackedMessage>,
     /// The types of the messages that have made laps without waiting for a timer.
@@ -135,7 +135,7 @@ impl CirculationDetector {
         CirculationDetector {
             is_live,
             sampler: Sampler::new(),
-            nodes: vec![Activity::default(); node_count],
+            nodes: vec![RecentActivity::default(); node_count],
             messages: BTreeMap::new(),
             circulating_types: BTreeSet::new(),
         }

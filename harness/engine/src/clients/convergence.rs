@@ -32,23 +32,23 @@ pub(crate) struct ConvergenceMonitor {
     /// `true` while final reads are in flight.
     is_reading: bool,
     /// The messages between nodes and services, or among nodes.
-    all_traffic: Activity,
+    all_traffic: ObservedTraffic,
     /// The messages between nodes and services.
-    service_traffic: Activity,
+    service_traffic: ObservedTraffic,
     /// The start of the latest round whose reads were wrong.
     last_wrong_round: Option<Time>,
 }
 
 /// What has been observed about one kind of traffic during recovery.
 #[derive(Debug, Default)]
-struct Activity {
+struct ObservedTraffic {
     /// `true` if such a message was sent that no final read caused.
     in_background: bool,
     /// `true` if such a message was sent since the start of the latest round.
     in_last_round: bool,
 }
 
-impl Activity {
+impl ObservedTraffic {
     fn record(&mut self, is_background: bool) {
         self.in_last_round = true;
         self.in_background |= is_background;

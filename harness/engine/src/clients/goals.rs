@@ -60,7 +60,7 @@ pub(super) enum Demand {
 /// How long a trial keeps trying.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Patience {
-    pub timeout: Timeout,
+    pub timeout: RetryPeriod,
     /// How many attempts must fail, even if the timeout has expired.
     pub persistence: Persistence,
     /// `true` if the trial applies a steady [`Load`](super::load::Load) before it gives up.
@@ -69,7 +69,7 @@ pub(super) struct Patience {
 
 /// The time for which a trial retries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Timeout {
+pub(super) enum RetryPeriod {
     /// No time at all.
     Zero,
     /// The whole timeout of the phase.
@@ -128,11 +128,11 @@ const ENOUGH_TO_JUDGE: Persistence = Persistence::Sweeps(liveness::MIN_UNANSWERE
 
 impl Patience {
     /// Gives up at the first failure.
-    const ONE_ATTEMPT: Patience = Patience::new(Timeout::Zero, Persistence::UntilTimeout);
+    const ONE_ATTEMPT: Patience = Patience::new(RetryPeriod::Zero, Persistence::UntilTimeout);
     /// Tries each node once.
-    const ONE_SWEEP: Patience = Patience::new(Timeout::Zero, Persistence::Sweeps(1));
+    const ONE_SWEEP: Patience = Patience::new(RetryPeriod::Zero, Persistence::Sweeps(1));
 
-    const fn new(timeout: Timeout, persistence: Persistence) -> Patience {
+    const fn new(timeout: RetryPeriod, persistence: Persistence) -> Patience {
         Patience {
             timeout,
             persistence,
@@ -167,7 +167,7 @@ impl Goal {
             },
             Goal::ClusterWorks => Rules {
                 demand: Demand::Success,
-                patience: Patience::new(Timeout::Own, Persistence::UntilTimeout)
+                patience: Patience::new(RetryPeriod::Own, Persistence::UntilTimeout)
                     .or_thorough(conditions),
                 on_success: OnSuccess::AskMembers,
                 on_give_up: OnGiveUp::ReportStall,
@@ -182,7 +182,7 @@ impl Goal {
             },
             Goal::MemberReplies => Rules {
                 demand: Demand::Reply,
-                patience: Patience::new(Timeout::Shared, ENOUGH_TO_JUDGE),
+                patience: Patience::new(RetryPeriod::Shared, ENOUGH_TO_JUDGE),
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::ReportSilence,
                 on_hang: OnHang::SkipMember,
@@ -196,7 +196,8 @@ impl Goal {
             },
             Goal::MemberServes => Rules {
                 demand: Demand::Service,
-                patience: Patience::new(Timeout::Shared, ENOUGH_TO_JUDGE).or_thorough(conditions),
+                patience: Patience::new(RetryPeriod::Shared, ENOUGH_TO_JUDGE)
+                    .or_thorough(conditions),
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::ReportNotServing,
                 on_hang: OnHang::SkipMember,
@@ -210,7 +211,7 @@ impl Goal {
                 };
                 Rules {
                     demand: Demand::Answer,
-                    patience: Patience::new(Timeout::Own, persistence).or_thorough(conditions),
+                    patience: Patience::new(RetryPeriod::Own, persistence).or_thorough(conditions),
                     on_success: OnSuccess::Continue,
                     on_give_up: OnGiveUp::AskOthers,
                     on_hang: OnHang::KeepTrying,
@@ -218,7 +219,7 @@ impl Goal {
             }
             Goal::OthersServe => Rules {
                 demand: Demand::Success,
-                patience: Patience::new(Timeout::Own, Persistence::Sweeps(1))
+                patience: Patience::new(RetryPeriod::Own, Persistence::Sweeps(1))
                     .or_thorough(conditions),
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::ReportStall,

@@ -33,7 +33,7 @@ use swelkie_workloads::progress::{self, Probe, ProbeKind};
 
 use super::agenda::{self, Trial};
 use super::answers::{Hang, StuckMember};
-use super::goals::{Conditions, Demand, Goal, OnGiveUp, OnHang, OnSuccess, Rules, Timeout};
+use super::goals::{Conditions, Demand, Goal, OnGiveUp, OnHang, OnSuccess, RetryPeriod, Rules};
 use super::load::{Load, LoadConfig};
 use super::operations::{Operations, ProbedKey};
 use super::prober::{Prober, Step};
@@ -119,9 +119,9 @@ impl ProgressConfig {
     fn prober(&self, now: Time, trial: &Trial, shared_deadline: Time, cluster: &Cluster) -> Prober {
         let patience = trial.goal.rules(self.conditions).patience;
         let timeout = match patience.timeout {
-            Timeout::Zero => Duration::ZERO,
-            Timeout::Own => self.timeout(cluster),
-            Timeout::Shared => shared_deadline.since(now),
+            RetryPeriod::Zero => Duration::ZERO,
+            RetryPeriod::Own => self.timeout(cluster),
+            RetryPeriod::Shared => shared_deadline.since(now),
         };
         let Trial { probes, nodes, .. } = trial.clone();
         Prober::new(now, probes, nodes, timeout, patience.persistence)
@@ -167,7 +167,7 @@ pub(crate) struct ProgressPhase {
     prober: Prober,
     /// The trials after the current one, as far as they are known.
     agenda: VecDeque<Trial>,
-    /// The end of [`Timeout::Shared`]. It is set when the cluster works.
+    /// The end of [`RetryPeriod::Shared`]. It is set when the cluster works.
     shared_deadline: Time,
     has_failed_member: bool,
     /// `true` once the trials of [`Goal::MemberAnswers`] have been added to the agenda.
@@ -402,7 +402,7 @@ impl ProgressPhase {
         // uses a new key, if the workload has keys. A trial without retries keeps to the usual key.
         let rules = self.rules();
         let is_ignoring = rules.demand == Demand::Answer
-            && rules.patience.timeout != Timeout::Zero
+            && rules.patience.timeout != RetryPeriod::Zero
             && !operations.answers().recent(&probe, node).ignored.is_empty();
         self.last_key = match self.last_key {
             ProbedKey::Usual if is_ignoring => ProbedKey::Other,
@@ -471,7 +471,7 @@ impl ProgressPhase {
 
     /// Schedules the next attempt of the trial.
     fn retry_at(&mut self, time: Time, cluster: &Cluster, cx: &mut Context) -> Next {
-        cx.was_shortened |= self.rules().patience.timeout != Timeout::Zero
+        cx.was_shortened |= self.rules().patience.timeout != RetryPeriod::Zero
             && time >= self.prober.deadline()
             && self.config.timeout(cluster) == self.config.max_timeout;
         self.status = Status::Waiting(time);

@@ -1,11 +1,11 @@
 //! Detects messages that may deliver a value to their recipient for the first time.
 //!
 //! Once the journal has reached its size limit, it keeps the bodies of only such first deliveries.
-//! The nodes' protocol is unknown during the run, so every integer that could be one of the
-//! workload's values counts. Integers are tracked separately for each message type and field name,
+//! The nodes' protocol is unknown during the run, so every integer below the number of values so
+//! far counts as a value. Integers are tracked separately for each message type and field name,
 //! because a value that was only requested or acknowledged has not been delivered. The result may
-//! have false positives, but never misses a first delivery in the field that actually carries
-//! values.
+//! have false positives. As long as the values are numbered consecutively, it never misses a first
+//! delivery in the field that actually carries them.
 
 use std::fmt;
 use std::hash::{BuildHasher as _, Hash};

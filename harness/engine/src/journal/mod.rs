@@ -368,7 +368,8 @@ impl Journal {
     /// recipient something new then includes the message, so that values can still be traced.
     ///
     /// `receiver` is the recipient's endpoint number, and `value_count` is the number of values
-    /// that the history has so far. Only integers below that number can be values.
+    /// that the history has so far. Only integers below that number are tracked. That covers the
+    /// generated values, but can miss those of a schedule that skips some numbers.
     pub(crate) fn record_arrival(
         &mut self,
         time: Time,

@@ -20,13 +20,13 @@ const WINDOW: Duration = Duration::from_secs(1);
 /// stands for different nodes at different times.
 pub(super) struct Senders {
     /// The `last-sent` groups, by name.
-    groups: BTreeMap<String, Group>,
+    groups: BTreeMap<String, LastSentGroup>,
     /// `None` if the schedule does not use `busiest`.
-    pub(super) activity: Option<Activity>,
+    pub(super) activity: Option<RecentMessages>,
 }
 
 /// A `last-sent` group, whose member is the node that last sent a matching message.
-struct Group {
+struct LastSentGroup {
     pattern: Pattern,
     last_sender: Option<Endpoint>,
 }
@@ -40,13 +40,13 @@ impl Senders {
         for reference in faults.flat_map(|fault| fault.reactive.references()) {
             match reference {
                 Reference::LastSent { group, pattern } => {
-                    let state = Group {
+                    let state = LastSentGroup {
                         pattern: pattern.clone(),
                         last_sender: None,
                     };
                     groups.insert(group.clone(), state);
                 }
-                Reference::Busiest => activity = Some(Activity::new(nodes)),
+                Reference::Busiest => activity = Some(RecentMessages::new(nodes)),
                 Reference::Sender
                 | Reference::Receiver
                 | Reference::Victim
@@ -71,7 +71,7 @@ impl Senders {
 }
 
 /// The messages from nodes to nodes or adapters in the [`WINDOW`] that ends with the latest such message.
-pub(super) struct Activity {
+pub(super) struct RecentMessages {
     /// Oldest first.
     recent: VecDeque<Burst>,
     /// The totals of `recent`, by node.
@@ -86,9 +86,9 @@ struct Burst {
     count: u64,
 }
 
-impl Activity {
-    fn new(nodes: usize) -> Activity {
-        Activity {
+impl RecentMessages {
+    fn new(nodes: usize) -> RecentMessages {
+        RecentMessages {
             recent: VecDeque::new(),
             totals: vec![0; nodes],
         }
@@ -170,7 +170,7 @@ mod tests {
     #[test]
     fn busiest_prefers_the_last_second() {
         let at = |millis: u64| Time(millis * 1_000_000);
-        let mut activity = Activity::new(3);
+        let mut activity = RecentMessages::new(3);
         assert_eq!(activity.busiest(at(0)), None);
         for (millis, node) in [
             (0, 0),

@@ -452,7 +452,9 @@ impl Nemesis {
                 .any(|name| self.lookup(now, name, cause).contains(endpoint))
     }
 
-    /// Returns the faults that did not run as the schedule asked. Call this after the final heal.
+    /// Returns the faults with a condition that was never met, such as a trigger, a target or a
+    /// file to damage. A fault that depends only on the clock is not included merely because the
+    /// run ended before its start. Call this after the final heal.
     pub(super) fn unfired(&self) -> Vec<UnfiredFault> {
         let faults = self.schedule.faults.iter().enumerate();
         faults

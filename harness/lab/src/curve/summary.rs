@@ -70,8 +70,8 @@ impl Curve {
                 ));
             }
         }
-        // Warn if the answer names a row whose verdict is only implied by a neighbor. Such a row
-        // may have as few as two runs.
+        // Warn if a row at the edge of a range of sufficient settings has a verdict that is only
+        // implied by a neighbor. Such a row may have as few as two runs.
         for row in borders(&rows, Side::Enough) {
             if !row.is_confirmed {
                 paragraphs.push(format!("{} had too few runs to be sure.", self.label(row)));

@@ -126,8 +126,7 @@ fn server_command(
 /// Returns the words of each distinct command in `spec`, except those that cannot be resolved and
 /// so cannot be started.
 ///
-/// This includes a program that no node of this run executes, because a node may get that program
-/// once `swelkie shrink` has made the cluster smaller.
+/// This includes a program that `spec` names, but that no node of this run executes.
 pub(crate) fn command_lines(spec: &RunSpec, harness: &Harness) -> Vec<Vec<OsString>> {
     let mut commands = Vec::new();
     for server in spec.server() {
