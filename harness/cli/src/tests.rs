@@ -541,7 +541,7 @@ fn documented_defaults_match_the_library() {
             checked += 1;
         }
     }
-    assert_eq!(checked, 22);
+    assert_eq!(checked, 25);
 }
 
 /// A test that uses every form of value, and the equivalent command line.
