@@ -24,7 +24,7 @@ mod trial;
 pub use coverage::{Coverage, KindCoverage, Undecided};
 pub use hunt::{
     Finding, Hunt, HuntError, HuntOutcome, OptionalFault, Reproduction, RunId, Seeds, StageInfo,
-    create_hunt_directory,
+    UnconfirmedRun, create_hunt_directory,
 };
 pub use observer::{Event, Observer};
 pub use runner::{Rules, Runner};

@@ -10,6 +10,8 @@ use swelkie_store::report::Report;
 use swelkie_store::store::Scratch;
 use swelkie_store::{RunError, Watcher};
 
+use crate::UnconfirmedRun;
+
 /// Plans, executes and stores the runs of a search. It is called from several threads.
 pub trait Runner: Sync {
     /// Validates `spec`. Returns `spec` completed with the options that its node implies, and the
@@ -44,11 +46,11 @@ pub trait Runner: Sync {
     /// Returns an error if a link or the results cannot be written.
     fn present(&self, spec: &RunSpec, stored: &mut Report) -> io::Result<()>;
 
-    /// Stores the input files of `spec`, and returns the shell command that executes it.
+    /// Stores the input files of `spec`, so that the user can repeat its run.
     ///
     /// # Errors
     /// Returns an error if a file cannot be written.
-    fn save_command(&self, spec: &RunSpec) -> io::Result<String>;
+    fn save_unconfirmed(&self, spec: &RunSpec) -> io::Result<UnconfirmedRun>;
 
     /// Creates a temporary directory for the files of a run of `spec`.
     ///

@@ -89,7 +89,7 @@ impl Runner for Planner {
         unreachable!("the test stores a run")
     }
 
-    fn save_command(&self, _: &RunSpec) -> io::Result<String> {
+    fn save_unconfirmed(&self, _: &RunSpec) -> io::Result<crate::UnconfirmedRun> {
         unreachable!("the test has a failure")
     }
 

@@ -106,7 +106,11 @@ pub(super) fn summary(
         coverage: describe_coverage(coverage, spec),
         advice: needs_assertions.then_some(ADD_ASSERTIONS),
         seed: spec.seed().0,
-        unconfirmed: report.unconfirmed.clone(),
+        unconfirmed: report
+            .unconfirmed
+            .iter()
+            .map(|(key, run)| (key.clone(), run.command.clone()))
+            .collect(),
         causes: findings
             .map(|finding| describe_finding(finding, coverage, spec, harness))
             .collect(),

@@ -126,6 +126,28 @@ fn merged_failure_refers_to_the_downloaded_files() {
 }
 
 #[test]
+fn unconfirmed_failure_refers_to_the_downloaded_files() {
+    let line = "hunt -w echo --builtin echo --node-count 1 --time-limit 1 --rate 5 --seed 1 \
+                --stress-count 1";
+    let project = download_shards(line, 1);
+    project.write("artifacts/1/inputs/faults.toml", "");
+
+    // Edit the record, because a real hunt leaves a failure unconfirmed only if its time runs out.
+    let path = record_path(&project.path("artifacts/1"), "shard-1-of-1");
+    let mut record: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    let faults = format!("{}/inputs/faults.toml", record["store"].as_str().unwrap());
+    record["results"]["hunt"]["report"]["unconfirmed"]["lost"] = serde_json::json!({
+        "spec": {"workload": "echo", "builtin": "echo", "sim": true, "faults": faults},
+        "command": format!("swelkie test -w echo --builtin echo --sim --faults {faults}"),
+    });
+    fs::write(path, record.to_string()).unwrap();
+
+    let merged = project.run("merge artifacts --json").json();
+    let repeated = project.run_printed(merged["unconfirmed"]["lost"].as_str().unwrap());
+    assert_eq!(repeated.status, 0, "{repeated}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn equal_findings_are_combined() {
     let line = "hunt -w broadcast --builtin broken-never-gossip --node-count 2 --time-limit 1 \

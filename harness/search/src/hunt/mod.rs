@@ -224,8 +224,8 @@ impl Hunt {
         };
 
         for (key, spec) in tally.unconfirmed {
-            match runner.save_command(&spec) {
-                Ok(command) => _ = outcome.unconfirmed.insert(key, command),
+            match runner.save_unconfirmed(&spec) {
+                Ok(run) => _ = outcome.unconfirmed.insert(key, run),
                 Err(error) => outcome.record_error(&error.into()),
             }
         }
@@ -408,6 +408,15 @@ impl Budget {
     }
 }
 
+/// A run that showed a failure, which the hunt had no time to confirm.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct UnconfirmedRun {
+    /// The options of the run. Its input files are the store's copies.
+    pub spec: RunSpec,
+    /// The shell command that repeats the run.
+    pub command: String,
+}
+
 /// The results of a hunt as a whole. The reports of individual runs are not included.
 #[derive(Clone, Debug, Default)]
 pub struct HuntOutcome {
@@ -416,8 +425,8 @@ pub struct HuntOutcome {
     /// in a crash, because it stores nothing, come last.
     pub findings: Vec<Finding>,
     /// The keys of the other causes that a run showed, but that the hunt had no time to confirm, each
-    /// with the command that repeats that run.
-    pub unconfirmed: BTreeMap<String, String>,
+    /// with that run.
+    pub unconfirmed: BTreeMap<String, UnconfirmedRun>,
     /// The statistics of the search.
     pub coverage: Coverage,
     /// `true` if the time ran out before enough runs had finished.

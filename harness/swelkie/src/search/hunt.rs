@@ -13,6 +13,7 @@ use itertools::Itertools as _;
 use serde::{Deserialize, Serialize};
 use swelkie_search::{
     Coverage, Finding, HuntError, HuntOutcome, Observer, RunId, SearchOptions, StageInfo,
+    UnconfirmedRun,
 };
 use swelkie_spec::{RunSpec, UsageError};
 use swelkie_store::report::Report;
@@ -180,8 +181,8 @@ pub struct HuntReport {
     /// a node which stores nothing on disk loses its data in a crash.
     pub findings: Vec<Finding>,
     /// The causes that some run showed, but that the hunt had no time to confirm. Maps the key of
-    /// each cause to the command that repeats that run.
-    pub unconfirmed: BTreeMap<String, String>,
+    /// each cause to that run.
+    pub unconfirmed: BTreeMap<String, UnconfirmedRun>,
     /// The statistics of the search.
     #[doc(hidden)]
     pub coverage: Coverage,
@@ -274,7 +275,8 @@ impl HuntReport {
             if let Some(error) = &self.error {
                 panic!("the hunt is inconclusive: {}", error.reason);
             }
-            if let Some((key, command)) = self.unconfirmed.first_key_value() {
+            if let Some((key, UnconfirmedRun { command, .. })) = self.unconfirmed.first_key_value()
+            {
                 panic!(
                     "the hunt is inconclusive: it had no time to confirm {key}\n  reproduce: {command}"
                 );

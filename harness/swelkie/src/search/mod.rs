@@ -29,7 +29,7 @@ use crate::stored::{check_registered, project_directory, stored_harness, stored_
 #[doc(inline)]
 pub use crate::suite::Stress;
 pub use hunt::{HuntOptions, HuntReport, hunt};
-pub use swelkie_search::{Finding, SearchOptions};
+pub use swelkie_search::{Finding, SearchOptions, UnconfirmedRun};
 
 // These items are exported for the command line, which shows the progress and the coverage of a
 // search.

@@ -8,7 +8,7 @@ use swelkie_drivers::scratch;
 use swelkie_faults::ResolvedFaults;
 use swelkie_report::render::REPORT;
 use swelkie_report::shell::quote;
-use swelkie_search::{Rules, Runner};
+use swelkie_search::{Rules, Runner, UnconfirmedRun};
 use swelkie_spec::{RunSpec, UsageError};
 use swelkie_store::report::Report;
 use swelkie_store::store::{self, Scratch, Store};
@@ -76,9 +76,19 @@ impl Runner for Harness {
         Ok(())
     }
 
-    fn save_command(&self, spec: &RunSpec) -> io::Result<String> {
-        StoredInputs::new(spec).save()?;
-        Ok(self.command(spec))
+    fn save_unconfirmed(&self, spec: &RunSpec) -> io::Result<UnconfirmedRun> {
+        let mut spec = spec.clone();
+        // List the nodes, as a stored run does, so that reading `spec` back needs no file.
+        if spec.nodes_file.is_some() {
+            spec.set_nodes(spec.nodes());
+        }
+
+        let inputs = StoredInputs::new(&spec);
+        inputs.save()?;
+        Ok(UnconfirmedRun {
+            command: self.format_command(&inputs.spec),
+            spec: inputs.spec,
+        })
     }
 
     fn scratch(&self, spec: &RunSpec) -> io::Result<Scratch> {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use swelkie_spec::{Faults, InputFile, TopologyChoice};
+use swelkie_spec::{Faults, InputFile, RunSpec, TopologyChoice};
 use swelkie_store::report::Report;
 
 use super::ShardResults;
@@ -37,6 +37,10 @@ impl Relocation<'_> {
                         self.move_path(directory);
                     }
                 }
+                for run in hunt.report.unconfirmed.values_mut() {
+                    self.move_spec(&mut run.spec);
+                    run.command = self.harness.format_command(&run.spec);
+                }
             }
             ShardResults::Experiment(_) => {}
         }
@@ -66,8 +70,12 @@ impl Relocation<'_> {
             self.move_path(path);
         }
 
-        // The command names the store's copies of the input files, and possibly the store itself.
-        let spec = &mut report.spec;
+        self.move_spec(&mut report.spec);
+        run.command = harness.format_command(&report.spec);
+    }
+
+    /// Adapts `spec`, which names the store's copies of the input files, and possibly the store.
+    fn move_spec(&self, spec: &mut RunSpec) {
         if let Some(Faults::File(file)) = &mut spec.faults {
             self.move_input(file);
         }
@@ -75,7 +83,6 @@ impl Relocation<'_> {
             self.move_input(file);
         }
         spec.store = None;
-        run.command = harness.format_command(spec);
     }
 
     fn move_input(&self, file: &mut InputFile) {

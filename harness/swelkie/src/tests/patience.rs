@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use swelkie_nodes::{Context, Node};
+use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{ErrorCode, Message, NodeId, Time};
 use swelkie_store::archive::Archive;
 
@@ -435,22 +435,27 @@ fn interrupted_hunt_stores_its_finding_without_another_run() {
     assert_eq!(comparison.first, None);
 }
 
-/// The real time that [`Expensive`] needs for a late read, in milliseconds.
-static READ_MILLIS: AtomicU64 = AtomicU64::new(0);
+/// The real time that [`Expensive`] needs for a tick of its timer, in milliseconds.
+static TICK_MILLIS: AtomicU64 = AtomicU64::new(0);
 
-/// A set that stays empty. It needs much real time for a read after half a minute.
+/// The period of the timers with which nodes use up real time.
+const TICK: Duration = Duration::from_millis(500);
+
+/// A set that stays empty. After half a minute, it needs much real time.
 #[derive(Default)]
-struct Expensive(Time);
+struct Expensive;
 
 impl Node for Expensive {
     fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
-        self.0 = cx.now() + Duration::from_secs(30);
+        cx.set_timer(Duration::from_secs(30));
+    }
+
+    fn timeout(&mut self, _: Timer, cx: &mut Context) {
+        std::thread::sleep(Duration::from_millis(TICK_MILLIS.load(Ordering::Relaxed)));
+        cx.set_timer(TICK);
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        if cx.now() > self.0 {
-            std::thread::sleep(Duration::from_millis(READ_MILLIS.load(Ordering::Relaxed)));
-        }
         let body: Value = message.body.parse().unwrap();
         if body["type"] == "read" {
             cx.reply(message, &json!({"type": "read_ok", "value": []}));
@@ -466,7 +471,7 @@ fn failure_that_the_budget_leaves_unconfirmed_is_named() {
 
     // A busy machine needs a larger budget to get to the failure. No budget suffices to confirm it.
     let mut hunts = [1, 4, 16, 64].into_iter().map(|seconds| {
-        READ_MILLIS.store(100 * seconds, Ordering::Relaxed);
+        TICK_MILLIS.store(100 * seconds, Ordering::Relaxed);
         let mut options = options::<Expensive>();
         options.search.budget = Some(Duration::from_secs(seconds));
         let hunt = hunt_of(fault_free("g-set"), &store, options)
@@ -476,7 +481,8 @@ fn failure_that_the_budget_leaves_unconfirmed_is_named() {
         hunt
     });
     let mut hunt = hunts.find(|hunt| !hunt.unconfirmed.is_empty()).unwrap();
-    let (key, command) = hunt.unconfirmed.first_key_value().unwrap();
+    let (key, run) = hunt.unconfirmed.first_key_value().unwrap();
+    let command = &run.command;
     assert!(key.starts_with("lost"));
     assert!(command.starts_with("swelkie test -w g-set "), "{command}");
 
@@ -595,27 +601,23 @@ static IS_SLOW: AtomicBool = AtomicBool::new(false);
 
 /// A set that stays empty.
 #[derive(Default)]
-struct Blank<const MAY_BE_SLOW: bool> {
-    start: Time,
-    is_old: bool,
-}
+struct Blank<const MAY_BE_SLOW: bool>;
 
 impl<const MAY_BE_SLOW: bool> Node for Blank<MAY_BE_SLOW> {
     fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
-        self.start = cx.now();
+        cx.set_timer(Duration::from_secs(60));
+    }
+
+    fn timeout(&mut self, _: Timer, cx: &mut Context) {
+        if !MAY_BE_SLOW {
+            LONG_RUNS.fetch_add(1, Ordering::Relaxed);
+        } else if IS_SLOW.load(Ordering::Relaxed) {
+            std::thread::sleep(TICK);
+            cx.set_timer(TICK);
+        }
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
-        if !self.is_old && cx.now() > self.start + Duration::from_secs(60) {
-            self.is_old = true;
-            if !MAY_BE_SLOW {
-                LONG_RUNS.fetch_add(1, Ordering::Relaxed);
-            }
-        }
-        if MAY_BE_SLOW && self.is_old && IS_SLOW.load(Ordering::Relaxed) {
-            std::thread::sleep(Duration::from_millis(500));
-        }
-
         let body: Value = message.body.parse().unwrap();
         if body["type"] == "read" {
             cx.reply(message, &json!({"type": "read_ok", "value": []}));
