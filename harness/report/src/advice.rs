@@ -14,6 +14,10 @@ pub fn for_cause(cause: &Cause) -> Option<&'static str> {
             "dropped messages are resent too late, or never. Resend each value until it is \
              acknowledged, or let the nodes regularly ask each other for missing values."
         }
+        Reason::TooLate => {
+            "the values spread too slowly. Gossip more often, or pass a longer `--recovery` to \
+             find out whether they arrive in the end."
+        }
         Reason::Overwritten => {
             "read-modify-write is not atomic, so a concurrent write is lost. Use `cas`, and \
              start over if it fails."

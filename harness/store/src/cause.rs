@@ -55,7 +55,8 @@ pub enum Reason {
     NoRoute,
     /// A value was never sent to a node.
     NeverSent,
-    /// A value was still in flight or being retried when the final reads were invoked.
+    /// A value was still in flight, being retried, or reaching new nodes when the final reads were
+    /// invoked.
     TooLate,
     /// Reads return a value with another JSON type.
     TypeMismatch,

@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 use swelkie_checkers::{History, MissingValue, Nanos, Phase, Value, ValueId};
+use swelkie_engine::FaultRecord;
 use swelkie_store::report::Reason;
 
 use super::outages::{NodeOutage, NodeOutages};
@@ -67,6 +68,8 @@ pub(super) struct Evidence<'a> {
     /// `true` if a peer's message with the value was delivered to the node, but no read shows that
     /// the node processed that message.
     pub is_unconfirmed: bool,
+    /// `true` if the value was still reaching other nodes around the time of the final read.
+    pub is_spreading: bool,
     /// The endpoint to which the relevant dropped messages were addressed.
     pub dropped_at: Option<usize>,
     /// The outages that can have lost the value, or the one that stopped its sender or relay.
@@ -81,6 +84,7 @@ impl<'a> Evidence<'a> {
             arrival: None,
             last_returned: None,
             is_unconfirmed: false,
+            is_spreading: false,
             dropped_at: None,
             outages: Vec::new(),
         }
@@ -118,6 +122,8 @@ struct Gap {
 pub(super) struct Classifier<'a> {
     propagation: &'a Propagation,
     outages: &'a NodeOutages<'a>,
+    /// The time at which the last fault ended, or zero if none did.
+    end_of_faults: Nanos,
     /// For each node, its successful reads in completion order.
     reads: Vec<Vec<Read>>,
     /// For each node, the invocation time of its last final read, if it had one.
@@ -131,6 +137,7 @@ impl<'a> Classifier<'a> {
     pub(super) fn new(
         missing: &[&MissingValue],
         history: &History,
+        faults: &[FaultRecord],
         propagation: &'a Propagation,
         outages: &'a NodeOutages<'a>,
     ) -> Classifier<'a> {
@@ -165,9 +172,11 @@ impl<'a> Classifier<'a> {
             }
         }
 
+        let end_of_faults = faults.iter().filter_map(|fault| fault.end).max();
         Classifier {
             propagation,
             outages,
+            end_of_faults: end_of_faults.unwrap_or_default().nanos(),
             reads,
             final_read_times,
             last_returned,
@@ -429,12 +438,37 @@ impl<'a> Classifier<'a> {
             .border
             .iter()
             .all(|&peer| self.outages.stayed_down(peer));
-        if is_cut_off {
+        if is_cut_off && !gap.border.is_empty() {
             return self.classify_cut_off(path, node, gap);
         }
 
         let restart = self.restart_of_all_senders(path, gap);
+        if restart.is_none() && self.was_still_spreading(path, node) {
+            return Evidence {
+                is_spreading: true,
+                ..Evidence::new(node, LossCause::TooLate)
+            };
+        }
         Evidence::blaming(node, LossCause::NotResumed, restart)
+    }
+
+    /// Returns `true` if the value reached a new node so shortly before the final read of `node`
+    /// that its next hop was not yet overdue.
+    fn was_still_spreading(&self, path: &Path, node: usize) -> bool {
+        let (Some(read), Some(latest)) = (self.final_read_times[node], path.arrivals.last()) else {
+            return false;
+        };
+
+        // Count only the time since the faults ended. A hop that had to wait for a partition to
+        // heal does not show how fast the nodes gossip.
+        let hops = path.arrivals.iter().filter_map(|arrival| {
+            let start = path.arrivals[arrival.parent?].at_ns.max(self.end_of_faults);
+            arrival.at_ns.checked_sub(start)
+        });
+
+        // Allow twice the slowest hop, because the value may just have missed a tick of a timer.
+        hops.max()
+            .is_some_and(|slowest| read <= latest.at_ns + 2 * slowest)
     }
 
     /// Classifies a value for a gap whose whole border stayed down.

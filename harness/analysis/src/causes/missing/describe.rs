@@ -74,7 +74,7 @@ impl<'a> Group<'a> {
             LossCause::NotResumed | LossCause::NotReplicated => self.describe_failed_sender(),
             LossCause::NoRoute => self.describe_no_route(),
             LossCause::NeverSent => self.describe_never_sent(),
-            LossCause::TooLate => self.describe_missing() + " when the final reads were invoked",
+            LossCause::TooLate => self.describe_too_late(),
         };
         if self.propagation.is_ambiguous() {
             text += INFERRED_CAVEAT;
@@ -242,6 +242,22 @@ impl<'a> Group<'a> {
             self.describe_missing(),
             self.pronoun()
         )
+    }
+
+    fn describe_too_late(&self) -> String {
+        let mut text = self.describe_missing() + " when the final reads were invoked";
+        if let Some(loss) = self.losses().find(|loss| loss.evidence.is_spreading)
+            && let Some(latest) = loss.path.arrivals.last()
+        {
+            let _ = write!(
+                text,
+                ". Value {} was still spreading, and reached {} only at {}",
+                short(&loss.path.value),
+                latest.to.as_str(),
+                timestamp(latest.at_ns),
+            );
+        }
+        text
     }
 
     fn describe_not_retried(&self) -> String {

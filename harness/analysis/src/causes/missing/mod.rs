@@ -38,7 +38,13 @@ pub(super) fn find(
         return Vec::new();
     }
     let outages = NodeOutages::new(propagation, records.history, records.faults);
-    let classifier = Classifier::new(missing, records.history, propagation, &outages);
+    let classifier = Classifier::new(
+        missing,
+        records.history,
+        records.faults,
+        propagation,
+        &outages,
+    );
 
     let mut groups = group_by_cause(missing, propagation, &classifier);
     merge_incidental_restarts(&mut groups);
@@ -85,7 +91,7 @@ pub(crate) fn explain_values(
     }
 
     let outages = NodeOutages::new(propagation, history, faults);
-    let classifier = Classifier::new(missing, history, propagation, &outages);
+    let classifier = Classifier::new(missing, history, faults, propagation, &outages);
     for (value, paragraphs) in missing.iter().zip(&mut explanations) {
         let Some(path) = propagation.path(value.value) else {
             continue;

@@ -38,6 +38,42 @@ fn message_in_flight_may_still_arrive() {
     );
 }
 
+/// Explains why the final read of n2, at `read_ms`, lacks the value 17 that n0 got at the start.
+fn explain_final_read_of_n2(events: &str, read_ms: u64) -> String {
+    let mut run = Run::new(3, events).with_add(0, "17", 0);
+    let final_read = Operation {
+        node: 2,
+        phase: Phase::Final,
+        f: "read",
+        input: Value::Nothing,
+        invoked: ms(read_ms),
+        completed: Some(ms(read_ms)),
+        output: Value::ReadDiff(Box::default()),
+        ..run.history.operations[0].clone()
+    };
+    run.history.operations.push(final_read);
+    run.history.completions.push(1);
+
+    run.explain("17", 2, &[])
+}
+
+#[test]
+fn value_is_still_spreading_until_its_next_hop_is_overdue() {
+    let events = r#"
+        0 send 1 c1 n0 {"type":"broadcast","message":17,"msg_id":1}
+        0 deliver 1
+        900 send 2 n0 n1 {"type":"broadcast","message":17}
+        1000 deliver 2
+    "#;
+    for (read_ms, expected) in [
+        (1500, "was still spreading, and reached n1 only at 1.000 s"),
+        (10_000, "no message containing it was sent there"),
+    ] {
+        let text = explain_final_read_of_n2(events, read_ms);
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
 #[test]
 fn sender_whose_wait_grows_may_still_retry() {
     // The last wait of n0 was 3 s. n1 tried later, but only once.
@@ -54,21 +90,7 @@ fn sender_whose_wait_grows_may_still_retry() {
         5000 drop 5 loss
     "#;
     for (read_ms, expected) in [(13_000, "had not yet reached"), (30_000, "never reached")] {
-        let mut run = Run::new(3, events).with_add(0, "17", 0);
-        let final_read = Operation {
-            node: 2,
-            phase: Phase::Final,
-            f: "read",
-            input: Value::Nothing,
-            invoked: ms(read_ms),
-            completed: Some(ms(read_ms)),
-            output: Value::ReadDiff(Box::default()),
-            ..run.history.operations[0].clone()
-        };
-        run.history.operations.push(final_read);
-        run.history.completions.push(1);
-
-        let text = run.explain("17", 2, &[]);
+        let text = explain_final_read_of_n2(events, read_ms);
         assert!(text.contains(expected), "{text}");
     }
 }
