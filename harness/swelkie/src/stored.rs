@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use swelkie_drivers::programs::resolve_argument;
+use swelkie_drivers::programs::{resolve_argument, resolve_wrapped};
 use swelkie_nodes::Registry;
 use swelkie_report::shell::quote;
 use swelkie_report::summary::safe;
@@ -285,22 +285,32 @@ pub(crate) fn resolve_paths(spec: &mut RunSpec, directory: &Path) {
     spec.rebase_paths(directory);
 
     for program in spec.programs_mut() {
-        if let Some(local) = local_file(directory, program) {
-            *program = local;
-        }
+        *program = resolve_bare_name(program, directory);
     }
-    if let Some(wrapper) = spec.wrap.iter_mut().flatten().next()
-        && let Some(local) = local_file(directory, wrapper.as_ref())
-    {
-        *wrapper = OsString::from(local);
+    if let Some(wrapper) = spec.wrap.iter_mut().flatten().next() {
+        *wrapper = OsString::from(resolve_bare_name(wrapper.as_ref(), directory));
     }
     for argument in spec.args.iter_mut().flatten() {
         *argument = resolve_argument(argument, directory);
     }
 }
 
-/// Returns the file in `directory` that a program name refers to. It takes precedence over `PATH`.
-fn local_file(directory: &Path, program: &Path) -> Option<PathBuf> {
-    let path = directory.join(program);
-    path.is_file().then_some(path)
+/// Returns the program that a name without a slash refers to in `directory`. A file in that directory
+/// takes precedence over `PATH`. Any other `program` is returned unchanged.
+fn resolve_bare_name(program: &Path, directory: &Path) -> PathBuf {
+    if program.parent() != Some(Path::new("")) {
+        return program.to_owned();
+    }
+
+    let local = directory.join(program);
+    if local.is_file() {
+        local
+    } else if program.is_file() {
+        // Search `PATH` now, because planning would prefer the unrelated file of the same name in
+        // the current directory.
+        let search_path = std::env::var_os("PATH");
+        resolve_wrapped(program.as_os_str(), directory, search_path.as_deref()).unwrap_or(local)
+    } else {
+        program.to_owned()
+    }
 }

@@ -75,8 +75,8 @@ struct SuiteTable {
     budget: Option<PositiveSeconds>,
     /// The base seed of tests that set no seed of their own. It is random by default.
     seed: Option<u64>,
-    /// A file of the project, such as "Cargo.toml". Paths are then relative to the nearest
-    /// directory above the suite that has this file, or else to the current directory.
+    /// A file or directory of the project, such as "Cargo.toml". Paths are then relative to the
+    /// nearest directory above the suite that contains it, or else to the current directory.
     root_marker: Option<PathBuf>,
 }
 
@@ -166,12 +166,12 @@ impl SuiteFile {
     }
 }
 
-/// Returns the nearest directory, from `directory` upward, that has the file `marker`.
+/// Returns the nearest directory, from `directory` upward, that has the file or directory `marker`.
 fn find_root(directory: &Path, marker: &Path) -> Option<PathBuf> {
     // Prepend `.`, because `directory` is the empty path if the suite was given as a bare file
     // name.
     let start = Path::new(".").join(directory).canonicalize().ok()?;
-    let root = start.ancestors().find(|root| root.join(marker).is_file())?;
+    let root = start.ancestors().find(|root| root.join(marker).exists())?;
     Some(root.to_owned())
 }
 
