@@ -204,9 +204,9 @@ impl ExitReport {
     pub fn class(&self) -> Class {
         /// `SIGHUP`, `SIGINT` and `SIGTERM`, which ask a program to stop.
         const POLITE_SIGNALS: [i32; 3] = [1, 2, 15];
-        /// `SIGBUS`, `SIGFPE` and `SIGSEGV` on Linux. These always indicate a bug, because no
-        /// program raises them on purpose, not even to stop after an error.
-        const FAULT_SIGNALS: [i32; 3] = [7, 8, 11];
+        /// `SIGBUS`, `SIGFPE` and `SIGSEGV`. These always indicate a bug, because no program
+        /// raises them on purpose, not even to stop after an error.
+        const FAULT_SIGNALS: [i32; 3] = [SIGBUS, 8, 11];
 
         match self.status.signal() {
             Some(signal) if FAULT_SIGNALS.contains(&signal) => Class::Safety,
@@ -216,6 +216,9 @@ impl ExitReport {
         }
     }
 }
+
+const SIGBUS: i32 = if cfg!(target_os = "macos") { 10 } else { 7 };
+pub(crate) const SIGKILL: i32 = 9;
 
 /// The exit status of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -245,14 +248,13 @@ impl fmt::Display for Exit {
             Exit::Code(code) => return write!(f, "exited with status {code}"),
             Exit::Signal(signal) => signal,
         };
-        let name = match signal {
+        let name = match *signal {
             4 => " (SIGILL)",
             5 => " (SIGTRAP)",
             6 => " (SIGABRT)",
-            7 if cfg!(target_os = "linux") => " (SIGBUS)",
+            SIGBUS => " (SIGBUS)",
             8 => " (SIGFPE)",
-            9 => " (SIGKILL)",
-            10 if cfg!(target_os = "macos") => " (SIGBUS)",
+            SIGKILL => " (SIGKILL)",
             11 => " (SIGSEGV)",
             13 => " (SIGPIPE)",
             15 => " (SIGTERM)",

@@ -152,7 +152,7 @@ fn check_node_assertions(run: &FinishedRun) -> Verdict {
     for anomaly in &mut verdict.anomalies {
         if anomaly.kind == AnomalyKind::NodeAssertion && anomaly.time >= Some(end.nanos()) {
             anomaly.class = Class::Convergence;
-            anomaly.scope.period = circumstances::until(run, end);
+            anomaly.scope.period = circumstances::until(run, circumstances::shutdown(run));
         }
     }
     verdict

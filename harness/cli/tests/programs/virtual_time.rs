@@ -508,6 +508,9 @@ fn audit_finds_state_shared_between_runs() {
             "1",
             "--time-limit",
             "1",
+            // `cat` sends `init` back to itself again and again, until this timeout.
+            "--init-timeout",
+            "0.2",
             "--bin",
             "sh",
             "--",

@@ -168,7 +168,9 @@ impl Engine {
     fn route(&mut self, now: Time, node: usize, dest: &str, payload: Payload) {
         if let Some(dest) = self.cx.directory.find(dest) {
             if self.cx.directory.is_node(dest) {
-                self.cluster.fleet.on_message_to_node(now, node);
+                self.cluster
+                    .fleet
+                    .on_message_to_node(now, node, dest.index());
             }
             self.send(now, Endpoint(node as u32), dest, payload);
             return;

@@ -21,7 +21,7 @@ use super::state::{Status, Stdin};
 use super::{Breakdown, Fleet};
 use crate::circumstances;
 use crate::context::{Context, Effect};
-use crate::io::{Exit, ExitReport, Output};
+use crate::io::{Exit, ExitReport, Output, SIGKILL};
 use crate::process::{ProcessId, ProcessKind};
 use crate::stage::EndReason;
 use crate::violations::ViolationKind;
@@ -172,6 +172,10 @@ impl Fleet {
             Some(_) => self.supervise(index, last_fault, cx),
             None => {
                 let rule = match self.process(node).kind {
+                    _ if status.signal() == Some(SIGKILL) => {
+                        "; something other than Swelkie killed it, and the usual cause is a lack \
+                         of memory"
+                    }
                     _ if may_exit && has_panicked => ", after a panic",
                     _ if may_exit => "",
                     ProcessKind::Server(_) if status == Exit::Code(0) => {

@@ -18,7 +18,7 @@
 //! The times in the fault schedule count from the moment at which all processes are first up.
 //!
 //! Each step has a timeout, which runs only while the process has a fair chance to complete the
-//! step. For example, a node that uses sockets may wait for its peers when it restarts, so its
+//! step. For example, a node that talks to its peers may wait for them when it restarts, so its
 //! timeout does not run while a fault is active. If such a node times out while a peer is down for
 //! good, the node is *stranded*. The harness stops it, and records the missing peer as a possible
 //! excuse for the timeout.
@@ -113,11 +113,16 @@ impl Fleet {
         }
     }
 
-    /// Records that `node` is sending a message to a node, which may be itself.
+    /// Records that `node` is sending a message to the node `recipient`, which may be itself.
     ///
     /// If the sender has not answered `init`, it may be waiting for a response, so the messages to
     /// it are held back only a little longer.
-    pub(crate) fn on_message_to_node(&mut self, now: Time, node: usize) {
+    pub(crate) fn on_message_to_node(&mut self, now: Time, node: usize, recipient: usize) {
+        if recipient != node {
+            self.nodes[node].has_peer_messages = true;
+            self.nodes[recipient].has_peer_messages = true;
+        }
+
         let process = ProcessId::of_node(node);
         if let Some(end_of_hold) = &mut self.processes[process].end_of_hold
             && now + HOLD_AFTER_SENDING < *end_of_hold
@@ -358,7 +363,8 @@ impl Fleet {
                 return self.suspend(node, cx);
             }
             let state = &self.nodes[node];
-            let may_await_peers = state.has_peer_sockets && state.has_peer_traffic;
+            let may_await_peers =
+                state.has_peer_messages || (state.has_peer_sockets && state.has_peer_traffic);
             if (may_await_peers || !kind.speaks_protocol()) && self.lost_members().count() > 0 {
                 self.suspend(node, cx);
                 return self.strand(now, node, cx);
@@ -385,6 +391,7 @@ impl Fleet {
             ProcessKind::Node(node) | ProcessKind::Server(node) => {
                 let may_await_others = !state.kind.speaks_protocol()
                     || self.nodes[node].has_peer_sockets
+                    || self.nodes[node].has_peer_messages
                     || cx.uses_service(node);
                 if self.is_delayed_by_disk_error(now, node) {
                     now

@@ -223,6 +223,8 @@ pub(super) struct NodeState {
     /// damaged files.
     pub is_replaceable: bool,
 
+    /// `true` if a JSON message has ever been sent between the node and another node.
+    pub has_peer_messages: bool,
     /// `true` if the node has ever listened on a port that peers can reach, or opened a connection.
     pub has_peer_sockets: bool,
     /// `true` if a connection or a datagram has ever been addressed from or to the node.

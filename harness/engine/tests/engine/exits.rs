@@ -205,3 +205,15 @@ fn kill_fault_postpones_a_restart() {
         []
     );
 }
+
+#[test]
+fn foreign_sigkill_is_not_called_a_mistake_of_the_node() {
+    // A wrapper script reports the signal as a status.
+    for status in [Exit::Signal(9), Exit::Code(137)] {
+        let run = run(config(1, ""), |_| {
+            Reaction::ExitWith(ExitReport::silent(status))
+        });
+        let crash = format!("{:?}", run.outcome.violations.iter().next());
+        assert!(crash.contains("lack of memory"), "{crash}");
+    }
+}

@@ -1,0 +1,56 @@
+//! A node that depends on its peers when it starts and when it stops.
+
+use std::time::Duration;
+
+use swelkie_checkers::Validity;
+use swelkie_checkers::excuses::CircumstanceKind;
+
+use crate::common::{Run, report_json};
+
+fn simulation(argument: &str, seconds: u64) -> Run {
+    Run::script("g-set", "cooperative.py", &[argument])
+        .nodes(2)
+        .with(|options| {
+            options.sim = Some(true);
+            options.rate = Some(swelkie_engine::Rate::PerSecond(5.0));
+            options.time_limit = Some(Duration::from_secs(seconds));
+            options.init_timeout = Some(Duration::from_secs(2));
+        })
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn init_times_out_only_while_the_peers_can_be_reached() {
+    let partition = "kind = 'partition', for = '6s'";
+    let permanent_kill = "kind = 'kill', forever = true";
+    for (argument, fault, validity) in [
+        ("wait", partition, Validity::Valid),
+        ("hang", partition, Validity::Invalid),
+        ("wait", permanent_kill, Validity::Unknown),
+    ] {
+        let schedule = format!(
+            "fault = [
+                {{ {fault}, targets = 'n1', at = '0s' }},
+                {{ kind = 'kill', targets = 'n0', at = '0s', for = '1s' }},
+            ]"
+        );
+        let report = simulation(argument, 8).schedule(&schedule).report();
+        assert_eq!(report.validity, validity, "{}", report_json(&report));
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn write_after_the_final_reads_does_not_fail_an_assertion_about_the_final_state() {
+    let report = simulation("agree", 3).report();
+    assert_eq!(
+        report.validity,
+        Validity::Unknown,
+        "{}",
+        report_json(&report)
+    );
+    assert_eq!(
+        report.anomalies[0].excuse,
+        Some(CircumstanceKind::LateWrite)
+    );
+}
