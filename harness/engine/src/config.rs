@@ -236,6 +236,9 @@ pub struct Recovery {
     pub timeout: Duration,
     /// `true` to wait for the whole timeout and then read once, as Maelstrom does.
     pub fixed: bool,
+    /// The time for which the nodes must be read frequently, because the user has set a limit on a
+    /// time that these reads measure. Zero without such a limit.
+    pub measured_period: Duration,
 }
 
 /// The behavior of the network in the absence of scheduled faults.

@@ -151,7 +151,8 @@ pub struct Milestones {
     /// The time at which the last operation had completed and the last node was up again.
     #[serde(rename = "settled_ns")]
     pub settled: Option<Time>,
-    /// The time from which the final reads continuously satisfied the workload.
+    /// The time from which the final reads continuously satisfied the workload. The nodes may have
+    /// caught up earlier, between two reads. A fixed recovery does not measure this time.
     #[serde(rename = "recovered_ns")]
     pub recovered: Option<Time>,
     /// The start of the progress phase.

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
-use swelkie_checkers::assertion::Assertion;
+use swelkie_checkers::assertion::{Assertion, Operand};
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::transactions::REPLICATED;
 use swelkie_engine::{EngineOptions, Rate, Recovery};
@@ -326,7 +326,24 @@ impl RunSpec {
         Recovery {
             timeout: self.recovery.unwrap_or(Duration::from_secs(10)),
             fixed: self.recovery_fixed == Some(true) || must_wait,
+            measured_period: self.longest_limit_measured_by_reads(),
         }
+    }
+
+    /// Returns the longest time that an assertion compares with a metric that the reads of the
+    /// recovery phase measure, or zero if there is none. If the reads paused before that time, a
+    /// node that meets the limit could appear to miss it.
+    fn longest_limit_measured_by_reads(&self) -> Duration {
+        let mut longest = Duration::ZERO;
+        for assertion in self.parsed_assertions() {
+            let name = assertion.name();
+            let is_measured_by_reads = matches!(name, "time.recovery" | "time.first-success")
+                || matches!(name.split('.').nth(1), Some("visibility" | "lag"));
+            if is_measured_by_reads && let Operand::Time(nanos) = assertion.limit().operand() {
+                longest = longest.max(Duration::from_nanos(nanos as u64));
+            }
+        }
+        longest
     }
 
     /// Returns the requirements on availability, all of which must hold.
@@ -342,12 +359,17 @@ impl RunSpec {
     }
 
     /// Returns `true` if there is an assertion on a metric whose name satisfies `is_wanted`.
-    /// Ignores malformed assertions, which planning rejects.
     #[must_use]
     pub fn asserts_on(&self, is_wanted: impl Fn(&str) -> bool) -> bool {
-        let texts = self.assertions().iter();
-        let mut assertions = texts.filter_map(|text| text.parse::<Assertion>().ok());
-        assertions.any(|assertion| is_wanted(assertion.name()))
+        self.parsed_assertions()
+            .any(|assertion| is_wanted(assertion.name()))
+    }
+
+    /// Parses the assertions. Ignores malformed assertions, which planning rejects.
+    fn parsed_assertions(&self) -> impl Iterator<Item = Assertion> {
+        self.assertions()
+            .iter()
+            .filter_map(|text| text.parse().ok())
     }
 
     /// Returns `true` if a checker or a model of the user needs the run's records.

@@ -388,7 +388,7 @@ fn late_convergence(run: &FinishedRun) -> Option<Warning> {
                 .to_owned()
         }
         LateConvergence::NeededTime(time) => format!(
-            "the final reads were still wrong {} after the faults healed",
+            "the reads were still wrong after {} of recovery",
             short_duration(time)
         ),
     };

@@ -92,9 +92,9 @@ impl ConvergenceMonitor {
     }
 
     /// Records the end of the round that began at `start`.
-    pub(super) fn on_round_end(&mut self, start: Time, has_converged: bool) {
+    pub(super) fn on_round_end(&mut self, start: Time, is_wrong: bool) {
         self.is_reading = false;
-        if !has_converged {
+        if is_wrong {
             self.last_wrong_round = Some(start);
         }
     }

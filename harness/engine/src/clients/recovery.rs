@@ -14,6 +14,15 @@
 //! operation a second time. Waiting until the nodes fall silent would not work either, because a
 //! node may gossip only every 5 s, or never stop.
 //!
+//! Our reads must not keep a node from catching up. A node may gossip only when it has received
+//! nothing for a while, which works under Maelstrom, because Maelstrom sends no request for 10 s.
+//! Wrong reads are therefore repeated quickly only at first. After that, the nodes are left alone:
+//!
+//! ```text
+//!   rounds   ▪▪▪ ▪ ▪ ▪                  ▪                           ▪
+//!            0 s    2.5 s              10 s                        20 s, if the recovery is longer
+//! ```
+//!
 //! The reads of the last round are the final reads. Earlier rounds stay in the history as
 //! [`Phase::Recovery`], and do not count in the statistics.
 //!
@@ -44,11 +53,13 @@ use crate::storm::{StormDetector, StormEvidence};
 use crate::violations::ViolationKind;
 
 const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
-/// The maximum backoff between rounds while the nodes have not converged.
+/// The maximum backoff between the quick reads at the start of the phase.
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
-/// In a long recovery, the maximum backoff is the time since the phase began divided by this
-/// number, if that exceeds [`MAX_BACKOFF`].
-const LATE_BACKOFF_DIVISOR: u32 = 100;
+/// The time for which wrong reads are repeated quickly, unless a quarter of the phase is shorter.
+const QUICK_PERIOD: Duration = Duration::from_millis(2500);
+/// The shortest time for which the nodes are left alone after that, unless the phase ends sooner.
+/// Together, the two periods make up the default recovery time.
+const MIN_QUIET_PERIOD: Duration = Duration::from_millis(7500);
 /// The maximum time by which messages in flight can extend recovery.
 const MAX_EXTENSION: Duration = Duration::from_secs(60);
 /// Number of retries that a failed final read gets even after recovery has ended (about 2 s).
@@ -64,6 +75,8 @@ pub(crate) struct RecoveryPhase {
     /// The end of the recovery time. A new round starts after it only in special cases, such as
     /// after a restart.
     deadline: Time,
+    /// The time from which nodes that have not caught up are left alone for long periods.
+    end_of_quick_reads: Time,
     /// The client slot of each node.
     readers: Vec<usize>,
     /// The time of the next round or retry. `None` while reads are in flight.
@@ -134,12 +147,14 @@ impl RecoveryPhase {
         }
 
         let deadline = deadline(now, config.timeout, operations, cluster);
+        let quick_period = QUICK_PERIOD.min(deadline.since(now) / 4);
         Some(RecoveryPhase {
             config,
             is_simulated,
             agreement,
             start: now,
             deadline,
+            end_of_quick_reads: now + quick_period.max(config.measured_period),
             readers: operations.add_clients(cx),
             next_reads: Some(if config.fixed { deadline } else { now }),
             backoff: INITIAL_BACKOFF,
@@ -435,6 +450,16 @@ impl RecoveryPhase {
             .collect()
     }
 
+    /// Returns `true` if each read of the current round has succeeded, at once or in a retry.
+    fn has_all_results(&self, operations: &Operations) -> bool {
+        self.round
+            .operations
+            .iter()
+            .map(|&op| &operations.history().operations[op])
+            .filter(|read| read.phase == Phase::Final)
+            .all(|read| read.outcome == Outcome::Ok)
+    }
+
     /// Schedules a retry of the rejected reads, with exponential backoff. Returns `false` if no
     /// read was rejected, or if the retries have run out.
     fn schedule_retry(&mut self, now: Time) -> bool {
@@ -460,10 +485,36 @@ impl RecoveryPhase {
         }
 
         let backoff = INITIAL_BACKOFF * 2_u32.saturating_pow(round.retries);
-        self.next_reads = Some(now + backoff.min(MAX_BACKOFF));
+        let mut next_retry = now + backoff.min(MAX_BACKOFF);
         round.retries += 1;
         round.is_delayed = true;
+
+        // The first retries are always quick, because an error may only mean that two reads were in
+        // conflict. A node that keeps failing may be waiting to catch up.
+        if round.retries > MIN_RETRIES {
+            next_retry = self.after_quiet_period(now, next_retry);
+        }
+        self.next_reads = Some(next_retry);
         true
+    }
+
+    /// Returns when to read again from nodes that have not caught up. That is the `planned` time at
+    /// the start of the phase and after its deadline, and otherwise the end of a long pause.
+    fn after_quiet_period(&self, now: Time, planned: Time) -> Time {
+        if planned <= self.end_of_quick_reads || planned >= self.deadline {
+            return planned;
+        }
+
+        // The pauses grow, so that a longer recovery also helps a node with a longer timer.
+        let pause = MIN_QUIET_PERIOD.max(now.since(self.start));
+        let end_of_pause = now.max(self.end_of_quick_reads) + pause;
+
+        // Skip a round that would leave only a short pause before the last round.
+        if end_of_pause + MIN_QUIET_PERIOD > self.deadline {
+            self.deadline
+        } else {
+            end_of_pause
+        }
     }
 
     /// Evaluates a round of requests to silent nodes. Returns the start of the next round, if any.
@@ -502,9 +553,10 @@ impl RecoveryPhase {
         let is_correct = !is_storm && workload.recovered(operations.history());
         let is_behind = is_correct && !workload.has_caught_up(operations.history());
 
-        // The monitor asks what Maelstrom would have seen, and Maelstrom accepts a replica that is
-        // merely behind. It therefore gets `is_correct`, regardless of `is_behind`.
-        self.convergence.on_round_end(self.round.start, is_correct);
+        // The monitor asks whether Maelstrom would have read a wrong result. Maelstrom accepts a
+        // replica that is merely behind, and a read that failed has no result.
+        let is_wrong = !is_correct && self.has_all_results(operations);
+        self.convergence.on_round_end(self.round.start, is_wrong);
         if is_correct && !is_behind {
             self.recovered.get_or_insert(now);
         } else {
@@ -512,8 +564,7 @@ impl RecoveryPhase {
 
             // Cap the backoff, which doubles after every round. The cap applies only while the
             // nodes have not converged, so earlier correct rounds may have left it far higher.
-            let limit = MAX_BACKOFF.max((now - self.start) / LATE_BACKOFF_DIVISOR);
-            self.backoff = self.backoff.min(limit);
+            self.backoff = self.backoff.min(MAX_BACKOFF);
         }
 
         // If a replica is behind after the first round, read again even if the recovery time is
@@ -547,7 +598,10 @@ impl RecoveryPhase {
         }
 
         let latest_start = stable_at.min(self.deadline).max(now);
-        let next_round = (now + self.backoff).min(latest_start);
+        let mut next_round = (now + self.backoff).min(latest_start);
+        if self.recovered.is_none() {
+            next_round = self.after_quiet_period(now, next_round);
+        }
         self.backoff *= 2;
         Some(next_round)
     }

@@ -689,11 +689,12 @@ impl Stages {
 
         // A fixed recovery waits for the whole recovery time and reads only at its end, so it
         // cannot tell when the nodes converged.
-        let late_convergence = if self.recovery_config.fixed {
-            None
-        } else {
-            recovery.convergence().conclusion(healed)
-        };
+        let mut recovered = None;
+        let mut late_convergence = None;
+        if !self.recovery_config.fixed {
+            recovered = recovery.recovered();
+            late_convergence = recovery.convergence().conclusion(healed);
+        }
 
         // Without final reads, the nodes have always had enough time, because recovery then ends
         // before its deadline only if there is nothing left to wait for.
@@ -701,7 +702,7 @@ impl Stages {
         let had_enough_time = !has_final_reads || recovery.has_expired(end);
         RecoverySummary {
             rounds: recovery.rounds(),
-            recovered: recovery.recovered(),
+            recovered,
             has_expired: is_complete && had_enough_time,
             late_convergence,
         }

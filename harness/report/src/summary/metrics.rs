@@ -92,9 +92,7 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<SummaryLine> {
 
         let mut convergence = Vec::new();
         add_spreading(&mut convergence, report, " to reach all nodes");
-        // Omit the recovery time if the recovery period is fixed, because it is then not a
-        // measurement.
-        if convergence.is_empty() && report.spec.recovery_fixed != Some(true) {
+        if convergence.is_empty() {
             add_recovery(&mut convergence, report);
         }
         facts.extend(convergence);
@@ -412,10 +410,11 @@ fn describe_paths(report: &Report) -> String {
     text
 }
 
-/// Adds the time until the final reads converged.
+/// Adds the time until the final reads converged. That is an upper bound on the time that the nodes
+/// needed, because they may have caught up during a pause between the reads.
 fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
     let round_count = report.metrics.count_of("recovery.rounds");
-    if round_count == 0 {
+    if round_count == 0 || report.spec.recovery().fixed {
         return;
     }
 
@@ -426,7 +425,7 @@ fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
     };
     let text = match report.metrics.get("time.recovery") {
         Some(Metric::Duration(0)) => format!("as soon as {start}"),
-        Some(duration) => format!("{} after {start}", format_metric(duration)),
+        Some(duration) => format!("at most {} after {start}", format_metric(duration)),
         // Say nothing if the run is valid although its reads never converged. The checker has then
         // accepted that some replica still lacked data at the end, so "not within" would wrongly
         // suggest a failure.

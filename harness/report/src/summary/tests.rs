@@ -165,7 +165,7 @@ read        52     0              0          500 µs      1.00 ms
 
 network       1,412 messages between nodes, 228 with clients; 13.6 messages between nodes per operation
 propagation   90.0 ms (median), 250 ms (99th percentile), 250 ms (max), at most 3 hops, 1.25 redundant deliveries per value
-caught up     412 ms after the operations ended
+caught up     at most 412 ms after the operations ended
 lateness      80.0 µs p99 scheduling delay in Swelkie itself
 
 seed          7  (5 nodes, took 20.7 s)

@@ -10,6 +10,7 @@ mod hangs;
 mod interruption;
 mod links;
 mod mutations;
+mod observing;
 mod patience;
 mod recovery;
 mod requirements;

@@ -157,11 +157,11 @@ fn recovery_requires_lasting_agreement() {
         (Validity::Valid, Some(Duration::ZERO))
     );
     assert_eq!(run_flapping(9, 20), (Validity::Invalid, None));
-    let (validity, recovered) = run_flapping(2, 3);
+    let (validity, recovered) = run_flapping(1, 2);
     assert_eq!(validity, Validity::Valid);
     let recovered = recovered.expect("the node should recover");
     assert!(
-        (3000..3600).contains(&recovered.as_millis()),
+        (2000..2600).contains(&recovered.as_millis()),
         "{recovered:?}"
     );
 }

@@ -9,7 +9,7 @@ use swelkie_checkers::transactions::Model;
 use swelkie_checkers::{Metric, Validity};
 use swelkie_drivers::sim::{Limits, Simulation};
 use swelkie_engine::Engine;
-use swelkie_nodes::{Context, Node};
+use swelkie_nodes::{Context, Node, Timer};
 use swelkie_protocol::{Message, NodeId, Time};
 
 use super::mutations::{Store, error};
@@ -186,14 +186,30 @@ fn limit_on_messages_does_not_count_repeated_reads() {
 struct Replica {
     /// The time from `init` until the first node sends its transactions, or `None` for never.
     delay: Option<Duration>,
-    started: Time,
+    is_sending: bool,
     store: Store,
     unsent: Vec<Value>,
 }
 
+impl Replica {
+    fn flush(&mut self, cx: &mut Context) {
+        let follower = cx.members()[1].clone();
+        for transaction in self.unsent.drain(..) {
+            cx.send(&follower, &transaction);
+        }
+    }
+}
+
 impl Node for Replica {
     fn init(&mut self, _members: &[NodeId], cx: &mut Context) {
-        self.started = cx.now();
+        if let Some(delay) = self.delay {
+            cx.set_timer(delay);
+        }
+    }
+
+    fn timeout(&mut self, _: Timer, cx: &mut Context) {
+        self.is_sending = true;
+        self.flush(cx);
     }
 
     fn receive(&mut self, message: &Message, cx: &mut Context) {
@@ -208,13 +224,8 @@ impl Node for Replica {
         if *cx.id() != follower {
             self.unsent.push(json!({"type": "txn", "txn": body["txn"]}));
         }
-        if self
-            .delay
-            .is_some_and(|delay| cx.now().since(self.started) >= delay)
-        {
-            for transaction in self.unsent.drain(..) {
-                cx.send(&follower, &transaction);
-            }
+        if self.is_sending {
+            self.flush(cx);
         }
     }
 }

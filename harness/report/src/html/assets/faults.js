@@ -114,7 +114,7 @@ function findMilestones({ report, end, timeLimit }) {
   const { milestones = {} } = report;
   const limit = milestones.zero_ns + timeLimit;
   const healed = report.faults?.length > 0 ? milestones.healed_ns : NaN;
-  const milestoneMarks = [[healed, "faults healed"], [limit, "time limit"], [milestones.recovered_ns, "recovered"]];
+  const milestoneMarks = [[healed, "faults healed"], [limit, "time limit"], [milestones.recovered_ns, "recovered by now"]];
   return milestoneMarks.map(([time, label]) => ({ time, label })).filter(({ time }) => time > 0 && time <= end);
 }
 

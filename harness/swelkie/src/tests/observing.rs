@@ -1,0 +1,210 @@
+//! Tests that Swelkie's own requests and timeouts do not decide a verdict.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use swelkie_checkers::Validity;
+use swelkie_nodes::{Context, Node, Timer};
+use swelkie_protocol::{ErrorCode, Message, NodeId, Time};
+use swelkie_store::report::WarningKind;
+
+use crate::plan::Plan;
+use crate::suite::SuiteFile;
+use crate::{Harness, Report, RunSpec};
+
+/// Returns the options of a short `g-set` test, to which the `keys` of a suite file are added.
+fn options(keys: &str) -> RunSpec {
+    let base = "workload = 'g-set'\nnode-count = 3\ntime-limit = 2\nrate = 30";
+    toml::from_str(&format!("{base}\n{keys}")).unwrap()
+}
+
+fn simulate<N: Node + Default + 'static>(mut spec: RunSpec) -> Report {
+    spec.builtin = Some("tested".into());
+    spec.sim = Some(true);
+    spec.no_store = Some(true);
+    spec.seed = Some(swelkie_protocol::Seed(1));
+
+    let registry = Harness::default().registry.node::<N>("tested").unwrap();
+    let plan = Plan::with_harness(&spec, &Harness::new(registry)).unwrap();
+    plan.run(&mut ()).unwrap()
+}
+
+/// The state of a node for `g-set` and `broadcast`, which leaves it to its owner when to gossip.
+#[derive(Default)]
+struct Replica(BTreeSet<u64>);
+
+impl Replica {
+    /// Handles a request or gossip. Returns `true` for a request.
+    fn handle(&mut self, message: &Message, cx: &mut Context) -> bool {
+        let body: Value = message.body.parse().unwrap();
+        if let Some(values) = body["gossip"].as_array() {
+            self.0.extend(values.iter().filter_map(Value::as_u64));
+            return false;
+        }
+
+        self.0
+            .extend(body["element"].as_u64().or(body["message"].as_u64()));
+        let reply = match body["type"].as_str().unwrap() {
+            "read" => json!({"type": "read_ok", "value": self.0, "messages": self.0}),
+            other => json!({"type": format!("{other}_ok")}),
+        };
+        cx.reply(message, &reply);
+        true
+    }
+
+    fn gossip(&self, cx: &mut Context) {
+        for peer in cx.members().to_owned() {
+            cx.send(&peer, &json!({"type": "gossip", "gossip": self.0}));
+        }
+    }
+}
+
+fn is_read(message: &Message) -> bool {
+    message.body.header().unwrap().kind == "read"
+}
+
+/// A node that gossips once it has had no request for some `SECONDS`. If it `REJECTS`, it answers
+/// reads with an error until then.
+#[derive(Default)]
+struct Idle<const SECONDS: u64, const REJECTS: bool = false> {
+    replica: Replica,
+    timer: Option<Timer>,
+    has_gossiped: bool,
+}
+
+impl<const SECONDS: u64, const REJECTS: bool> Node for Idle<SECONDS, REJECTS> {
+    fn init(&mut self, _: &[NodeId], _: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        if REJECTS && !self.has_gossiped && is_read(message) {
+            cx.error(message, ErrorCode::TemporarilyUnavailable, "not yet");
+        } else if !self.replica.handle(message, cx) {
+            return;
+        }
+        self.timer = Some(cx.set_timer(Duration::from_secs(SECONDS)));
+    }
+
+    fn timeout(&mut self, timer: Timer, cx: &mut Context) {
+        if self.timer == Some(timer) {
+            self.has_gossiped = true;
+            self.replica.gossip(cx);
+        }
+    }
+}
+
+#[test]
+fn node_that_gossips_when_idle_catches_up() {
+    for report in [
+        simulate::<Idle<1>>(options("recovery = 2")),
+        simulate::<Idle<7>>(options("")),
+        simulate::<Idle<7, true>>(options("")),
+        simulate::<Idle<8>>(options("recovery = 11")),
+        simulate::<Idle<19>>(options("recovery = 40")),
+    ] {
+        assert_eq!(report.validity, Validity::Valid, "{}", report.run.command);
+    }
+}
+
+#[test]
+fn pause_does_not_move_the_deadline() {
+    let report = simulate::<Idle<11>>(options(""));
+    assert_eq!(report.validity, Validity::Invalid);
+}
+
+/// A node that gossips once, 4 s into the recovery.
+#[derive(Default)]
+struct Late(Replica);
+
+impl Node for Late {
+    fn init(&mut self, _: &[NodeId], cx: &mut Context) {
+        cx.set_timer(Duration::from_secs(6));
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        self.0.handle(message, cx);
+    }
+
+    fn timeout(&mut self, _: Timer, cx: &mut Context) {
+        self.0.gossip(cx);
+    }
+}
+
+#[test]
+fn pause_does_not_make_a_node_miss_a_limit() {
+    for (keys, validity) in [
+        ("assert = ['time.recovery < 5s']", Validity::Valid),
+        ("assert = ['time.recovery < 3s']", Validity::Invalid),
+        (
+            "assert = ['g-set.visibility.time-to-all.max < 7s']",
+            Validity::Valid,
+        ),
+        (
+            "assert = ['time.recovery < 5s']\nrecovery-fixed = true",
+            Validity::Unknown,
+        ),
+    ] {
+        assert_eq!(simulate::<Late>(options(keys)).validity, validity, "{keys}");
+    }
+}
+
+/// A node that gossips only before it handles a request, so it keeps its last value to itself.
+#[derive(Default)]
+struct OnRequest(Replica);
+
+impl Node for OnRequest {
+    fn init(&mut self, _: &[NodeId], _: &mut Context) {}
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        if !cx.members().contains(&message.src) {
+            self.0.gossip(cx);
+        }
+        self.0.handle(message, cx);
+    }
+}
+
+#[test]
+fn reads_do_not_help_a_node_to_pass_an_original_challenge() {
+    let suite = SuiteFile::builtin("glomers").unwrap();
+    for name in ["3b several nodes", "3c partitions"] {
+        let test = suite.tests.iter().find(|test| test.name == name).unwrap();
+        let report = simulate::<OnRequest>(test.spec.clone());
+        assert_eq!(report.validity, Validity::Invalid, "{name}");
+    }
+}
+
+/// A node that always has all values, but ignores reads during the first 16 s of the recovery.
+#[derive(Default)]
+struct Deaf {
+    replica: Replica,
+    start: Time,
+}
+
+impl Node for Deaf {
+    fn init(&mut self, _: &[NodeId], cx: &mut Context) {
+        self.start = cx.now();
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let is_deaf = (2..18).contains(&cx.now().since(self.start).as_secs());
+        if !(is_deaf && is_read(message)) && self.replica.handle(message, cx) {
+            self.replica.gossip(cx);
+        }
+    }
+}
+
+#[test]
+fn only_a_read_with_a_result_is_called_wrong() {
+    for (report, expected) in [
+        (simulate::<Idle<19>>(options("recovery = 40")), true),
+        (
+            simulate::<Deaf>(options("recovery = 40\nrpc-timeout = 1")),
+            false,
+        ),
+    ] {
+        assert_eq!(report.validity, Validity::Valid);
+        let mut warnings = report.warnings.iter();
+        let has_warning = warnings.any(|warning| warning.kind == WarningKind::LateConvergence);
+        assert_eq!(has_warning, expected);
+    }
+}
