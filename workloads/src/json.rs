@@ -3,6 +3,8 @@
 //! The items of a canonical array are canonical too, so they are equal values exactly if they
 //! are equal strings.
 
+use swelkie_protocol::json::end_of_string;
+
 /// Returns the items of an array, or `None` for any other value.
 pub(crate) fn items(json: &str) -> Option<impl Iterator<Item = &str>> {
     let mut rest = json.strip_prefix('[')?.strip_suffix(']')?;
@@ -34,22 +36,19 @@ pub(crate) fn null_as_empty(json: &str) -> &str {
 /// Returns the length of the first of some comma-separated values.
 fn item_length(values: &str) -> usize {
     let mut depth = 0;
-    let mut in_string = false;
-
-    let mut bytes = values.bytes().enumerate();
-    while let Some((index, byte)) = bytes.next() {
+    let mut index = 0;
+    while let Some(byte) = values.as_bytes().get(index) {
         match byte {
-            b'\\' => {
-                // Skip the escaped character, which may be a quote.
-                bytes.next();
+            b'"' => {
+                index = end_of_string(values.as_bytes(), index);
+                continue;
             }
-            b'"' => in_string = !in_string,
-            _ if in_string => {}
             b'[' | b'{' => depth += 1,
             b']' | b'}' => depth -= 1,
             b',' if depth == 0 => return index,
             _ => {}
         }
+        index += 1;
     }
     values.len()
 }

@@ -7,6 +7,7 @@
 use std::str::MatchIndices;
 
 use serde_json::value::RawValue;
+use swelkie_protocol::json::split_strings;
 use swelkie_protocol::text::strip_colors;
 
 use super::parse::{self, Fields, Report};
@@ -276,19 +277,19 @@ fn parse_embedded<'a>(before: &str, text: &'a str) -> Option<(Embedded<'a>, usiz
 /// Turns `NaN` and the infinities into strings. JSON lacks them, but many encoders write them.
 fn quote_non_finite_numbers(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len());
-    let mut strings = StringTracker::default();
-
-    // Split after each delimiter, so that a piece with a number holds nothing else but whitespace
-    // and the delimiter that ends the piece.
-    for piece in text.split_inclusive([':', ',', '[', ']', '}']) {
-        let value = piece.trim_end_matches([',', ']', '}']);
-        let delimiter = &piece[value.len()..];
-        if !strings.is_inside && is_non_finite(value.trim()) {
-            quoted.extend(["\"", value.trim(), "\"", delimiter]);
-        } else {
-            quoted.push_str(piece);
-            strings.scan(piece);
+    for (before, string) in split_strings(text) {
+        // Split after each delimiter, so that a piece with a number holds nothing else but
+        // whitespace and the delimiter that ends the piece.
+        for piece in before.split_inclusive([':', ',', '[', ']', '}']) {
+            let value = piece.trim_end_matches([',', ']', '}']);
+            let delimiter = &piece[value.len()..];
+            if is_non_finite(value.trim()) {
+                quoted.extend(["\"", value.trim(), "\"", delimiter]);
+            } else {
+                quoted.push_str(piece);
+            }
         }
+        quoted.push_str(string);
     }
     quoted
 }
@@ -298,25 +299,6 @@ fn is_non_finite(number: &str) -> bool {
     ["nan", "inf", "infinity"]
         .iter()
         .any(|known| name.eq_ignore_ascii_case(known))
-}
-
-/// Tracks whether a scan of JSON text is inside a string.
-#[derive(Default)]
-struct StringTracker {
-    is_inside: bool,
-    /// `true` if a backslash escapes the next byte.
-    is_escaped: bool,
-}
-
-impl StringTracker {
-    fn scan(&mut self, text: &str) {
-        for byte in text.bytes() {
-            if byte == b'"' && !self.is_escaped {
-                self.is_inside = !self.is_inside;
-            }
-            self.is_escaped = byte == b'\\' && !self.is_escaped;
-        }
-    }
 }
 
 /// Explains why `text`, which resembles an assertion, was not parsed.

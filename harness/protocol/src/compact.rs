@@ -12,7 +12,9 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use memchr::{memchr2, memchr3};
+use memchr::memchr3;
+
+use crate::json::end_of_string;
 
 /// Returns `json` without whitespace between its tokens. Of the fields of an object that have the
 /// same name, only the last one remains.
@@ -112,20 +114,6 @@ fn overridden_fields(json: &[u8]) -> Vec<Range<usize>> {
 
     overridden.sort_by_key(|field| field.start);
     overridden
-}
-
-/// Returns the position just after the string whose opening quote is at `start`.
-fn end_of_string(json: &[u8], start: usize) -> usize {
-    let mut position = start + 1;
-    loop {
-        let distance = memchr2(b'"', b'\\', &json[position..]);
-        position += distance.expect("a string in valid JSON should end");
-        if json[position] == b'"' {
-            return position + 1;
-        }
-        // Skip the backslash and the character that it escapes.
-        position += 2;
-    }
 }
 
 #[cfg(test)]

@@ -48,13 +48,13 @@ pub(super) struct Rules {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Demand {
     /// The operation succeeds through any of the trial's nodes.
-    Success,
+    SuccessOnAnyNode,
     /// The operation succeeds through the trial's only node.
-    Service,
+    SuccessOnThisNode,
     /// The node replies in time, if only with an error, and stays up.
-    Reply,
+    TimelyReply,
     /// The node answers such a request, if only with an error or after the client's timeout.
-    Answer,
+    EventualReply,
 }
 
 /// How long a trial keeps trying.
@@ -159,14 +159,14 @@ impl Goal {
     pub(super) fn rules(self, conditions: Conditions) -> Rules {
         match self {
             Goal::ReadStoredValues => Rules {
-                demand: Demand::Service,
+                demand: Demand::SuccessOnThisNode,
                 patience: Patience::ONE_ATTEMPT,
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::Continue,
                 on_hang: OnHang::KeepTrying,
             },
             Goal::ClusterWorks => Rules {
-                demand: Demand::Success,
+                demand: Demand::SuccessOnAnyNode,
                 patience: Patience::new(RetryPeriod::Own, Persistence::UntilTimeout)
                     .or_thorough(conditions),
                 on_success: OnSuccess::AskMembers,
@@ -174,28 +174,28 @@ impl Goal {
                 on_hang: OnHang::EndPhase,
             },
             Goal::FirstSuccess => Rules {
-                demand: Demand::Success,
+                demand: Demand::SuccessOnAnyNode,
                 patience: Patience::ONE_SWEEP,
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::Continue,
                 on_hang: OnHang::KeepTrying,
             },
             Goal::MemberReplies => Rules {
-                demand: Demand::Reply,
+                demand: Demand::TimelyReply,
                 patience: Patience::new(RetryPeriod::Shared, ENOUGH_TO_JUDGE),
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::ReportSilence,
                 on_hang: OnHang::SkipMember,
             },
             Goal::SilentMemberReplies => Rules {
-                demand: Demand::Reply,
+                demand: Demand::TimelyReply,
                 patience: Patience::ONE_ATTEMPT,
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::Continue,
                 on_hang: OnHang::KeepTrying,
             },
             Goal::MemberServes => Rules {
-                demand: Demand::Service,
+                demand: Demand::SuccessOnThisNode,
                 patience: Patience::new(RetryPeriod::Shared, ENOUGH_TO_JUDGE)
                     .or_thorough(conditions),
                 on_success: OnSuccess::Continue,
@@ -210,7 +210,7 @@ impl Goal {
                     ENOUGH_TO_JUDGE
                 };
                 Rules {
-                    demand: Demand::Answer,
+                    demand: Demand::EventualReply,
                     patience: Patience::new(RetryPeriod::Own, persistence).or_thorough(conditions),
                     on_success: OnSuccess::Continue,
                     on_give_up: OnGiveUp::AskOthers,
@@ -218,7 +218,7 @@ impl Goal {
                 }
             }
             Goal::OthersServe => Rules {
-                demand: Demand::Success,
+                demand: Demand::SuccessOnAnyNode,
                 patience: Patience::new(RetryPeriod::Own, Persistence::Sweeps(1))
                     .or_thorough(conditions),
                 on_success: OnSuccess::Continue,
@@ -226,7 +226,7 @@ impl Goal {
                 on_hang: OnHang::KeepTrying,
             },
             Goal::MemberAnswersAfterOthers => Rules {
-                demand: Demand::Answer,
+                demand: Demand::EventualReply,
                 patience: Patience::ONE_SWEEP,
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::ReportStuck,

@@ -356,10 +356,10 @@ impl ProgressPhase {
         let node = directory.node_name(self.prober.node());
         let operation = self.prober.probe().description;
         Some(match rules.demand {
-            Demand::Success => format!("{operation} to succeed"),
-            Demand::Service => format!("{node} to serve {operation}"),
-            Demand::Reply => format!("{node} to reply"),
-            Demand::Answer => format!("{node} to answer {operation}"),
+            Demand::SuccessOnAnyNode => format!("{operation} to succeed"),
+            Demand::SuccessOnThisNode => format!("{node} to serve {operation}"),
+            Demand::TimelyReply => format!("{node} to reply"),
+            Demand::EventualReply => format!("{node} to answer {operation}"),
         })
     }
 
@@ -401,7 +401,7 @@ impl ProgressPhase {
         // A member that ignores requests may be blocked on a single key, so every second attempt
         // uses a new key, if the workload has keys. A trial without retries keeps to the usual key.
         let rules = self.rules();
-        let is_ignoring = rules.demand == Demand::Answer
+        let is_ignoring = rules.demand == Demand::EventualReply
             && rules.patience.timeout != RetryPeriod::Zero
             && !operations.answers().recent(&probe, node).ignored.is_empty();
         self.last_key = match self.last_key {
@@ -822,13 +822,15 @@ fn is_met(
     let history = &operations.history().operations;
     let attempt = &history[op];
     match demand {
-        Demand::Success | Demand::Service => probe.is_served_by(attempt, operations.workload()),
+        Demand::SuccessOnAnyNode | Demand::SuccessOnThisNode => {
+            probe.is_served_by(attempt, operations.workload())
+        }
         // Also require that the node stays up. If its server runs behind an adapter process, the
         // adapter replies even when the request has made the server exit.
-        Demand::Reply => {
+        Demand::TimelyReply => {
             agenda::has_reply(attempt, operations) && cluster.fleet.is_stable(attempt.node)
         }
-        Demand::Answer => {
+        Demand::EventualReply => {
             let start = Time(history[first_attempt].invoked);
             let answers = operations.answers();
             answers.is_working(op, probe, start) || answers.cannot_be_sent(probe, first_attempt)

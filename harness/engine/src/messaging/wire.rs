@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use swelkie_protocol::Body;
 use swelkie_protocol::envelope::Envelope;
-use swelkie_protocol::json::present;
+use swelkie_protocol::json::{present, split_strings};
 use swelkie_protocol::text::excerpt;
 
 use crate::violations::{MAX_QUOTED_FIELD, MAX_QUOTED_MESSAGE, ViolationKind};
@@ -208,16 +208,20 @@ fn split_first_object(line: &[u8]) -> Option<(BTreeMap<String, &RawValue>, &[u8]
 /// UTF-8.
 fn escape_control_characters(line: &[u8]) -> Option<String> {
     let mut escaped = String::with_capacity(line.len());
-    let mut is_in_string = false;
-    let mut follows_backslash = false;
-    for character in str::from_utf8(line).ok()?.chars() {
-        if is_in_string && !follows_backslash && character < ' ' {
-            let _ = write!(escaped, "\\u{:04x}", u32::from(character));
-        } else {
-            escaped.push(character);
+    for (before, string) in split_strings(str::from_utf8(line).ok()?) {
+        escaped.push_str(before);
+        let mut characters = string.chars();
+        while let Some(character) = characters.next() {
+            if character < ' ' {
+                let _ = write!(escaped, "\\u{:04x}", u32::from(character));
+            } else {
+                escaped.push(character);
+            }
+            // Copy an escape sequence unchanged, so that an invalid one stays invalid.
+            if character == '\\' {
+                escaped.extend(characters.next());
+            }
         }
-        is_in_string ^= character == '"' && !follows_backslash;
-        follows_backslash = character == '\\' && !follows_backslash;
     }
     Some(escaped)
 }

@@ -6,14 +6,13 @@
 //! selects the executable of that process.
 
 use std::fs::File;
-use std::io;
-use std::mem::offset_of;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use libc::{Elf64_Ehdr, Elf64_Shdr};
+use elf::ElfStream;
+use elf::abi::SHT_SYMTAB;
+use elf::endian::LittleEndian;
 
-use crate::system::calls::call::field;
 use crate::system::kernel::proc;
 use crate::system::kernel::sys::{self, Tid};
 use crate::system::scheduler::thread::Thread;
@@ -55,24 +54,12 @@ fn inode(tid: Tid, fd: i32) -> Option<u64> {
 
 /// Returns `true` if `executable` is a readable ELF file that has not been stripped.
 pub(super) fn has_symbols(executable: &Path) -> bool {
-    const SHT_SYMTAB: u32 = 2;
-
-    section_types(executable).is_ok_and(|types| types.contains(&SHT_SYMTAB))
-}
-
-/// Reads the `SHT_*` type of each section of a 64-bit ELF file.
-fn section_types(executable: &Path) -> io::Result<Vec<u32>> {
-    let file = File::open(executable)?;
-
-    let mut header = [0; size_of::<Elf64_Ehdr>()];
-    file.read_exact_at(&mut header, 0)?;
-    let table_offset = u64::from_le_bytes(field(&header, offset_of!(Elf64_Ehdr, e_shoff)));
-    let count = u16::from_le_bytes(field(&header, offset_of!(Elf64_Ehdr, e_shnum)));
-
-    let mut table = vec![0; usize::from(count) * size_of::<Elf64_Shdr>()];
-    file.read_exact_at(&mut table, table_offset)?;
-    let types = table
-        .chunks(size_of::<Elf64_Shdr>())
-        .map(|section| u32::from_le_bytes(field(section, offset_of!(Elf64_Shdr, sh_type))));
-    Ok(types.collect())
+    let Ok(file) = File::open(executable) else {
+        return false;
+    };
+    let Ok(elf) = ElfStream::<LittleEndian, _>::open_stream(file) else {
+        return false;
+    };
+    let mut sections = elf.section_headers().iter();
+    sections.any(|section| section.sh_type == SHT_SYMTAB)
 }

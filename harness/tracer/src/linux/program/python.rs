@@ -63,9 +63,10 @@ fn find_fatal_error(process: Tid) -> Option<u64> {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if (name.starts_with("python") || name.starts_with("libpython"))
             && let Ok(file) = fs::read(proc::rooted(process, path))
-            && let Some(offset) = elf::find_dynamic_symbol(&file, FUNCTION)
+            && let Some(symbols) = elf::dynamic_symbols(&file)
+            && let Some(symbol) = symbols.iter().find(|symbol| symbol.name == FUNCTION)
         {
-            return Some(mapping.range.start + offset);
+            return Some(mapping.range.start + symbol.offset);
         }
     }
     None

@@ -61,10 +61,8 @@ pub(crate) fn libstdcxx_patches(library: &[u8]) -> Vec<Patch> {
 
 fn redirect(library: &[u8], replacements: &[(&str, Function)]) -> Vec<Patch> {
     let mut patches = Vec::new();
-    for symbol in dynamic_symbols(library) {
-        let replacement = replacements
-            .iter()
-            .find(|(name, _)| name.as_bytes() == symbol.name);
+    for symbol in dynamic_symbols(library).unwrap_or_default() {
+        let replacement = replacements.iter().find(|(name, _)| *name == symbol.name);
         if let Some(&(_, function)) = replacement {
             patches.push(Patch {
                 offset: symbol.offset,
@@ -88,8 +86,8 @@ mod tests {
 
     #[test]
     fn every_clock_of_the_host_vdso_is_replaced() {
-        for symbol in dynamic_symbols(vdso()) {
-            let name = String::from_utf8_lossy(symbol.name);
+        for symbol in dynamic_symbols(vdso()).unwrap() {
+            let name = symbol.name;
             let is_replaced = REPLACEMENTS.iter().any(|entry| entry.0 == name);
             let is_clock = name.starts_with("__") && name.contains("time");
             assert!(is_replaced || !is_clock, "{name}");
