@@ -92,6 +92,9 @@ impl Tracer {
     pub fn unread_input(&self, _: usize) -> Option<u64> {
         match self.0 {}
     }
+    pub fn has_stalled_threads(&self) -> bool {
+        match self.0 {}
+    }
     pub fn busy_wait_time(&self, _: usize) -> u64 {
         match self.0 {}
     }

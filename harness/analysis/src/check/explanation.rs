@@ -86,7 +86,7 @@ pub(super) fn explain(
     // Find the causes before adding the context, because some causes quote an anomaly and must not
     // quote its context too.
     let mut causes = find_causes(&verdict, &records);
-    add_context(run, &records, &mut verdict);
+    add_context(run, &observed.journal, &records, &mut verdict);
 
     for anomaly in from_checker {
         let index = verdict.anomalies.len();
@@ -222,7 +222,12 @@ fn add_hang_evidence(run: &FinishedRun, journal: &JournalAnalysis, anomaly: &mut
 }
 
 /// Adds to each anomaly the path of its value, or else what happened to the cluster meanwhile.
-fn add_context(run: &FinishedRun, records: &Records, verdict: &mut Verdict) {
+fn add_context(
+    run: &FinishedRun,
+    journal: &JournalAnalysis,
+    records: &Records,
+    verdict: &mut Verdict,
+) {
     let explanations = missing::explain(verdict, records);
     for (index, anomaly) in verdict.anomalies.iter_mut().enumerate() {
         let mut sentences = Vec::new();
@@ -231,7 +236,7 @@ fn add_context(run: &FinishedRun, records: &Records, verdict: &mut Verdict) {
         } else {
             sentences.extend(takedowns::describe_crash(run, anomaly));
             sentences.extend(membership::describe_changes(run, anomaly));
-            let faults = missing::describe_faults(run, anomaly);
+            let faults = missing::describe_faults(run, anomaly, journal.paused_threads);
             sentences.extend(faults.or_else(|| takedowns::describe(run, anomaly)));
         }
         for sentence in sentences {

@@ -41,7 +41,11 @@ pub(super) fn explain(verdict: &Verdict, records: &Records) -> BTreeMap<usize, S
 /// Returns a sentence that lists the faults since a missing value was added, without blaming any of
 /// them. It is used if the value's path explains nothing, for example because the nodes talk over
 /// sockets.
-pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<String> {
+pub(super) fn describe_faults(
+    run: &FinishedRun,
+    anomaly: &Anomaly,
+    paused_threads: bool,
+) -> Option<String> {
     let spreads = run.workload.properties().propagates || run.sockets.is_between_nodes;
     // Skip anomalies without a value. The reads of a counter do not show which add is missing, nor
     // when it was made.
@@ -71,6 +75,8 @@ pub(super) fn describe_faults(run: &FinishedRun, anomaly: &Anomaly) -> Option<St
             "No fault was in effect since {time}. The last earlier fault: {}.",
             format_faults(&[last])
         ),
+        // Do not claim that the nodes were left alone. The summary mentions the pauses.
+        None if paused_threads => return None,
         None => "No fault affected a node or a message.".to_owned(),
     })
 }

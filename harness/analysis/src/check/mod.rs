@@ -155,6 +155,8 @@ pub struct JournalAnalysis {
     pub stacks: BTreeMap<usize, String>,
     /// The input that simulated nodes have left unread, by node index.
     pub unread_input: BTreeMap<usize, UnreadInput>,
+    /// `true` if `--explore` has paused a thread.
+    pub paused_threads: bool,
     /// Warnings from the analysis.
     pub warnings: Vec<Warning>,
 }

@@ -28,6 +28,7 @@ impl Driver<'_> {
             .collect();
         self.report_nodes_with_data();
         let shared_state = self.shared_state();
+        let paused_threads = self.tracer.has_stalled_threads();
 
         let unread_input = self.collect_unread_input();
         let stacks = self.collect_stacks();
@@ -45,6 +46,7 @@ impl Driver<'_> {
             time: VirtualTime {
                 determinism: self.determinism(),
                 processors: swelkie_tracer::CPU_COUNT,
+                paused_threads,
                 shared_directories: self.layout.shared_directories.clone(),
                 run_directory: self.layout.run_dir.clone(),
                 left_behind: self.left_behind(),

@@ -19,6 +19,7 @@ use swelkie_protocol::units::short_duration;
 use swelkie_store::ExitStatus;
 use swelkie_store::report::{Determinism, Report};
 
+use crate::shell;
 use crate::show::timeline;
 
 pub use findings::warnings;
@@ -181,8 +182,18 @@ fn write_footer(out: &mut SummaryWriter, report: &Report, detail: Detail) {
         nodes
     };
 
+    let virtual_time = report.run.virtual_time.as_ref();
+    let failed_with_pauses = report.validity == Validity::Invalid
+        && virtual_time.is_some_and(|time| time.paused_threads);
+    if failed_with_pauses {
+        out.fact(
+            "threads",
+            "paused at random moments, to expose races (--explore)",
+        );
+    }
+
     out.fact("seed", &format!("{}  ({size})", report.spec.seed().0));
-    if let Some(time) = &report.run.virtual_time
+    if let Some(time) = virtual_time
         && (!is_brief || time.determinism == Determinism::BestEffort)
     {
         out.fact("determinism", time.determinism.description());
@@ -193,6 +204,11 @@ fn write_footer(out: &mut SummaryWriter, report: &Report, detail: Detail) {
 
     if let Some(command) = timeline::command(report) {
         out.fact_unwrapped("timeline", &style::safe(&command));
+    }
+    // Suggest shrinking, because it takes many operations to hit a race, and few to show it.
+    if failed_with_pauses && let Some(directory) = &report.run.directory {
+        let command = shell::for_run(&report.run, "shrink", directory);
+        out.fact_unwrapped("simplify", &style::safe(&command));
     }
 
     if let Some(trace) = &report.run.trace {

@@ -40,6 +40,8 @@ pub(super) fn check(
     let panics = std::mem::take(&mut execution.panics);
     let stacks = std::mem::take(&mut execution.stacks);
     let unread_input = std::mem::take(&mut execution.unread_input);
+    let virtual_time = execution.virtual_time.as_ref();
+    let paused_threads = virtual_time.is_some_and(|time| time.paused_threads);
     let outcome = &execution.outcome;
 
     let mut own_checks = OwnChecks::default();
@@ -76,6 +78,7 @@ pub(super) fn check(
                 panics,
                 stacks,
                 unread_input,
+                paused_threads,
                 ..analysis
             }
         })

@@ -291,6 +291,12 @@ impl Tracer {
         self.nodes[node].pipes.unread_input()
     }
 
+    /// Returns `true` if a thread of any node has been stalled in order to find races.
+    #[must_use]
+    pub fn has_stalled_threads(&self) -> bool {
+        self.nodes.iter().any(|node| node.was_stalled)
+    }
+
     /// Records a client request of `bytes` bytes. The request may cause work on any node, so all
     /// nodes may do more work before the tracer charges virtual time for it.
     pub fn record_request(&mut self, bytes: usize) {

@@ -64,6 +64,8 @@ pub(crate) struct VirtualHost {
     /// The number of calls that may have changed a System V semaphore or message queue.
     pub(crate) ipc_changes: u64,
     pub(crate) explorer: Option<Explorer>,
+    /// `true` if the explorer has stalled one of the node's threads.
+    pub(crate) was_stalled: bool,
 
     /// The reason to return to the tracer's caller as soon as the running thread stops.
     pub(crate) pending_halt: Option<Halt>,
@@ -130,6 +132,7 @@ impl VirtualHost {
             has_signalfd: false,
             ipc_changes: 0,
             explorer: tracee.explore.map(Explorer::new),
+            was_stalled: false,
 
             pending_halt: None,
             halt_after_output: tracee.halt_after_output,

@@ -574,6 +574,7 @@ impl Tracer {
     /// Suspends a thread for `delay` nanoseconds on behalf of the explorer.
     fn suspend_stalled(&mut self, id: ThreadId, resume: Resume, delay: u64) -> Flow {
         self.threads[id].is_stalled = true;
+        self.nodes[self.threads[id].node].was_stalled = true;
         self.suspend(id, resume, delay);
         Flow::Descheduled
     }

@@ -61,6 +61,9 @@ impl Executable {
         let mut elf = ElfStream::<LittleEndian, _>::open_stream(file).ok()?;
         let functions = read_functions(&mut elf)?;
         let language = functions.iter().find_map(Language::revealed_by)?;
+        let main_crate = functions
+            .iter()
+            .find_map(|function| crate_of_main(&function.name));
 
         let mut callees: BTreeMap<u64, Side> = functions
             .iter()
@@ -80,7 +83,7 @@ impl Executable {
         let (text, _) = elf.section_data(&section).ok()?;
         let mut sync_points = Vec::new();
         for function in &functions {
-            if language.is_own(&function.name)
+            if language.is_own(&function.name, main_crate)
                 && let Some(offset) = function.address.checked_sub(section.sh_addr)
                 && let Some(rest) = text.get(offset as usize..)
                 && let Some(body) = rest.get(..function.size as usize)
@@ -137,24 +140,44 @@ const GO_OPERATIONS: &[&str] = &[
     "fmt.Fprint",
 ];
 
-/// Rust's standard crates, and common ones that synchronize internally. An entry also matches the
-/// crate names that continue with an underscore: `parking` matches `parking_lot`.
+/// Rust's standard crates, and common ones that synchronize internally.
 const RUST_LIBRARIES: &[&str] = &[
     "std",
     "core",
     "alloc",
-    "tokio",
-    "mio",
-    "futures",
-    "crossbeam",
-    "parking",
-    "lock",
-    "once",
-    "bytes",
-    "log",
-    "tracing",
-    "signal",
+    "std_detect",
     "anyhow",
+    "bytes",
+    "crossbeam_channel",
+    "crossbeam_deque",
+    "crossbeam_epoch",
+    "crossbeam_queue",
+    "crossbeam_skiplist",
+    "crossbeam_utils",
+    "futures_channel",
+    "futures_core",
+    "futures_executor",
+    "futures_lite",
+    "futures_task",
+    "futures_timer",
+    "futures_util",
+    "lock_api",
+    "log",
+    "mio",
+    "once_cell",
+    "parking",
+    "parking_lot",
+    "parking_lot_core",
+    "signal_hook",
+    "signal_hook_registry",
+    "tokio",
+    "tokio_stream",
+    "tokio_util",
+    "tracing",
+    "tracing_appender",
+    "tracing_core",
+    "tracing_log",
+    "tracing_subscriber",
 ];
 
 /// Parts of the names of Rust's types that synchronize, and their methods that do so. The release
@@ -194,8 +217,9 @@ impl Language {
         }
     }
 
-    /// Returns `false` if the function `name` belongs to the runtime or to a known library.
-    fn is_own(self, name: &str) -> bool {
+    /// Returns `false` if the function `name` belongs to the runtime or to a known library. The
+    /// `main_crate` of a Rust program is no library, even if it has the name of one.
+    fn is_own(self, name: &str, main_crate: Option<&str>) -> bool {
         match self {
             // Functions in C and assembly have no package, or start with an underscore.
             Language::Go => name
@@ -204,8 +228,7 @@ impl Language {
             // A release build inlines the closure of a thread into this function.
             Language::Rust if name.contains("::__rust_begin_short_backtrace") => true,
             Language::Rust => rust_path(name).split_once("::").is_some_and(|(root, _)| {
-                let family = root.split_once('_').map_or(root, |(family, _)| family);
-                !RUST_LIBRARIES.contains(&family)
+                main_crate == Some(root) || !RUST_LIBRARIES.contains(&root)
             }),
         }
     }
@@ -232,6 +255,12 @@ impl Language {
     }
 }
 
+/// Returns the crate of the function `name` if that is the `main` of a Rust program.
+fn crate_of_main(name: &str) -> Option<&str> {
+    let (root, rest) = name.split_once("::")?;
+    (rest == "main").then_some(root)
+}
+
 /// Returns the first path in a name, such as `a::B` for `<a::B<c::D> as e::F>::g`.
 fn rust_path(name: &str) -> &str {
     let name = name.trim_start_matches(['<', '&']);
@@ -255,10 +284,20 @@ mod tests {
             (Language::Rust, "<node::Log as core::ops::Drop>::drop", true),
             (Language::Rust, "<tokio::A<node::B> as node::C>::run", false),
             (Language::Rust, "parking_lot_core::park", false),
+            (Language::Rust, "log_server::handle", true),
+            (Language::Rust, "log::set_logger", false),
             (Language::Rust, "memcpy", false),
         ] {
-            assert_eq!(language.is_own(name), is_own, "{name}");
+            assert_eq!(language.is_own(name, None), is_own, "{name}");
         }
+    }
+
+    #[test]
+    fn crate_with_main_is_the_programs_own_code() {
+        let functions = ["tokio::runtime::main", "log::main"];
+        let main_crate = functions.into_iter().find_map(crate_of_main);
+        assert!(Language::Rust.is_own("log::append", main_crate));
+        assert!(!Language::Rust.is_own("tokio::spawn", main_crate));
     }
 
     #[test]
