@@ -56,6 +56,9 @@ pub(crate) fn run(
 
     let results = runner.results(&runs);
     runner.publish(&results, suite.page_store(), suite::write_sweep)?;
+    for summary in runs.iter().filter_map(RunResult::summary) {
+        test::announce_results_file(summary.directory.as_deref(), arguments, harness)?;
+    }
     runner.finish(&results)
 }
 

@@ -1,11 +1,13 @@
 //! `swelkie test`: plans a run, executes it, and prints its summary.
 
+use std::path::Path;
+
 use anyhow::Result;
 use swelkie::internal::Plan;
 use swelkie::{ExitStatus, Harness, Report, RunSpec};
 use swelkie_analysis::warnings::Warnings;
 use swelkie_report::ci::{self, Case};
-use swelkie_report::export::maelstrom::verdict_line;
+use swelkie_report::export::maelstrom::{results_line, verdict_line};
 use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_store::store;
 
@@ -84,6 +86,21 @@ fn finish_as_maelstrom(
     Ok(())
 }
 
+/// Under the name `maelstrom`, prints the path of the `results.edn` in a run's `directory`.
+pub(crate) fn announce_results_file(
+    directory: Option<&Path>,
+    arguments: &TestArguments,
+    harness: &Harness,
+) -> Result<()> {
+    if harness.maelstrom_files
+        && !arguments.runner.json
+        && let Some(line) = directory.and_then(results_line)
+    {
+        print(&line)?;
+    }
+    Ok(())
+}
+
 /// Returns the name of the test in reports: its workload, or a placeholder if it has none.
 pub(crate) fn name(spec: &RunSpec) -> &str {
     if spec.workload.is_some() || spec.client.is_some() {
@@ -127,6 +144,7 @@ fn run_once(
     let case = Case::from_report(name, report);
     reporter.add([case.clone()]);
     print_report(&case, arguments, reporter)?;
+    announce_results_file(directory.as_deref(), arguments, harness)?;
     reporter.finish(status);
 
     match directory {

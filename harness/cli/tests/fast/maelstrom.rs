@@ -22,8 +22,8 @@ fn maelstrom(flags: &str, status: i32) -> TempDir {
     directory
 }
 
-/// Runs `maelstrom test` in a directory that [`maelstrom`] has returned.
-fn run_again(directory: &TempDir, flags: &str, status: i32) {
+/// Runs `maelstrom test` in a directory that [`maelstrom`] has returned. Returns its stdout.
+fn run_again(directory: &TempDir, flags: &str, status: i32) -> String {
     let output = with_timeout(Command::new(directory.path().join("maelstrom")))
         .args(["test", "--no-report", "--seed", "1"])
         .args(flags.split_whitespace())
@@ -31,6 +31,7 @@ fn run_again(directory: &TempDir, flags: &str, status: i32) {
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(status), "{output:?}");
+    text(&output.stdout)
 }
 
 fn read(directory: &TempDir, name: &str) -> String {
@@ -85,6 +86,32 @@ fn unsupported_operation_leaves_workload_valid() {
                  --concurrency 40 --rpc-timeout 60 -- cas 10";
     let results = read(&maelstrom(flags, 1), "results.edn");
     assert!(results.contains(":workload {:valid? true}"), "{results}");
+}
+
+#[test]
+fn output_names_the_results_file_of_each_run() {
+    let flags = "-w echo --builtin echo --sim --time-limit 1";
+    let directory = maelstrom(flags, 0);
+    for (extra, count) in [
+        ("", 1),
+        ("--test-count 2", 2),
+        ("--no-store", 0),
+        ("--json", 0),
+    ] {
+        let stdout = run_again(&directory, &format!("{flags} {extra}"), 0);
+        let paths: Vec<&str> = stdout
+            .lines()
+            .filter_map(|line| line.strip_prefix("INFO jepsen results - jepsen.store Wrote "))
+            .collect();
+        assert_eq!(paths.len(), count, "{stdout}");
+        for path in paths {
+            assert!(
+                fs::read_to_string(path)
+                    .unwrap()
+                    .ends_with(":valid? true}\n")
+            );
+        }
+    }
 }
 
 #[test]

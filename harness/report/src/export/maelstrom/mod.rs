@@ -7,6 +7,7 @@ mod edn;
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
+use std::path::Path;
 
 use swelkie_checkers::stats::{FunctionCounts, function_counts};
 use swelkie_checkers::{AnomalyKind, CauseKind, Metric, Validity};
@@ -40,6 +41,17 @@ pub fn verdict_line(status: ExitStatus) -> &'static str {
         }
         _ => "",
     }
+}
+
+/// Returns the line of Maelstrom's log from which scripts take the path of `results.edn`, or `None`
+/// if a run's `directory` lacks that file.
+#[must_use]
+pub fn results_line(directory: &Path) -> Option<String> {
+    let path = directory.join("results.edn").canonicalize().ok()?;
+    Some(format!(
+        "INFO jepsen results - jepsen.store Wrote {}\n",
+        path.display()
+    ))
 }
 
 /// Writes `results.edn` to the run's directory, and a `jepsen.log` that has only the end of
