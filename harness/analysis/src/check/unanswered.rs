@@ -1,15 +1,18 @@
 //! Finds the requests that never got any reply, although nothing could have lost them.
 //!
 //! Silence is legal in the protocol, so such requests do not change the verdict. They get a warning,
-//! and a metric on which a test can set a limit.
+//! and a metric on which a test can set a limit. The metric also counts the nodes that reply to
+//! one type of request with nothing but errors.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::excuses::CircumstanceKind;
-use swelkie_checkers::{Anomaly, AnomalyKind, CauseKind, Class, MetricExample, Operation, Verdict};
+use swelkie_checkers::{
+    Anomaly, AnomalyKind, CauseKind, Class, MetricExample, Operation, Outcome, Phase, Verdict,
+};
 use swelkie_engine::{
     EndReason, FaultRecord, FinishedRun, TimedOutRequest, UndeliveredReason, ViolationKind,
 };
@@ -18,10 +21,15 @@ use swelkie_protocol::Time;
 use swelkie_protocol::text::{excerpt, grouped, list, short};
 use swelkie_store::NEVER_ANSWERING;
 use swelkie_store::report::{Warning, WarningKind};
+use swelkie_workloads::FinalState;
 use swelkie_workloads::progress::is_success;
 
-/// The number of requests of one type that a node must ignore to count for [`NEVER_ANSWERING`].
-const MIN_IGNORED: usize = 3;
+/// The number of requests of one type that a node must ignore or reject to count for
+/// [`NEVER_ANSWERING`].
+const MIN_UNSERVED: usize = 3;
+/// The time for which a node may reject a type of request after another node has first served one.
+/// The node may still be looking for its leader, or lose a few races for a compare-and-set.
+const REJECTION_GRACE: Duration = Duration::from_secs(1);
 /// A request is overdue once it has waited this many times as long as the slowest reply of its node
 /// took.
 const PATIENCE: u32 = 2;
@@ -52,7 +60,7 @@ pub(super) struct Ignored {
 
 impl Ignored {
     fn is_never_answering(&self) -> bool {
-        !self.has_answered && self.count >= MIN_IGNORED
+        !self.has_answered && self.count >= MIN_UNSERVED
     }
 }
 
@@ -300,17 +308,113 @@ fn overdue_before(requests: &[Request], now: Time) -> Option<Time> {
     now.nanos().checked_sub(wait).map(Time)
 }
 
+/// The requests of one type to which one node replied with an error.
+struct Rejected<'a> {
+    count: usize,
+    /// One of the operations that got an error.
+    example: &'a Operation,
+    error: &'a CauseKind,
+}
+
+/// Returns the types of request that a node kept rejecting and never served, although other nodes
+/// served them and no message was lost.
+fn find_rejected(run: &FinishedRun) -> Vec<Rejected<'_>> {
+    // Look only at workloads in which each node has its own copy of the state. In the others, a node
+    // may leave a request to a leader, or to the owner of a key.
+    if run.workload.properties().final_state != Some(FinalState::PerNode)
+        || run.end_reason != EndReason::Complete
+        || first_possible_loss(run).is_some()
+        || first_long_hold(run).is_some()
+    {
+        return Vec::new();
+    }
+
+    let mut first_successes: BTreeMap<&str, Time> = BTreeMap::new();
+    let mut served = BTreeSet::new();
+    let mut errors: BTreeMap<(usize, &str), Vec<&Operation>> = BTreeMap::new();
+    let operations = run.history.operations.iter().chain(&run.history.probes);
+    for (index, operation) in operations.enumerate() {
+        let key = (operation.node, operation.f);
+        let timed_out = run.timed_out.get(&index);
+        if operation.outcome == Outcome::Ok {
+            first_successes
+                .entry(operation.f)
+                .or_insert(Time(operation.end_time()));
+            served.insert(key);
+        } else if timed_out.is_some_and(|request| request.late_reply.is_some()) {
+            // The content of a late reply is not recorded, so assume that it was a success.
+            served.insert(key);
+        } else if timed_out.is_none()
+            && operation.phase == Phase::Main
+            && error(operation).is_some()
+        {
+            errors.entry(key).or_default().push(operation);
+        }
+    }
+    errors.retain(|key, _| !served.contains(key));
+
+    let mut found = Vec::new();
+    for ((_, kind), operations) in errors {
+        // If no node has served this type of request, `never-succeeded` reports that.
+        let Some(&first_success) = first_successes.get(kind) else {
+            continue;
+        };
+        let mut after_grace = operations
+            .iter()
+            .filter(|operation| Time(operation.invoked) > first_success + REJECTION_GRACE);
+        if let Some(example) = after_grace.nth(MIN_UNSERVED - 1)
+            && let Some(error) = error(example)
+        {
+            found.push(Rejected {
+                count: operations.len(),
+                example,
+                error,
+            });
+        }
+    }
+    found
+}
+
+/// Returns the error with which a node has replied to `operation`, which has not timed out.
+fn error(operation: &Operation) -> Option<&CauseKind> {
+    let kind = operation.cause_kind()?;
+    (!matches!(kind, CauseKind::NodeDown | CauseKind::MalformedReply)).then_some(kind)
+}
+
+/// Describes the `rejected` requests, without a final period.
+fn describe_rejected(run: &FinishedRun, rejected: &Rejected) -> String {
+    let example = rejected.example;
+    format!(
+        "{} replied to {} `{}` requests with an error and served none, although no message was \
+         lost.\nThe request that c{} sent at {} got the error `{}`",
+        run.nodes[example.node],
+        grouped(rejected.count as u64),
+        short(example.f),
+        example.client,
+        Time(example.invoked),
+        short(rejected.error.as_str()),
+    )
+}
+
 /// Sets the metric [`NEVER_ANSWERING`] of `verdict`, with an example unless it is 0.
 pub(super) fn set_metric(run: &FinishedRun, found: &[Ignored], verdict: &mut Verdict) {
-    let cases = found.iter().filter(|each| each.is_never_answering());
-    let mut nodes: Vec<usize> = cases.clone().map(|each| each.node).collect();
-    nodes.dedup();
-    verdict.metrics.count(NEVER_ANSWERING, nodes.len());
+    let mut examples: BTreeMap<usize, String> = BTreeMap::new();
+    for ignored in found.iter().filter(|each| each.is_never_answering()) {
+        examples
+            .entry(ignored.node)
+            .or_insert_with(|| describe(run, ignored));
+    }
+    for rejected in find_rejected(run) {
+        examples
+            .entry(rejected.example.node)
+            .or_insert_with(|| describe_rejected(run, &rejected));
+    }
+    verdict.metrics.count(NEVER_ANSWERING, examples.len());
 
-    if let Some(first) = cases.clone().next() {
+    if let Some((_, text)) = examples.pop_first() {
         verdict.examples.push(MetricExample {
             metric: NEVER_ANSWERING,
-            text: describe(run, first),
+            text,
             warning: None,
             violation: None,
         });

@@ -246,3 +246,76 @@ fn run_that_was_cut_short_proves_nothing() {
     });
     Checked { run, result }.assert_no_evidence();
 }
+
+/// Returns the behavior of a cluster in which n1 rejects the requests of one `kind` for `seconds`.
+fn n1_rejects(kind: &'static str, seconds: f64) -> impl Fn(&Request) -> Reaction {
+    move |request| {
+        if request.node == 1 && request.kind == kind && request.time < seconds {
+            Reaction::Refuse
+        } else {
+            Reaction::Serve
+        }
+    }
+}
+
+#[test]
+fn node_that_rejects_every_update_of_its_own_copy_counts_for_the_metric() {
+    for (workload, kind) in [("g-counter", "add"), ("broadcast", "broadcast")] {
+        let mut spec = long_spec(workload).build();
+        run_members(&spec, Mode::Simulated, n1_rejects(kind, f64::MAX)).assert_valid();
+
+        spec.assert = Some(vec![format!("{NEVER_ANSWERING} == 0")]);
+        let checked = run_members(&spec, Mode::Simulated, n1_rejects(kind, f64::MAX));
+        checked.assert_finds(Validity::Invalid, "assertion");
+        for part in ["n1 replied to", "`temporarily-unavailable`"] {
+            assert!(checked.text().contains(part), "{}", checked.text());
+        }
+    }
+}
+
+#[test]
+fn errors_that_a_correct_node_may_return_do_not_count() {
+    let short = spec("g-counter")
+        .rate(200.0)
+        .time_limit(Duration::from_secs(1));
+    let partition = "kind = 'partition', targets = 'n1', at = '0s'";
+    let partitioned = with_fault(long_spec("g-counter"), partition);
+    for (reason, spec, behavior) in [
+        (
+            "serves later",
+            long_spec("g-counter"),
+            n1_rejects("add", 20.0),
+        ),
+        ("still starting", short, n1_rejects("add", f64::MAX)),
+        ("cut off", partitioned, n1_rejects("add", f64::MAX)),
+        (
+            "follower",
+            long_spec("lin-kv"),
+            n1_rejects("write", f64::MAX),
+        ),
+        (
+            "owns no log",
+            long_spec("kafka"),
+            n1_rejects("send", f64::MAX),
+        ),
+    ] {
+        let checked = run(spec, Mode::Simulated, behavior);
+        assert!(
+            checked.result.verdict.metrics.count_of("ops.fail") >= 3,
+            "{reason}"
+        );
+        assert_eq!(checked.never_answering(), 0, "{reason}");
+    }
+}
+
+#[test]
+fn late_reply_among_errors_may_have_been_a_success() {
+    let checked = run(long_spec("g-counter"), Mode::Simulated, |request| {
+        match (request.node, request.kind, request.earlier) {
+            (1, "add", 0) => Reaction::Delay(6.0),
+            (1, "add", _) => Reaction::Refuse,
+            _ => Reaction::Serve,
+        }
+    });
+    checked.assert_no_evidence();
+}
