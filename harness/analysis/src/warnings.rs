@@ -1,6 +1,8 @@
 //! Aggregates the warnings of one or more runs, for outputs that do not show each run's summary.
 
 use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::AnomalyKind;
@@ -8,6 +10,8 @@ use swelkie_checkers::node_assertions::Kind;
 use swelkie_engine::ViolationKind;
 use swelkie_protocol::text::{counted, grouped, list, printable};
 use swelkie_store::report::{Report, WarningKind};
+
+use crate::check::stderr;
 
 /// Warnings, grouped across runs. Those of one kind and subject form one group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -85,6 +89,8 @@ enum GroupKey {
 }
 
 impl GroupKey {
+    const DEAD_THREAD: GroupKey = GroupKey::Violation(ViolationKind::DeadThread);
+
     fn is_defect(&self) -> bool {
         match self {
             GroupKey::Warning { kind, subject, .. } => kind.is_defect(subject.as_deref()),
@@ -102,6 +108,8 @@ struct Group {
     seed: u64,
     /// The text of the warning in that run.
     text: String,
+    /// The panic or stack trace that belongs to the text. Empty for most warnings.
+    stderr: String,
 }
 
 impl Group {
@@ -110,29 +118,33 @@ impl Group {
             runs: 1,
             seed,
             text,
+            stderr: String::new(),
         }
     }
 
     fn merge(&mut self, other: &Group) {
         self.runs += other.runs;
-        if (other.seed, &other.text) < (self.seed, &self.text) {
+        if (other.seed, &other.text, &other.stderr) < (self.seed, &self.text, &self.stderr) {
             self.seed = other.seed;
             self.text.clone_from(&other.text);
+            self.stderr.clone_from(&other.stderr);
         }
     }
 
     /// Formats the warning with its frequency among `total` runs.
     fn line(&self, total: u64) -> String {
-        if total == 1 {
-            return self.text.clone();
+        let mut text = self.text.clone();
+        if total > 1 {
+            let _ = write!(
+                text,
+                " ({} of {} runs, first with seed {})",
+                grouped(self.runs),
+                grouped(total),
+                self.seed
+            );
         }
-        format!(
-            "{} ({} of {} runs, first with seed {})",
-            self.text,
-            grouped(self.runs),
-            grouped(total),
-            self.seed
-        )
+        stderr::append(&mut text, ":", &stderr::expand_tabs(&self.stderr));
+        text
     }
 }
 
@@ -167,7 +179,10 @@ fn violation_groups(report: &Report, seed: u64) -> BTreeMap<GroupKey, Group> {
         if !is_anomaly && violation.kind.blames_node() {
             groups
                 .entry(GroupKey::Violation(violation.kind))
-                .or_insert_with(|| Group::new(seed, format!("{kind}: {}", violation.description)));
+                .or_insert_with(|| Group {
+                    stderr: violation.stderr_tail.clone(),
+                    ..Group::new(seed, format!("{kind}: {}", violation.description))
+                });
         }
     }
     groups
@@ -218,7 +233,7 @@ impl Warnings {
     /// [coverage lines](Warnings::coverage_lines).
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        [self.group_lines(), self.coverage_lines()].concat()
+        [self.group_lines(None), self.coverage_lines()].concat()
     }
 
     /// Returns lines that list the node assertions that no run made true or reached.
@@ -232,13 +247,27 @@ impl Warnings {
             .collect()
     }
 
-    /// Returns one line per group. The lines may contain unescaped text from nodes.
+    /// Returns `true` if a thread of a node has died in one of the runs.
     #[must_use]
-    pub fn group_lines(&self) -> Vec<String> {
-        self.groups
-            .values()
-            .map(|group| group.line(self.runs))
-            .collect()
+    pub fn has_dead_thread(&self) -> bool {
+        self.groups.contains_key(&GroupKey::DEAD_THREAD)
+    }
+
+    /// Returns the text of each group, which may contain unescaped text from nodes. The warning
+    /// about a dead thread ends with `dead_thread_run`, the directory of the run that it quotes.
+    #[must_use]
+    pub fn group_lines(&self, dead_thread_run: Option<&Path>) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (key, group) in &self.groups {
+            let mut line = group.line(self.runs);
+            if *key == GroupKey::DEAD_THREAD
+                && let Some(directory) = dead_thread_run
+            {
+                let _ = write!(line, "\nThe run is stored in {}", directory.display());
+            }
+            lines.push(line);
+        }
+        lines
     }
 }
 

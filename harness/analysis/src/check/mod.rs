@@ -31,7 +31,7 @@ mod rounds;
 mod ruling;
 mod sockets;
 mod stalls;
-mod stderr;
+pub(crate) mod stderr;
 mod storm;
 mod stuck;
 mod takedowns;

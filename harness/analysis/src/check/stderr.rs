@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use swelkie_protocol::text::printable;
 
 /// Appends `heading` and the escaped and indented lines of `output`, unless `output` is empty.
-pub(super) fn append(text: &mut String, heading: &str, output: &str) {
+pub(crate) fn append(text: &mut String, heading: &str, output: &str) {
     if output.is_empty() {
         return;
     }
@@ -21,6 +21,6 @@ pub(super) fn append_tail(text: &mut String, tail: &str) {
 }
 
 /// Replaces tabs, which indent many tracebacks and would otherwise be escaped.
-pub(super) fn expand_tabs(output: &str) -> String {
+pub(crate) fn expand_tabs(output: &str) -> String {
     output.replace('\t', "    ")
 }

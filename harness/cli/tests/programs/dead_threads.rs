@@ -63,6 +63,24 @@ fn expected_deaths_do_not_count() {
 }
 
 #[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn passed_suite_shows_the_error_and_its_run() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = nodes_directory().join("dying_thread.py");
+    let flags = "suite glomers/1 --sim --seed 1 --time-limit 1 --rate 10 --bin";
+    let mut arguments: Vec<&str> = flags.split(' ').collect();
+    arguments.extend([node.to_str().unwrap(), "--", "thread"]);
+    let stdout = text(&swelkie(directory.path(), &arguments).stdout);
+
+    for expected in ["Passed", "line 13", "KeyError: 'no such peer'"] {
+        assert!(stdout.contains(expected), "{expected}: {stdout}");
+    }
+    let (_, rest) = stdout.split_once("The run is stored in ").expect(&stdout);
+    let run = directory.path().join(rest.lines().next().unwrap());
+    assert!(run.join("results.json").exists(), "{stdout}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn hunt_reports_a_dead_thread() {
     let directory = tempfile::tempdir().unwrap();

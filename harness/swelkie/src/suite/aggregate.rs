@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::Path;
 
 use serde::Serialize;
 use swelkie_analysis::warnings::Warnings;
@@ -114,12 +115,13 @@ pub(super) fn named_warnings(
     let mut lines = Vec::new();
     for test in tests.iter().filter(|test| !is_printed(test)) {
         let mut merged = merge_warnings(test.runs);
+        let directory = first_run_with_dead_thread(test);
         let own_lines = if test.test.added.is_some() {
             merged.retain_new_defects(&known);
             known.merge(&merged);
-            merged.group_lines()
+            merged.group_lines(directory)
         } else {
-            [weak_pass_warnings(test.runs), merged.group_lines()].concat()
+            [weak_pass_warnings(test.runs), merged.group_lines(directory)].concat()
         };
         for line in own_lines {
             lines.push(format!("{}: {line}", test.test.name));
@@ -128,6 +130,17 @@ pub(super) fn named_warnings(
 
     lines.extend(merge_warnings(tests.iter().flat_map(|test| test.runs)).coverage_lines());
     lines
+}
+
+/// Returns the directory of the run with the lowest seed in which a thread died, if it is stored.
+fn first_run_with_dead_thread<'a>(test: &TestResults<'a>) -> Option<&'a Path> {
+    let (_, summary) = test
+        .runs
+        .iter()
+        .filter_map(|run| Some((run.seed, run.summary()?)))
+        .filter(|(_, summary)| summary.warnings.has_dead_thread())
+        .min_by_key(|&(seed, _)| seed)?;
+    summary.directory.as_deref()
 }
 
 /// Returns warnings if a test did not fail, but its `runs` did not exercise what it describes.
