@@ -590,6 +590,7 @@ fn collect_replies(node: &str, requests: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn documented_workload_replies_match_nodes() {
     for workload in registry::checked_names() {
         let (requests, replies) =

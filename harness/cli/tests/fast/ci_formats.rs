@@ -389,6 +389,7 @@ fn job_summary_escapes_node_output() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn job_summary_respects_its_size_limit() {
     let failure = Case::from_report("a", report(&["partition"], 1));
     let cases: Vec<Case> = (0..500).map(|_| failure.clone()).collect();

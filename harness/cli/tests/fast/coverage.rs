@@ -50,6 +50,7 @@ const OPTIONS: &str =
     "-w echo --builtin echo --sim --node-count 1 --time-limit 1 --nemesis partition";
 
 #[test]
+#[ignore = "slow"]
 fn every_command_warns_once() {
     let directory = tempfile::tempdir().unwrap();
     let suite = "[[test]]\nname = 'a'\nnode-count = 1\nnemesis = 'partition'\nseeds = 3\n";

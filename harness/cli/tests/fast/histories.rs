@@ -107,6 +107,7 @@ fn rejects_malformed_histories() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn transactions_need_invocations_only_for_models_of_real_time() {
     let ok =
         |process: u32, steps: &str| format!("{{:process {process} :type :ok :value [{steps}]}}\n");

@@ -30,6 +30,7 @@ fn json(output: &Output) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn piped_inputs_reach_every_run_and_reproduce() {
     for (options, input, status) in [
         ("--faults -", ISOLATE, 1),

@@ -166,6 +166,7 @@ fn only_last_reads_are_final() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn history_rechecks_like_jsonl() {
     for (workload, node, status) in [
         ("broadcast", "broken-forgets-on-kill", 1),

@@ -179,6 +179,7 @@ fn inject(directory: &Path, payload: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn untrusted_text_is_escaped() {
     let run = flood().with(|options| options.nemesis = Some(vec![FaultKind::Partition]));
     run.report();

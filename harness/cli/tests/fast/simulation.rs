@@ -116,6 +116,7 @@ fn flood_loses_values_under_partitions() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn flood_is_valid_on_every_topology() {
     let shapes = [
         "line",

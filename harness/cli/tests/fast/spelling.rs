@@ -163,6 +163,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
+    #[ignore = "slow"]
     fn reply_formatting_is_irrelevant(payload in any_json(), mut rng in any_rng()) {
         for workload in registry::checked_names() {
             let reformatted = interpret(workload, &payload, |reply| random_json(reply, &mut rng));

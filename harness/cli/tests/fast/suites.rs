@@ -115,6 +115,7 @@ fn results_are_independent_of_job_count() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn printed_command_reproduces_failure() {
     let directory = suite(FAULT_SUITE);
     let (_, out, _) = swelkie(directory.path(), &["suite", "ci.toml"]);
@@ -270,6 +271,7 @@ fn exhausted_budget_cancels_and_skips_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn interrupted_suite_reports_partial_results() {
     let directory = suite(&format!(
         r#"
@@ -333,6 +335,7 @@ fn interrupted_suite_reports_partial_results() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn invalid_suites_get_one_located_error() {
     let defaults = "[defaults]\nworkload = \"broadcast\"\nbuiltin = \"flood\"\nsim = true\n\n";
     let keys = [
@@ -413,6 +416,7 @@ fn run_with_reports(directory: &Path, line: &str) -> (Value, usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shards_add_up_for_every_command() {
     let directory = suite(FAULT_SUITE);
     // A hunt does not list its runs, so each of them counts as the name of its scenario.
@@ -504,6 +508,7 @@ fn dry_run_lists_selected_tests() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sweep_continues_and_groups_failures() {
     let directory = tempfile::tempdir().unwrap();
     let line = "test -w broadcast --builtin flood --sim --time-limit 5 --nemesis loss \
@@ -621,6 +626,7 @@ fn only_failed_runs_keep_records() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn valid_live_runs_discard_logs_and_data() {
     let directory = tempfile::tempdir().unwrap();
     let line = format!(

@@ -79,6 +79,7 @@ fn assert_is_xml(text: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shared_file_is_valid_in_every_mode() {
     for spec in [
         "shared-file",

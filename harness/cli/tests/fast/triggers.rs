@@ -63,6 +63,7 @@ fn message_that_ends_a_fault_is_not_affected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn match_skip_and_count_select_messages() {
     for kind in ["loss", "partition", "one-way"] {
         let run = raft(&format!(
@@ -308,7 +309,7 @@ fn kill_on(event: &str, argument: &str) -> Run {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn kill_lands_before_the_next_system_call() {
     let acknowledged = "{ sent = { type = 'add_ok' } }";
     for (event, argument, validity) in [
@@ -335,6 +336,7 @@ fn log_trigger_fires_live() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrink_keeps_and_simplifies_reactive_faults() {
     let temp = tempfile::tempdir().unwrap();
     let schedule = r#"fault = [

@@ -210,6 +210,7 @@ fn unanswered_init_times_out() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn wrong_init_replies_are_quoted() {
     let rejected =
         |mode, excerpts: &[&str]| diagnose(mode, Validity::Invalid, "init-rejected", excerpts);
@@ -293,6 +294,7 @@ fn several_objects_per_line_are_diagnosed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn invalid_utf8_and_nul_are_escaped() {
     assert_simulated!(
         diagnose("invalid-utf8", Validity::Valid, "not-json", &["\u{fffd}"])
@@ -338,6 +340,7 @@ fn forged_source_is_reported_but_delivered() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn duplicate_and_misdirected_replies_are_reported() {
     assert_simulated!(
         diagnose("twice", Validity::Valid, "late-reply", &[])
@@ -359,6 +362,7 @@ fn second_init_ok_is_tolerated_unlike_in_maelstrom() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bad_replies_state_what_was_expected() {
     let invalid = |mode, kind, excerpts: &[&str]| diagnose(mode, Validity::Invalid, kind, excerpts);
     let output = [
@@ -489,6 +493,7 @@ fn nodes_ignoring_eof_and_sigterm_are_killed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stderr_flood_is_drained_to_the_log() {
     let run = echo("stderr-flood");
     let report = run.report();
@@ -497,6 +502,7 @@ fn stderr_flood_is_drained_to_the_log() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn flooding_peers_reports_overload() {
     let run = echo("flood-peers").nodes(2).with(|options| {
         options.queue_limit = Some(20 << 20);

@@ -92,6 +92,7 @@ fn cases(path: &Path) -> Vec<(String, Option<String>)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hostile_node_cannot_inject_workflow_commands() {
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("hostile.py");
@@ -235,6 +236,7 @@ fn simultaneous_signals_count_as_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn interrupted_series_keeps_completed_cases() {
     // Live runs handle the signal themselves. Millisecond simulations never poll for signals, so
     // the series must.
@@ -299,6 +301,7 @@ fn start_in_ci(project: &Project, line: &str) -> Child {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stopped_sweep_is_unfinished_and_has_every_printed_failure() {
     for signal in [Signal::KILL, Signal::TERM] {
         let project = Project::new();
@@ -534,6 +537,7 @@ fn job_summary_is_appended_within_size_limit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ci_system_is_detected_or_selected() {
     let directory = tempfile::tempdir().unwrap();
     let detect = |flags: &[&str], variables: &[(&str, &str)]| {

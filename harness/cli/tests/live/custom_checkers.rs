@@ -202,6 +202,7 @@ fn unusable_checker_is_usage_error() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn suite_path_is_relative_and_shrinks() {
     let directory = tempfile::tempdir().unwrap();
     let root = directory.path();

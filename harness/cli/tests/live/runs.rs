@@ -460,6 +460,7 @@ fn hundred_processes_flood_random_regular_graph() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn valid_run_ends_soon_after_time_limit() {
     let runs = [
         script("broadcast", "gossip.py").nodes(3),

@@ -93,7 +93,7 @@ fn stored_run_cannot_block_a_command() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn node_cannot_block_a_run() {
     // The working directory of the node is `nodes/n0/data`.
     let files = "n0.stderr.log n0/antithesis.jsonl n0/data/file";

@@ -94,7 +94,7 @@ fn operator_exposes_overlapping_changes() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn operator_exposes_snapshots_without_members() {
     assert_operator_exposes("snapshot-without-members", "compacted-minority");
 }

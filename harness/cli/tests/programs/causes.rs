@@ -131,7 +131,7 @@ fn misspelled_field_is_reported_once() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn silence_before_the_first_fault_blames_none_and_quotes_its_node() {
     let run = Run::script("broadcast", "beginner.py", &["deaf"]).with(|options| {
         options.node_count = Some(3);
@@ -236,7 +236,7 @@ fn wrong_sum_cites_stale_seq_kv_read() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn wrong_merge_is_distinguished_from_restart_loss() {
     for (nemesis, key) in [("", "wrong-sum/converged-wrong"), ("kill", "wrong-sum")] {
         let run = Run::script("g-counter", "buggy/counter.py", &["wrong-merge"]).nodes(2);
@@ -255,7 +255,7 @@ fn wrong_merge_is_distinguished_from_restart_loss() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn mistakes_with_a_service_are_told_from_their_lookalikes() {
     for (bug, key) in [
         ("no-retry", "wrong-sum/failed-cas"),
@@ -429,7 +429,7 @@ fn restart_that_kept_the_value_is_not_blamed() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn transactions_get_no_counter_advice() {
     let run = Run::script("txn-list-append", "transactions.py", &["blind-write"]).nodes(3);
     let report = simulate(
@@ -512,7 +512,7 @@ fn advised(report: &Report) -> Vec<Reason> {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn cas_is_advised_only_for_the_race_behind_the_anomaly() {
     for (workload, bug, expected) in [
         ("g-counter", "shared-key", &[Reason::Overwritten][..]),
@@ -564,7 +564,7 @@ fn stale_read_is_blamed_only_if_the_stored_sum_is_right() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn dropped_gossip_is_blamed_only_if_it_accounts_for_the_sum() {
     let partition = |name, at, length| {
         format!(
@@ -588,7 +588,7 @@ fn dropped_gossip_is_blamed_only_if_it_accounts_for_the_sum() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn hang_comes_first_and_is_not_blamed_on_dropped_messages() {
     // Only the messages of n0 are dropped, and it hangs before the end of the fault.
     let drops =

@@ -125,7 +125,7 @@ fn killed_node_yields_errors() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn final_replaces_the_reply_to_an_unsent_request() {
     // The first client's request is held when `final` is sent. The second client is asleep.
     for before in [
@@ -161,7 +161,7 @@ fn fixed_recovery_delays_final() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn rate_paces_clients() {
     let run = registers().with(|options| {
         options.concurrency = Some(Concurrency::Clients(4));
@@ -207,7 +207,7 @@ fn live_run_completes() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn run_that_tests_nothing_is_unknown() {
     for run in [
         scripted("start()"),

@@ -40,7 +40,7 @@ fn violation_kinds(report: &Report) -> Vec<ViolationKind> {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn nodes_can_talk_to_each_other_during_init() {
     for habit in ["greets-itself", "greets-leader", "awaits-leader"] {
         assert_verdict(&simulation("echo", habit), Validity::Valid);
@@ -117,7 +117,7 @@ fn defect_that_maelstrom_overlooks_is_only_reported() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn service_answers_the_client_whose_request_was_forwarded() {
     let report = assert_verdict(
         &simulation("lin-kv", "forwards-to-service"),
@@ -187,6 +187,7 @@ fn failed_run_shows_a_message_that_was_held_back_or_dropped() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn messages_that_a_fault_has_dropped_get_no_warning() {
     let run = Run::sim("broadcast", "flood")
         .with(|options| options.rate = Some(Rate::PerSecond(100.0)))

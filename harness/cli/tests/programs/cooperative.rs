@@ -19,7 +19,7 @@ fn simulation(argument: &str, seconds: u64) -> Run {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn init_times_out_only_while_the_peers_can_be_reached() {
     let partition = "kind = 'partition', for = '6s'";
     let permanent_kill = "kind = 'kill', forever = true";

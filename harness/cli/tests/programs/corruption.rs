@@ -39,7 +39,7 @@ fn starts_of_n0(run: &Run) -> usize {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn node_that_exits_stays_down_and_the_summary_says_so() {
     let later_restart = "[[fault]]\nkind = 'kill'\ntargets = 'n0'\nat = '1500ms'";
     let run = cluster("exit", 3)

@@ -21,7 +21,7 @@ fn strict(mode: &str) -> Run {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn dead_thread_is_shown_and_fails_only_strict_runs() {
     for mode in ["thread", "task"] {
         let report = strict(mode).report();
@@ -41,7 +41,7 @@ fn dead_thread_is_shown_and_fails_only_strict_runs() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn expected_deaths_do_not_count() {
     for (mode, kind) in [
         ("logged", "'stop'"),

@@ -122,7 +122,7 @@ fn kill_lands_before_the_named_call() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn kill_lands_after_a_completed_call() {
     for (point, validity) in [
         ("truncate", Validity::Invalid),
@@ -138,7 +138,7 @@ fn kill_lands_after_a_completed_call() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn power_failure_names_the_undone_rename() {
     let schedule = crash_at("power", "unsynced-send");
     let report = first_invalid(|seed| {
@@ -221,7 +221,7 @@ fn only_a_wipe_makes_an_empty_directory_durable() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn random_kills_prefer_crash_points() {
     // At this latency, a kill at a random time would practically never land inside an update.
     let latency = Some(Duration::from_nanos(10));

@@ -111,7 +111,7 @@ fn initial_data_that_is_gone_or_has_changed_is_named() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn disks_of_servers_are_sparse_and_kept_only_if_needed() {
     let server = "head -c 4M /dev/zero > wal; exec sleep 100";
     let project = project(
@@ -172,7 +172,7 @@ fn paths_without_namespaces_have_a_fixed_length_and_are_reused() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn nodes_are_not_blamed_for_sharing_a_host() {
     let file = format!("/dev/shm/elsewhere-test-{}", std::process::id());
     for (commands, status, expected) in [

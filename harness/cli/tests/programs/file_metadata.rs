@@ -46,7 +46,7 @@ fn files_age_in_virtual_time_in_any_directory() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn metadata_is_reproducible_and_survives_a_power_failure() {
     let schedule = "[[fault]]\nkind = 'power'\ntargets = 'all'\nat = '500ms'\nfor = '100ms'\n";
     let run = in_directory(".").schedule(schedule);

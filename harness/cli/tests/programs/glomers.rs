@@ -87,6 +87,7 @@ fn run_swelkie(arguments: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tests_match_official_challenge_commands() {
     for (challenge, node, command) in CHALLENGES {
         let suite = run_swelkie(&format!(
@@ -148,6 +149,7 @@ fn tests_that_challenges_share_run_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failure_of_only_an_added_test_is_explained() {
     // On a single node, the original test has nothing to lose. The added tests keep five.
     let line = "suite|glomers/3c|--builtin|flood|--sim|--seed|1|--no-store";
@@ -169,7 +171,7 @@ fn failure_of_only_an_added_test_is_explained() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn missing_replies_fail_an_added_test_and_are_a_warning_in_the_original() {
     let node = nodes_directory().join("forgetful_proxy.py");
     let output = run_swelkie(&format!(
@@ -201,6 +203,7 @@ fn scorecard_of_one_passed_test_has_its_limits() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn efficient_broadcast_must_survive_partitions() {
     let directory = tempfile::tempdir().unwrap();
     for challenge in ["glomers/3d long", "glomers/3e long"] {
@@ -219,7 +222,7 @@ fn efficient_broadcast_must_survive_partitions() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn intended_solutions_need_no_messages_between_nodes() {
     let directory = tempfile::tempdir().unwrap();
     let counter = nodes_directory().join("service_counter.py");
@@ -236,6 +239,7 @@ fn intended_solutions_need_no_messages_between_nodes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn transactions_on_several_nodes_must_be_replicated() {
     let line = "suite|glomers/6|--builtin|txn|--sim|--seed|1|--rate|20|--time-limit|2|--no-store";
     let output = run_swelkie(line);

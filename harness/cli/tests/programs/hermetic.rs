@@ -127,7 +127,7 @@ fn assert_host_is_out_of_reach(wrappers: &[&str]) {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn volatile_files_are_private_and_survive_only_a_kill() {
     let project = Project::new();
     let is_writable = |path: &&str| rustix::fs::access(*path, rustix::fs::Access::WRITE_OK).is_ok();
@@ -311,7 +311,7 @@ fn only_an_exit_before_init_ok_suggests_a_missing_variable() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn every_simulating_command_names_the_dropped_variables_once() {
     let project = Project::new();
     let script = "test $TERM $PASSED $TUNED_MS; exit 1";

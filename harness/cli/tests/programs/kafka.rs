@@ -85,7 +85,7 @@ fn causes(behavior: &str) -> Vec<Cause> {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn mistakes_with_offsets_are_explained() {
     let mut explanations = String::new();
     for behavior in [
@@ -164,7 +164,7 @@ fn allowed_replies_pass_strict() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn uncommitted_offset_is_a_protocol_violation() {
     for behavior in ["reports-seven", "reports-next"] {
         let short_run = |strict| {

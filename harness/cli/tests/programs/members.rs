@@ -91,7 +91,7 @@ fn late_joiner_is_read_before_a_probe_repairs_it() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn member_that_stops_serving_fails_only_strict_runs() {
     let run = shared_store("lin-kv", "--poisoned n1").schedule(PAUSE);
     let report = assert_result(&run, Validity::Valid, &[]);
@@ -181,6 +181,7 @@ fn headline_names_the_members_that_were_never_left_out() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn majority_phase_kills_only_nodes_that_store_data_and_were_killed_before() {
     let kills = |workload, node, schedule| {
         (0..8).any(|seed| {

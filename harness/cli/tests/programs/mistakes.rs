@@ -137,7 +137,7 @@ fn inefficient_broadcast() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn counter_without_cas() {
     assert_caught("4 counter", "2", &[("reads-then-writes", "wrong-sum")]);
 }

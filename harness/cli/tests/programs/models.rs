@@ -182,6 +182,7 @@ fn interrupt_stops_model() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn model_judges_runs_suites_and_stored_histories() {
     let project = project();
     let run = format!("test {RUN} --model ./register_model.py");

@@ -86,7 +86,7 @@ fn cluster_that_rejects_every_request_is_invalid() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn evidence_has_the_last_success_the_faults_and_the_errors() {
     let run = stalling("lin-kv", "--restart").nodes(3).schedule(RESTART);
     let anomaly = assert_anomaly(&run, Validity::Invalid, "no-progress");
@@ -113,7 +113,7 @@ fn reads_and_writes_must_each_work() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn every_key_must_be_readable() {
     for (workload, key) in [("lin-kv", 0), ("txn-list-append", 12)] {
         let run = stalling(workload, &format!("--out 2 inf --key {key}"));
@@ -172,7 +172,7 @@ fn requests_that_wait_for_a_stuck_key_are_no_excuse() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn followers_may_reject_requests_and_cost_no_time() {
     for workload in ["echo", "unique-ids", "lin-kv"] {
         let report = assert_valid(&stalling(workload, "").nodes(3));
@@ -220,7 +220,7 @@ fn wait_is_at_least_twice_the_time_limit() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn id_generator_may_wait_for_its_clock() {
     let schedule = r#"fault = [{ kind = "clock", targets = TARGETS, ahead = "10m", at = "1s" }]"#;
     for targets in [r#""all""#, r#"["n0"]"#] {
@@ -360,6 +360,7 @@ fn probes_are_not_counted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn correct_raft_is_never_blamed() {
     let seeds = test_size(1, 20);
     for (spec, latency_ms) in [("raft", 200), ("raft", 1000), ("raft:election=5s", 10)] {

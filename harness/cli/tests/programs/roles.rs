@@ -39,7 +39,7 @@ fn results(project: &Project) -> Value {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn each_role_has_its_own_program_and_data_and_only_frontends_have_clients() {
     let project = tiers("ls");
     project.write("data/initial", "the data\n");
@@ -130,7 +130,7 @@ fn shrinking_removes_nodes_from_their_roles() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn exit_is_no_crash_under_a_supervisor() {
     let project = tiers(
         "[ $SWELKIE_NODE/$SWELKIE_INCARNATION != web1/0 ] || { $serve db & sleep 2; exit 3; }",

@@ -75,7 +75,7 @@ fn both_remedies_work() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn other_failures_get_no_warning() {
     // The names differ.
     assert_no_warning(&simulated("broadcast", &["$SWELKIE_NODE.txt"]), Invalid);

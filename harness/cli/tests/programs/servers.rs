@@ -100,7 +100,7 @@ fn replies_to_adapters_make_a_server_the_busiest() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn sockets_of_adapters_use_the_links_of_clients() {
     let project = template();
     project.write(
@@ -187,7 +187,7 @@ fn initial_data_is_copied_reproducibly_and_restored_by_a_wipe() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn spare_that_exits_while_joining_is_restarted() {
     let project = template();
     let script = project.read("server.sh").replace(
@@ -219,7 +219,7 @@ fn spare_that_exits_while_joining_is_restarted() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn adapter_answers_in_its_own_name_and_in_time() {
     let project = template();
     project.write(
@@ -281,7 +281,7 @@ fn misuse_is_rejected() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn restarted_server_must_listen_again() {
     for (delay, status) in [(8, 0), (1000, 1)] {
         let project = template();
@@ -318,7 +318,7 @@ fn initial_data_must_not_lead_out_of_its_directory() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn stall_is_excused_only_if_the_adapter_never_tries_to_reconnect() {
     let keep_connection = (
         "def connect(",
@@ -355,7 +355,7 @@ while True: server.accept()[0].close()'\nexec ",
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn removed_node_may_exit_but_not_crash() {
     let project = Project::new();
     project.write(

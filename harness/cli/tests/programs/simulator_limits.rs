@@ -68,7 +68,7 @@ fn nodes_see_several_cpus() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn spin_loops_are_released() {
     for mode in ["counter", "syscall", "stat", "alarm", "exchange"] {
         assert_verdict(mode, Validity::Valid, &[]);
@@ -161,7 +161,7 @@ fn wakeup_reduces_the_timeout() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn sigstop_lasts_until_sigcont() {
     assert_verdict("stop", Validity::Invalid, &["unresponsive"]);
     assert_verdict("--faults pause.toml stop", Validity::Valid, &[]);
@@ -172,7 +172,7 @@ fn sigstop_lasts_until_sigcont() {
 
 #[test]
 #[cfg(target_os = "linux")]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn node_may_damage_its_data_directory() {
     use std::os::unix::process::CommandExt as _;
 

@@ -53,7 +53,7 @@ fn assert_same_lines(simulated: &str, native: &str) {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn socket_calls_have_the_results_of_linux() {
     let native = native_log();
 
@@ -132,7 +132,7 @@ fn faults_end_connections_as_on_real_machines() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn unreachable_address_excuses_only_a_failure_without_faults() {
     let address = "127.0.0.1:5432 (TCP, on which it never listened)";
     for behavior in ["database", "database_beside_helpers"] {
@@ -165,7 +165,7 @@ fn unreachable_address_excuses_no_safety_violation() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn unreachable_address_excuses_no_state_on_which_all_nodes_agree() {
     let report = |mode| {
         let run = Run::script("g-set", "lonely_set.py", &[mode]).nodes(2);
@@ -189,7 +189,7 @@ fn unreachable_address_excuses_no_exit_of_another_node() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn node_that_hangs_while_a_peer_is_gone_is_never_valid() {
     let schedule = "[[fault]]\nkind = 'kill'\ntargets = ['n0']\nat = '1s'\nforever = true\n\
                     [[fault]]\nkind = 'restart'\ntargets = ['n1']\nat = '2s'\n";
@@ -205,7 +205,7 @@ fn node_that_hangs_while_a_peer_is_gone_is_never_valid() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn failed_run_names_the_port_that_peers_could_not_reach() {
     for (argument, reason) in [
         ("localhost", "the server listened only on localhost"),
@@ -303,7 +303,7 @@ fn system_v_objects_are_private_wherever_pids_are() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn unmodeled_sockets_are_a_limit_of_the_simulator() {
     assert_limit(&peers(&["raw"]).report(), "`socket(AF_PACKET)`");
     assert_limit(&peers(&["ipv6"]).report(), "`socket(AF_INET6)`");

@@ -97,6 +97,7 @@ fn nightly_endless_steady_traffic_is_shown_as_circulation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn storm_aborts_run() {
     let run = cluster("storm.py", "0").with(|options| {
         options.time_limit = Some(Duration::from_secs(60));

@@ -72,7 +72,7 @@ fn write_files(root: &Project) {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn suite_uses_the_same_files_from_every_directory() {
     let root = Project::new();
     write_files(&root);

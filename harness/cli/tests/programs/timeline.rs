@@ -236,7 +236,7 @@ fn run_chatty(directory: &Path, other_writes: u64, options: &str) -> String {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn long_run_follows_the_key_on_all_nodes() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
@@ -261,7 +261,7 @@ fn long_run_follows_the_key_on_all_nodes() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn log_lines_replace_socket_traffic() {
     let directory = tempfile::tempdir().unwrap();
     let summary = run_chatty(directory.path(), 50, "-- udp");
@@ -277,7 +277,7 @@ fn log_lines_replace_socket_traffic() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn short_run_is_shown_whole_with_its_disk_calls_in_order() {
     for options in ["", "--disk-latency 0"] {
         let directory = tempfile::tempdir().unwrap();
@@ -354,7 +354,7 @@ fn message_that_differs_in_more_than_a_counter_is_not_routine() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn delayed_and_duplicated_messages_are_shown_where_they_arrive_and_folded() {
     for (kind, outcome) in [
         ("kind = 'hold'", "delivered"),

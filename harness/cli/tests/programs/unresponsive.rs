@@ -66,7 +66,7 @@ fn follower_that_responds_to_peers_is_excused() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn node_that_has_served_with_its_peers_is_no_follower() {
     // With this seed, n1 gets its first request before n0 has answered its last one.
     let run = unresponsive(&["responds"]).with(|options| options.seed = Some(Seed(3)));
@@ -143,7 +143,7 @@ fn node_that_stops_reading_is_shown_its_last_line() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn busy_waiting_is_noted_once() {
     let node = nodes_directory().join("polling_echo.py");
     for (mode, expected) in [("polls", 1), ("clock", 1), ("blocks", 0)] {

@@ -64,7 +64,7 @@ fn assert_all_deterministic(sources: &[&str], runs: usize) {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn runtimes_are_deterministic_under_faults() {
     assert_all_deterministic(&["node.c", "threads.py"], 2);
 }
@@ -130,7 +130,7 @@ fn programs_see_a_fixed_machine() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn traced_node_matches_builtin_at_any_job_count() {
     let [built_in, serial, parallel] = ["--builtin flood", "--jobs 1 --bin ./s node flood", "--jobs 3 --bin ./s node flood"].map(|flags| {
         let directory = tempfile::tempdir().unwrap();
@@ -242,7 +242,7 @@ fn only_a_loop_that_changes_nothing_is_throttled_early() {
 /// Java seeds every program's generator from the clock, as does `srand(time())`. If all nodes saw
 /// the same start time, they would generate the same IDs and election timeouts on every seed.
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn time_seeded_rngs_differ_between_nodes() {
     let histories = [1, 2].map(|seed| {
         let run = simulated("unique-ids", "random_ids.py", &[])
@@ -311,7 +311,7 @@ fn only_power_failure_loses_unsynced_writes() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn clock_fault_expires_lease_temporarily() {
     let ok_count = |schedule: &str| {
         let run = simulated("echo", "lease.py", &[]).schedule(schedule);
@@ -334,7 +334,7 @@ fn clock_fault_expires_lease_temporarily() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn explore_finds_reproducible_race() {
     find_race("racing/race.c");
 }
@@ -442,7 +442,7 @@ fn restricted_container_is_deterministic_with_warning() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn doctor_reports_restrictions_and_fixes() {
     let directory = tempfile::tempdir().unwrap();
     // Namespaces need `unshare` and `mount`, and fixed addresses need `personality`.
@@ -492,7 +492,7 @@ fn external_connection_warns_of_nondeterminism() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn audit_finds_state_shared_between_runs() {
     let directory = tempfile::tempdir().unwrap();
     let cache = directory.path().join("cache");

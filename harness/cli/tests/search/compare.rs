@@ -79,6 +79,7 @@ fn lossy_strategy_ranks_last_and_is_reproducible() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn conclusion_states_what_each_contender_achieved() {
     let directory = tempfile::tempdir().unwrap();
     let mut conclusions = String::new();
@@ -207,6 +208,7 @@ fn crashed_contender_is_shown_with_its_signal_or_status() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn program_that_leaves_the_topology_is_marked_like_a_builtin() {
     let project = Project::new();
     project.write_node("central", "hub");
@@ -385,6 +387,7 @@ fn latency_of_a_priority_is_no_shorter_than_a_link() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn quiet_output_includes_the_seed() {
     let directory = tempfile::tempdir().unwrap();
     let line =

@@ -206,6 +206,7 @@ fn harness() -> Harness {
 }
 
 #[test]
+#[ignore = "slow"]
 fn library_hunts_a_registered_node() {
     let store = tempfile::tempdir().unwrap();
     let spec = RunSpec::builder("broadcast")

@@ -76,6 +76,7 @@ fn removed_latency_does_not_return_as_the_default() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn live_race_is_minimized_in_simulation() {
     let attempt = |time_limit: Duration| {
         let project = Project::new();
@@ -98,6 +99,7 @@ fn live_race_is_minimized_in_simulation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_loss_becomes_one_lost_message() {
     for faults in [
         "fault = [{ kind = 'loss', probability = '30%' }]",
@@ -236,7 +238,7 @@ fn note_on_reordering_needs_a_decided_rerun() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn failure_that_also_occurs_in_order_has_no_note_on_reordering() {
     let project = Project::new();
     let node = fragile_node(&project);

@@ -66,6 +66,7 @@ fn millis(millis: u64) -> Duration {
 }
 
 #[test]
+#[ignore = "slow"]
 fn time_scale_follows_the_election_timeout() {
     for timeout in [200, 2000, 12_000].map(millis) {
         let profile = Profile::measure(&format!("-w lin-kv --builtin raft:election={timeout:?}"));

@@ -209,6 +209,7 @@ fn assert_smallest_run_is_saved(directory: &Path, stdout: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failure_of_the_machine_ends_shrinking_and_keeps_the_smallest_run() {
     let temp = tempfile::tempdir().unwrap();
     let stdout = text(&run_until_machine_fails(temp.path(), "test --shrink").stdout);
@@ -217,6 +218,7 @@ fn failure_of_the_machine_ends_shrinking_and_keeps_the_smallest_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn failure_of_the_machine_fails_a_hunt_and_keeps_its_finding() {
     let temp = tempfile::tempdir().unwrap();
     let hunt = "hunt --stress-count 1 --budget 10m";

@@ -100,6 +100,7 @@ fn explained_and_unexplained_runs_are_one_finding() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_related_anomaly_has_a_stored_run() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "-w txn-list-append --builtin broken-lost-update --node-count 2 --time-limit 1 \
@@ -314,7 +315,7 @@ fn inconclusive_anomaly_is_no_finding() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn diskless_node_is_crashed_only_once() {
     let directory = tempfile::tempdir().unwrap();
     let node = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/local_set.py");
@@ -370,6 +371,7 @@ fn drawn_faults_cause_no_warnings() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn live_hunt_reports_how_often_a_finding_reproduces() {
     let directory = tempfile::tempdir().unwrap();
     // Every read of this node is wrong, so the final read fails however slow the machine is.

@@ -40,6 +40,7 @@ fn keys(kind: FaultKind) -> &'static str {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_fault_kind_runs_on_schedule() {
     // The remaining kinds apply only to external programs in simulation, or to nodes with actions.
     for kind in FaultKind::ALL

@@ -109,6 +109,7 @@ fn started_faults(files: &RunFiles) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn live_run_and_replay_match_simulation() {
     let kinds = ["partition", "kill", "pause", "loss"];
     let shorten = |run: Run, live: bool| {

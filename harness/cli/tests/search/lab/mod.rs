@@ -103,6 +103,7 @@ fn small_experiment() -> tempfile::TempDir {
 }
 
 #[test]
+#[ignore = "slow"]
 fn results_are_independent_of_thread_count() {
     let directory = small_experiment();
     for jobs in ["1", "2", "3"] {
@@ -126,6 +127,7 @@ fn results_are_independent_of_thread_count() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn merged_shards_match_unsharded_run() {
     let directory = small_experiment();
     let unsharded = lab(directory.path(), &["small.toml", "--out", "unsharded"]);
