@@ -80,7 +80,10 @@ impl Observer for SearchProgress<'_> {
 fn explanation<'a>(key: &str, report: &'a Report) -> Option<&'a str> {
     let cause = report.causes.iter().find(|cause| cause.key == key)?;
     let first = report.anomalies.get(*cause.anomalies.first()?)?;
-    first.text.lines().next()
+    match first.omitted {
+        Some(_) => None,
+        None => first.text.lines().next(),
+    }
 }
 
 /// Formats an estimate in whole seconds, or from two minutes on in whole minutes.

@@ -29,6 +29,9 @@ pub struct Cause {
     /// An explanation of a few sentences, or `None` if the anomalies are only grouped by kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
+    /// The value that the explanation uses as its example, as JSON text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub example: Option<String>,
     /// The names of the faults that contributed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
@@ -130,6 +133,7 @@ impl Cause {
             reason: None,
             cases: [(kind, count)].into(),
             text: None,
+            example: None,
             faults: Vec::new(),
             anomalies,
         }

@@ -343,6 +343,10 @@ pub struct RunInfo {
     /// `true` if a node sent a message to another node that is not its neighbor in the topology.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub left_topology: bool,
+    /// Descriptions of the network's conditions that last for the whole run, such as
+    /// `loss 1% between nodes`. They come from `--loss`, or from the schedule's `[network]` table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub link_conditions: Vec<String>,
     /// The start time, in UTC.
     pub started: String,
     /// The wall-clock duration in seconds, including the checks and the writing of files.

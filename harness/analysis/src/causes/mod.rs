@@ -32,6 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashSet;
 use swelkie_checkers::{Anomaly, AnomalyKind, History, MissingValue, Outcome, Phase, Verdict};
 use swelkie_engine::{FaultRecord, LoggedPanic, UnreadInput, ViolationKind, ViolationLog};
+use swelkie_protocol::text::counted;
 use swelkie_store::report::{Cause, Reason};
 
 use crate::propagation::Propagation;
@@ -241,6 +242,58 @@ fn add_unexplained(causes: &mut Vec<Cause>, anomalies: &[Anomaly]) {
         }
     }
     causes.sort_by_key(|cause| cause.anomalies.first().copied().unwrap_or(usize::MAX));
+}
+
+/// Gives each cause its own placeholder for the anomalies that are not listed.
+///
+/// A checker adds one placeholder for each kind of anomaly. If that kind has several causes, the
+/// placeholder would appear under one of them, but count the anomalies of all.
+pub(crate) fn split_placeholders(causes: &mut [Cause], anomalies: &mut Vec<Anomaly>) {
+    for index in positions(anomalies, |anomaly| anomaly.omitted.is_some()) {
+        let placeholder = anomalies[index].clone();
+
+        let mut shares = Vec::new();
+        for cause in causes.iter_mut() {
+            if let Some(&total) = cause.cases.get(&placeholder.kind) {
+                let listed = cause
+                    .anomalies
+                    .iter()
+                    .filter(|&&other| other != index && anomalies[other].kind == placeholder.kind);
+                let unlisted =
+                    total.saturating_sub(listed.map(|&other| anomalies[other].count()).sum());
+                shares.push((cause, unlisted));
+            }
+        }
+        // The number of anomalies must stay what the checker has counted.
+        let sum: u64 = shares.iter().map(|(_, unlisted)| unlisted).sum();
+        if shares.len() < 2 || sum != placeholder.count() {
+            continue;
+        }
+
+        // The first share replaces the placeholder, and the others are appended.
+        let mut vacant = Some(index);
+        for (cause, unlisted) in shares {
+            cause.anomalies.retain(|&other| other != index);
+            if unlisted == 0 {
+                continue;
+            }
+
+            let cases = counted(unlisted, "more case", "more cases");
+            let share = Anomaly {
+                omitted: Some(unlisted),
+                text: match cause.reason {
+                    Some(_) => format!("{cases} with this cause"),
+                    None => format!("{cases}, for which Swelkie has found no cause"),
+                },
+                ..placeholder.clone()
+            };
+            cause.anomalies.push(vacant.unwrap_or(anomalies.len()));
+            match vacant.take() {
+                Some(index) => anomalies[index] = share,
+                None => anomalies.push(share),
+            }
+        }
+    }
 }
 
 /// Returns the indices of the anomalies that belong to none of `causes`, by kind.

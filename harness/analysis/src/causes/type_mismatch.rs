@@ -61,6 +61,7 @@ fn cause_of(mismatches: &[Mismatch], history: &History) -> Option<ValueCause> {
     Some(ValueCause {
         reason: Reason::TypeMismatch,
         text,
+        example: example.sent.value,
         faults: Vec::new(),
         cases,
     })

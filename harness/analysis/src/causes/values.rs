@@ -13,6 +13,8 @@ use super::positions;
 pub(super) struct ValueCause {
     pub reason: Reason,
     pub text: String,
+    /// The value that `text` uses as its example.
+    pub example: ValueId,
     pub faults: Vec<String>,
     /// The anomaly kind and the value of each case. Never empty.
     pub cases: Vec<(AnomalyKind, ValueId)>,
@@ -36,6 +38,7 @@ impl ValueCause {
         let group = Cause::unexplained(first_kind.clone(), counts[first_kind], listed);
         Cause {
             cases: counts,
+            example: Some(history.values.text(self.example).to_owned()),
             faults: self.faults,
             ..group.explained_by(self.reason, self.text)
         }

@@ -15,7 +15,7 @@ use super::ruling::Ruling;
 use super::{JournalAnalysis, OwnChecks};
 use super::{damage, external, headline, membership, missing, rounds, stalls, stderr};
 use super::{takedowns, termination, violations};
-use crate::causes::{Records, find_causes};
+use crate::causes::{Records, find_causes, split_placeholders};
 
 /// The result of [`explain`].
 pub(super) struct Explanation {
@@ -86,6 +86,7 @@ pub(super) fn explain(
     // Find the causes before adding the context, because some causes quote an anomaly and must not
     // quote its context too.
     let mut causes = find_causes(&verdict, &records);
+    split_placeholders(&mut causes, &mut verdict.anomalies);
     add_context(run, &observed.journal, &records, &mut verdict);
 
     for anomaly in from_checker {

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{Anomaly, MissingValue, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, MissingValue, Operation, Verdict};
 use swelkie_engine::{FaultRecord, FinishedRun};
-use swelkie_protocol::Time;
 use swelkie_protocol::units::timestamp;
 
 use crate::causes::{Records, explain_values};
@@ -38,9 +37,9 @@ pub(super) fn explain(verdict: &Verdict, records: &Records) -> BTreeMap<usize, S
         .collect()
 }
 
-/// Returns a sentence that lists the faults since a missing value was added, without blaming any of
-/// them. It is used if the value's path explains nothing, for example because the nodes talk over
-/// sockets.
+/// Returns a sentence that lists the faults of the period in which a value went missing, without
+/// blaming any of them. It is used if the value's path explains nothing, for example because the
+/// nodes talk over sockets.
 pub(super) fn describe_faults(
     run: &FinishedRun,
     anomaly: &Anomaly,
@@ -52,31 +51,47 @@ pub(super) fn describe_faults(
     if !spreads || !is_missing_value(anomaly) || anomaly.value.is_none() {
         return None;
     }
-    let operations = anomaly.operations.iter();
+    let operations = anomaly
+        .operations
+        .iter()
+        .map(|&index| run.history.operation(index));
     let since = operations
-        .map(|&index| run.history.operation(index))
+        .clone()
         .map(|operation| operation.invoked)
         .min()?;
-    let until = run.milestones.healed.unwrap_or(Time::MAX).nanos();
+    // A value vanishes between two reads. Any other value could have arrived until the final reads.
+    let until = if anomaly.kind == AnomalyKind::Vanished {
+        operations.map(Operation::end_time).max()?
+    } else {
+        let end = run.milestones.healed.unwrap_or(run.milestones.end);
+        end.nanos().max(since)
+    };
 
     let effective = run.faults.iter().filter(|fault| fault.affected > 0);
     let (active, others): (Vec<&FaultRecord>, Vec<&FaultRecord>) =
         effective.partition(|fault| overlaps(fault, since, until));
-    let time = timestamp(since);
+    let period = format!("between {} and {}", timestamp(since), timestamp(until));
     if !active.is_empty() {
         let active = format_faults(&active);
-        return Some(format!("Faults in effect since {time}: {active}."));
+        return Some(format!("Faults {period}: {active}."));
     }
 
     // Mention the last earlier fault, which may have broken a connection permanently.
-    let earlier = others.into_iter().filter(|fault| overlaps(fault, 0, since));
+    let earlier = others
+        .iter()
+        .copied()
+        .filter(|fault| overlaps(fault, 0, since));
     Some(match earlier.max_by_key(|fault| fault.end) {
         Some(last) => format!(
-            "No fault was in effect since {time}. The last earlier fault: {}.",
+            "No fault was in effect {period}. The last earlier fault: {}.",
             format_faults(&[last])
         ),
         // Do not claim that the nodes were left alone. The summary mentions the pauses.
         None if paused_threads => return None,
-        None => "No fault affected a node or a message.".to_owned(),
+        None if others.is_empty() => "No fault affected a node or a message.".to_owned(),
+        None => format!(
+            "No fault had affected a node or a message by {}.",
+            timestamp(until)
+        ),
     })
 }

@@ -27,14 +27,21 @@ pub fn list_all_anomalies(archive: &mut Archive) {
 
     let report = &mut archive.report;
     let mut recovered = Vec::new();
-    let mut index = 0;
-    while index < report.anomalies.len() {
-        match represented_by(&report.anomalies[index], report, &complete) {
-            Some(anomalies) => {
-                recovered.extend(anomalies);
-                remove_anomaly(report, index);
-            }
-            None => index += 1,
+    let mut kinds = Vec::new();
+    for anomaly in &report.anomalies {
+        if anomaly.omitted.is_some()
+            && !kinds.contains(&anomaly.kind)
+            && let Some(unlisted) = find_unlisted(&anomaly.kind, report, &complete)
+        {
+            recovered.extend(unlisted);
+            kinds.push(anomaly.kind.clone());
+        }
+    }
+
+    for index in (0..report.anomalies.len()).rev() {
+        let anomaly = &report.anomalies[index];
+        if anomaly.omitted.is_some() && kinds.contains(&anomaly.kind) {
+            remove_anomaly(report, index);
         }
     }
     report.anomalies.extend(recovered);
@@ -55,23 +62,23 @@ fn check_again(archive: &Archive) -> Option<Verdict> {
     Some(check_recording(recording, &*workload, None))
 }
 
-/// Returns the anomalies of the `complete` verdict that `placeholder` stands for in `report`.
-/// Returns `None` if it is not a placeholder, or if their number differs.
-fn represented_by(
-    placeholder: &Anomaly,
-    report: &Report,
-    complete: &Verdict,
-) -> Option<Vec<Anomaly>> {
-    let omitted = placeholder.omitted?;
+/// Returns the anomalies of the `complete` verdict that the placeholders of `kind` stand for in
+/// `report`. Returns `None` if their number differs.
+fn find_unlisted(kind: &AnomalyKind, report: &Report, complete: &Verdict) -> Option<Vec<Anomaly>> {
+    let same_kind = report
+        .anomalies
+        .iter()
+        .filter(|anomaly| anomaly.kind == *kind);
+    let omitted: u64 = same_kind.filter_map(|anomaly| anomaly.omitted).sum();
     let listed = report
         .anomalies
         .iter()
-        .filter(|anomaly| anomaly.omitted.is_none() && counted_as(anomaly) == &placeholder.kind)
+        .filter(|anomaly| anomaly.omitted.is_none() && counted_as(anomaly) == kind)
         .count();
     let unlisted: Vec<Anomaly> = complete
         .anomalies
         .iter()
-        .filter(|anomaly| counted_as(anomaly) == &placeholder.kind)
+        .filter(|anomaly| counted_as(anomaly) == kind)
         .skip(listed)
         .cloned()
         .collect();

@@ -162,6 +162,61 @@ fn losses_in_a_large_cluster_are_not_counted_node_by_node() {
 }
 
 #[test]
+fn counts_and_examples_of_a_cause_agree() {
+    let clause = regex_lite::Regex::new(r"(?:^|; )(\d+) (?:values? )?never reached").unwrap();
+    let named_value = regex_lite::Regex::new(r"[Vv]alue (\d+)").unwrap();
+    let mut has_split_placeholder = false;
+
+    for seed in 1..=4 {
+        let run = Run::sim("broadcast", "flood").with(|options| {
+            options.time_limit = Some(Duration::from_secs(10));
+        });
+        let report = simulate(run, seed, "partition,kill");
+        let printed = summary(&report, false);
+        assert_causes_cover_anomalies(&report);
+
+        for cause in &report.causes {
+            let total: u64 = cause.cases.values().sum();
+            let listed = cause
+                .anomalies
+                .iter()
+                .map(|&index| report.anomalies[index].count());
+            assert_eq!(listed.sum::<u64>(), total, "{cause:?}");
+
+            let Some(text) = &cause.text else { continue };
+            let counts = clause
+                .captures_iter(text)
+                .map(|found| found[1].parse::<u64>().unwrap());
+            assert!([0, total].contains(&counts.sum()), "{cause:?}");
+            if let Some(found) = named_value.captures(text) {
+                let command = format!("--follow-value {}\n", &found[1]);
+                assert!(printed.contains(&command), "{printed}");
+            }
+        }
+        let placeholders = report
+            .anomalies
+            .iter()
+            .filter_map(|anomaly| anomaly.omitted);
+        has_split_placeholder |= placeholders.count() > 1;
+    }
+    assert!(has_split_placeholder);
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn vanished_value_lists_no_later_fault() {
+    let run = Run::script("broadcast", "forgets_once.py", &[]).with(|options| {
+        options.time_limit = Some(Duration::from_secs(3));
+        options.run_to_end = Some(true);
+    });
+    let schedule = "[[fault]]\nkind = 'pause'\ntargets = ['n0']\nat = '2.5s'\nfor = '1ms'";
+    let report = simulate(run.nodes(1).schedule(schedule), 1, "");
+
+    let text = &report.anomalies[0].text;
+    assert!(text.contains("No fault had affected"), "{text}");
+}
+
+#[test]
 fn failed_latency_limit_offers_the_path_of_the_measured_value() {
     let run = Run::sim("broadcast", "flood").with(|options| {
         options.time_limit = Some(Duration::from_secs(2));

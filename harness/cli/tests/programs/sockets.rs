@@ -231,10 +231,7 @@ fn live_crash_on_a_shared_port_suggests_simulation() {
 #[test]
 #[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn lost_value_lists_the_faults_since_it_was_added() {
-    for (start, heading) in [
-        ("3s", "Faults in effect since"),
-        ("0s", "last earlier fault"),
-    ] {
+    for (start, heading) in [("3s", "Faults between"), ("0s", "last earlier fault")] {
         let schedule =
             format!("[[fault]]\nkind = 'pause'\ntargets = ['n0']\nat = '{start}'\nfor = '1ms'\n");
         let run = Run::script("g-set", "socket_peers.py", &["greet"]).with(simulate);

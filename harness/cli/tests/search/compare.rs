@@ -138,7 +138,7 @@ fn answer_and_rings(options: &str) -> (String, Vec<usize>) {
     let page = project.read(comparison.fact("report"));
     let charts = page.split("<figure>").skip(1);
     let rings = charts.map(|chart| chart.matches(r#" r="5""#).count());
-    (answer.to_owned(), rings.collect())
+    (answer.replace("\n  ", " "), rings.collect())
 }
 
 #[test]
@@ -164,10 +164,34 @@ fn less_reliable_contender_beats_nobody_in_the_text_or_in_the_charts() {
         "{answer}"
     );
     assert!(
-        answer.ends_with("sent fewer messages, but lost more values."),
+        answer.contains(" per value), but lost more values (")
+            && answer.ends_with("% reached all nodes)."),
         "{answer}"
     );
     assert_eq!(rings, [2, 2]);
+}
+
+#[test]
+fn pages_show_the_network_that_the_runs_had() {
+    let project = Project::new();
+    project.write("net.toml", "[network]\nloss = '5%'\nlatency = '7ms'");
+    for command in [
+        "test -w broadcast --sim",
+        "compare --builtin hub --test-count 1",
+    ] {
+        for (schedule, expected) in [
+            ("", "loss 20% between"),
+            ("--faults net.toml", "loss 5% between"),
+        ] {
+            let finished = project.run(&format!(
+                "{command} --builtin flood --node-count 3 --time-limit 1 --seed 1 --loss 20% {schedule}"
+            ));
+            let page = project.read(finished.fact("report"));
+            assert!(page.contains(expected), "{finished}");
+            let has_latency = page.contains("7ms latency") || page.contains("latency 7ms");
+            assert_eq!(has_latency, !schedule.is_empty(), "{finished}");
+        }
+    }
 }
 
 #[test]
@@ -284,13 +308,13 @@ fn page_begins_with_the_conclusion_and_charts_that_name_the_nodes() {
     );
     for part in [
         out.lines().next().unwrap(),
+        "5 nodes, grid topology, 100ms latency",
         "% of values that reached all nodes",
         "\nflood\n</text>",
         ">flood</li>",
         ">sample:fanout=1,among=others (ignores topology)</li>",
         "median latency in ms",
         "<table>",
-        "5 nodes, grid topology, 100ms latency",
         "report.html\">sample:fanout=1,among=others</a>",
     ] {
         (_, rest) = rest.split_once(part).expect(part);

@@ -1,5 +1,6 @@
 //! Measures the two built-in strategies that a user's program is compared with: flooding, and
-//! sampling, which forwards a value to each peer with some probability.
+//! sampling, which forwards a value to each peer with some probability, or to a fixed number of
+//! peers (the *fanout*).
 //!
 //! *Reliability* is the fraction of the broadcast values that reach all nodes. Neither strategy
 //! uses timers, and each value spreads independently of the others. Trials with a single value
@@ -84,24 +85,37 @@ impl Obstacle {
 #[derive(Clone, Debug)]
 pub(super) struct Baselines {
     pub flooding: Figures,
+    /// Sampling with a probability.
     pub sampling: SamplingCurve,
+    /// Sampling with each fanout from 1 up, as far as a higher fanout is of any use.
+    pub fanouts: SamplingCurve,
     /// Sampling that is tuned to be as reliable as the program, at the end of the search. It stays
     /// `None` if the tuning is interrupted, or if none of the program's values reached all nodes.
     pub tuned: Option<TunedSampling>,
 }
 
-/// Sampling with the probability that comes closest to the reliability of a program.
+/// The cheapest sampling that is about as reliable as a program.
 #[derive(Clone, Debug)]
 pub(super) struct TunedSampling {
     /// The strategy with all its parameters, such as `sample:back=no,probability=0.3`.
     pub strategy: String,
     pub figures: Figures,
-    /// `true` if the probability is 1, so that sampling cannot be more reliable.
-    pub is_at_limit: bool,
+    pub choice: Choice,
+}
+
+/// The way in which [`TunedSampling`] chooses its peers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Choice {
+    /// Each peer, with a probability below 1.
+    Probability,
+    /// This number of peers.
+    Fanout(u32),
+    /// All peers, so that sampling cannot be more reliable.
+    All,
 }
 
 impl Baselines {
-    /// Measures flooding under the conditions of `cell`, and starts an empty curve of sampling.
+    /// Measures flooding under the conditions of `cell`, and starts empty curves of sampling.
     /// Returns `None` if that was canceled.
     pub(super) fn new(
         cell: &Cell,
@@ -115,35 +129,14 @@ impl Baselines {
         let flooding = run_timed(&flooding, seed, control)?;
         Ok(flooding.map(|flooding| Baselines {
             flooding,
-            sampling: SamplingCurve {
-                cell: cell.clone(),
-                seed,
-                points: BTreeMap::new(),
-            },
+            sampling: SamplingCurve::new(Parameter::Probability, cell, seed),
+            fanouts: SamplingCurve::new(Parameter::Fanout, cell, seed),
             tuned: None,
         }))
     }
-}
 
-/// The reliability and cost of sampling, both of which rise with its probability.
-#[derive(Clone, Debug)]
-pub(super) struct SamplingCurve {
-    /// The conditions. The strategy has a placeholder for the probability.
-    cell: Cell,
-    seed: Seed,
-    /// The trials of each probability that was tried. The key is the probability times [`STEPS`].
-    points: BTreeMap<u32, Measurements>,
-}
-
-impl SamplingCurve {
-    /// Returns the performance at each probability that was tried, in ascending order.
-    pub(super) fn performances(&self) -> Vec<Performance> {
-        let steps = self.points.keys();
-        steps.map(|&step| self.performance(step)).collect()
-    }
-
-    /// Measures the part of the curve with a reliability of `lowest` or more, well enough for a
-    /// chart. Returns early if that is canceled.
+    /// Measures sampling with a reliability of `lowest` or more, well enough for a chart. Returns
+    /// early if that is canceled.
     pub(super) fn outline(&mut self, lowest: f64, control: Control) -> Result<(), CellError> {
         let range = Interval {
             low: lowest,
@@ -152,29 +145,137 @@ impl SamplingCurve {
         self.refine(range, CURVE_TRIALS, control)
     }
 
-    /// Measures the curve precisely around the reliability of `program`, and returns the sampling
-    /// that matches it. Returns `None` if that was canceled.
+    /// Measures sampling precisely around the reliability of `program`, and sets
+    /// [`tuned`](Self::tuned). Returns early if that is canceled.
     pub(super) fn tune(
         &mut self,
         program: &Performance,
         control: Control,
-    ) -> Result<Option<TunedSampling>, CellError> {
+    ) -> Result<(), CellError> {
         let trials =
             (TRIALS_PER_VALUE * program.reliability.trials).clamp(CURVE_TRIALS, MAX_TRIALS);
         self.refine(program.reliability.interval, trials, control)?;
         if control.stop.load(Ordering::Relaxed) {
-            return Ok(None);
+            return Ok(());
         }
 
         // If the program sends more messages than even the last point, at probability 1, give that
         // point more trials, because it may decide the winner. The point is expensive to measure,
         // so it otherwise gets more trials only if it is about as reliable as the program.
-        if self.performance(STEPS).is_cheaper_than(program) {
-            self.extend(STEPS, trials, control)?;
+        if self.sampling.performance(STEPS).is_cheaper_than(program) {
+            self.sampling.extend(STEPS, trials, control)?;
         }
 
-        let step = self.interpolate(program.shown_reliability());
-        self.extend(step, trials, control)?;
+        let step = self.sampling.interpolate(program.shown_reliability());
+        self.sampling.extend(step, trials, control)?;
+        if control.stop.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+
+        let with_probability = self.sampling.performance(step);
+        self.tuned = match self.matching_fanout(program) {
+            Some(fanout)
+                if self
+                    .fanouts
+                    .performance(fanout)
+                    .is_cheaper_than(&with_probability) =>
+            {
+                self.fanouts.tuned_to(fanout, control)?
+            }
+            _ => self.sampling.tuned_to(step, control)?,
+        };
+        Ok(())
+    }
+
+    /// Measures both kinds of sampling, with `trials` trials for each point within the `range` of
+    /// reliability. Returns early if canceled.
+    fn refine(&mut self, range: Interval, trials: u64, control: Control) -> Result<(), CellError> {
+        self.sampling.refine(range, trials, control)?;
+
+        for fanout in 1..self.fanouts.cell.nodes {
+            self.fanouts.extend(fanout, CURVE_TRIALS, control)?;
+            if control.stop.load(Ordering::Relaxed) {
+                break;
+            }
+
+            // A fanout that covers all neighbors is flooding, which the other curve already has.
+            let flooding = self.sampling.performance(STEPS);
+            let rough = self.fanouts.performance(fanout);
+            if !rough.is_cheaper_than(&flooding) {
+                self.fanouts.points.retain(|&lower, _| lower < fanout);
+                break;
+            }
+            let interval = rough.reliability.interval;
+            if interval.low <= range.high && range.low <= interval.high {
+                self.fanouts.extend(fanout, trials, control)?;
+            }
+
+            // Stop at the reliability of flooding, because higher fanouts only cost more.
+            let limit = if flooding.is_flawless() {
+                1.0
+            } else {
+                flooding.reliability.interval.low
+            };
+            if self.fanouts.performance(fanout).reliability.value >= limit {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the lowest fanout that is as reliable as `program`. If that fanout costs more than
+    /// the program, prefers a lower one that may have fallen short only by chance.
+    fn matching_fanout(&self, program: &Performance) -> Option<u32> {
+        let mut rival = None;
+        for &fanout in self.fanouts.points.keys() {
+            let point = self.fanouts.performance(fanout);
+            if point.keeps_up_with(program) {
+                rival = Some(fanout);
+            }
+            if point.reliability.value >= program.shown_reliability() {
+                return rival.or(Some(fanout));
+            }
+        }
+        rival
+    }
+}
+
+/// The parameter that a [`SamplingCurve`] varies.
+#[derive(Clone, Copy, Debug)]
+enum Parameter {
+    Probability,
+    Fanout,
+}
+
+/// The reliability and cost of sampling, both of which rise with its parameter.
+#[derive(Clone, Debug)]
+pub(super) struct SamplingCurve {
+    parameter: Parameter,
+    /// The conditions. The strategy has a placeholder for the probability.
+    cell: Cell,
+    seed: Seed,
+    /// The trials of each *step* that was tried, which is a fanout, or a probability times [`STEPS`].
+    points: BTreeMap<u32, Measurements>,
+}
+
+impl SamplingCurve {
+    fn new(parameter: Parameter, cell: &Cell, seed: Seed) -> SamplingCurve {
+        SamplingCurve {
+            parameter,
+            cell: cell.clone(),
+            seed,
+            points: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the performance at each step that was tried, in ascending order.
+    pub(super) fn performances(&self) -> Vec<Performance> {
+        let steps = self.points.keys();
+        steps.map(|&step| self.performance(step)).collect()
+    }
+
+    /// Returns the sampling at `step`, which must have been tried. Returns `None` if canceled.
+    fn tuned_to(&self, step: u32, control: Control) -> Result<Option<TunedSampling>, CellError> {
         let cell = self.cell_at(step);
         let Some(timed) = run_timed(&cell, self.seed, control)? else {
             return Ok(None);
@@ -189,11 +290,15 @@ impl SamplingCurve {
                 cost: self.performance(step).cost.map(|cost| cost.value),
                 ..timed
             },
-            is_at_limit: step == STEPS,
+            choice: match self.parameter {
+                Parameter::Fanout => Choice::Fanout(step),
+                Parameter::Probability if step == STEPS => Choice::All,
+                Parameter::Probability => Choice::Probability,
+            },
         }))
     }
 
-    /// Adds points within the `range` of reliability, until no two adjacent points differ
+    /// Adds probabilities within the `range` of reliability, until no two adjacent points differ
     /// significantly. Gives each of these points at least `trials` trials. Returns early if
     /// canceled.
     fn refine(&mut self, range: Interval, trials: u64, control: Control) -> Result<(), CellError> {
@@ -266,10 +371,16 @@ impl SamplingCurve {
     }
 
     fn cell_at(&self, step: u32) -> Cell {
-        let probability = (f64::from(step) / f64::from(STEPS)).to_string();
-        let placeholder = placeholder(SAMPLING_PARAMETER);
+        let template = format!("{SAMPLING_PARAMETER}={}", placeholder(SAMPLING_PARAMETER));
+        let assignment = match self.parameter {
+            Parameter::Probability => format!(
+                "{SAMPLING_PARAMETER}={}",
+                f64::from(step) / f64::from(STEPS)
+            ),
+            Parameter::Fanout => format!("fanout={step}"),
+        };
         Cell {
-            strategy: self.cell.strategy.replace(&placeholder, &probability),
+            strategy: self.cell.strategy.replace(&template, &assignment),
             ..self.cell.clone()
         }
     }

@@ -14,10 +14,14 @@
 //!               │      ·
 //!               └───────────────────── cost
 //! ```
+//!
+//! The curve is that of sampling with a probability. A fixed fanout is often cheaper, so to win, the
+//! program must also be either cheaper or more reliable than each fanout.
 
 use swelkie_protocol::text::three_digits;
+use swelkie_protocol::units::short_duration;
 
-use super::baselines::{Baselines, TunedSampling};
+use super::baselines::{Baselines, Choice, TunedSampling};
 use super::rows::{Row, Side, best, borders, cheapest, tail};
 use super::summary::format_share;
 use super::{Curve, SAMPLING, VALUES_PER_RUN};
@@ -29,6 +33,11 @@ use crate::interval::{Confidence, Moments};
 /// results, which may partly be luck. The program's reliability instead keeps the interval with
 /// which it was tested against the target.
 pub(super) const CONFIDENCE: Confidence = Confidence(0.01);
+
+/// A median time is clearly longer than another if it exceeds it by this factor, and also by this
+/// many hops. Times are often multiples of the latency, so chance can move a median by a whole hop.
+const SLOWER_FACTOR: f64 = 1.25;
+const SLOWER_HOPS: f64 = 1.5;
 
 /// The measured reliability and cost of a setting, with their intervals.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +60,7 @@ impl Performance {
         }
     }
 
-    fn is_flawless(&self) -> bool {
+    pub(super) fn is_flawless(&self) -> bool {
         self.reliability.value == 1.0
     }
 
@@ -68,6 +77,11 @@ impl Performance {
         self.reliability.interval.low > other.reliability.interval.high
     }
 
+    /// Returns `true` if `other` is neither clearly cheaper nor clearly more reliable than this.
+    pub(super) fn keeps_up_with(&self, other: &Performance) -> bool {
+        !other.is_cheaper_than(self) && !other.is_more_reliable_than(self)
+    }
+
     fn beats(&self, other: &Performance) -> bool {
         self.is_cheaper_than(other) && self.is_more_reliable_than(other)
     }
@@ -80,9 +94,23 @@ pub(super) enum Winner {
     Sampling,
 }
 
+impl Winner {
+    fn name(self) -> String {
+        match self {
+            Winner::Program => "your node".to_owned(),
+            Winner::Sampling => format!("`{SAMPLING}`"),
+        }
+    }
+}
+
 /// Returns the winner, if the measurements show one. `sampling` is in ascending order of probability.
-pub(super) fn winner(program: &Performance, sampling: &[Performance]) -> Option<Winner> {
-    if sampling.iter().any(|point| program.beats(point)) {
+pub(super) fn winner(
+    program: &Performance,
+    sampling: &[Performance],
+    fanouts: &[Performance],
+) -> Option<Winner> {
+    let has_rival = fanouts.iter().any(|point| point.keeps_up_with(program));
+    if !has_rival && sampling.iter().any(|point| program.beats(point)) {
         return Some(Winner::Program);
     }
 
@@ -91,8 +119,23 @@ pub(super) fn winner(program: &Performance, sampling: &[Performance]) -> Option<
     // costs less than the program.
     let flooding = sampling.last()?;
     let flooding_suffices = flooding.is_flawless() && flooding.is_cheaper_than(program);
-    let is_beaten = flooding_suffices || sampling.iter().any(|point| point.beats(program));
+    let is_beaten = flooding_suffices
+        || sampling
+            .iter()
+            .chain(fanouts)
+            .any(|point| point.beats(program));
     is_beaten.then_some(Winner::Sampling)
+}
+
+impl Baselines {
+    /// Returns the [`winner`] between `program` and both kinds of sampling.
+    pub(super) fn winner(&self, program: &Performance) -> Option<Winner> {
+        winner(
+            program,
+            &self.sampling.performances(),
+            &self.fanouts.performances(),
+        )
+    }
 }
 
 /// The contents of the chart of reliability against cost.
@@ -103,6 +146,8 @@ pub(crate) struct CostCurves {
     pub compared: usize,
     /// The points of sampling, in ascending order of probability.
     pub sampling: Vec<Performance>,
+    /// The points of sampling with a fixed fanout.
+    pub fanouts: Vec<Performance>,
     /// The cost and the reliability of flooding.
     pub flooding: Option<(f64, f64)>,
     /// The lowest reliability that is of interest.
@@ -190,6 +235,7 @@ impl Curve {
                 .collect(),
             compared: rows.iter().position(|row| row.candidate == compared)?,
             sampling: baselines.sampling.performances(),
+            fanouts: baselines.fanouts.performances(),
             flooding: flooding.cost.map(|cost| (cost, flooding.share())),
             lowest: self.lowest_of_interest(baselines),
         })
@@ -208,7 +254,8 @@ impl Curve {
         let figures = describe_figures(&self.label(row), &program, tuned)?;
         let sampling = baselines.sampling.performances();
         let is_out_of_reach = program.is_more_reliable_than(sampling.last()?);
-        let verdict = match (winner(&program, &sampling), is_out_of_reach) {
+        let winner = baselines.winner(&program);
+        let verdict = match (winner, is_out_of_reach) {
             (Some(Winner::Program), true) => {
                 format!("Your node beats `{SAMPLING}`: it is both more reliable and cheaper.")
             }
@@ -222,18 +269,46 @@ impl Curve {
             (None, false) => {
                 let open = self.describe_open_comparison(row, &rows, baselines);
                 return Some(format!(
-                    "Neither your node nor `{SAMPLING}` is clearly cheaper. {figures} {open}"
+                    "Neither your node nor `{SAMPLING}` is clearly cheaper at the same reliability. \
+                     {figures} {open}"
                 ));
             }
         };
-        Some(format!("{verdict} {figures}"))
+
+        let mut sentences = vec![verdict, figures];
+        sentences.extend(winner.and_then(|winner| self.describe_delay(winner, row, tuned)));
+        Some(sentences.join(" "))
+    }
+
+    /// Returns a sentence that says that the `winner` is clearly slower, if it is.
+    fn describe_delay(&self, winner: Winner, row: &Row, tuned: &TunedSampling) -> Option<String> {
+        let (time, loser_time) = match winner {
+            Winner::Program => (row.figures.time?, tuned.figures.time?),
+            Winner::Sampling => (tuned.figures.time?, row.figures.time?),
+        };
+        // Without latency, a strategy takes no time at all, which no program can match.
+        let is_slower = !loser_time.is_zero()
+            && time > loser_time.mul_f64(SLOWER_FACTOR)
+            && time > loser_time + self.cell().latency.mean.mul_f64(SLOWER_HOPS);
+        is_slower.then(|| {
+            format!(
+                "However, {} is slower: its median time to reach all nodes is {} instead of {}.",
+                winner.name(),
+                short_duration(time),
+                short_duration(loser_time)
+            )
+        })
     }
 
     /// Explains why the comparison at `row` has no winner. If the comparison at a slightly less
     /// reliable setting has a winner, names that winner.
     fn describe_open_comparison(&self, row: &Row, rows: &[Row], baselines: &Baselines) -> String {
+        let choice = baselines.tuned.as_ref().map(|tuned| tuned.choice);
         let mut text = if row.is_flawless() {
-            "The runs do not show how much more reliable than that your node is.".to_owned()
+            "The runs do not show exactly how reliable your node is.".to_owned()
+        } else if let Some(Choice::Fanout(_)) = choice {
+            // A fanout cannot be tuned finely, so its cost may differ by more than chance.
+            "The runs do not show that either is both cheaper and more reliable.".to_owned()
         } else {
             "The difference could be chance.".to_owned()
         };
@@ -245,13 +320,9 @@ impl Curve {
         if let Some(other) = short.max_by(|left, right| left.share().total_cmp(&right.share()))
             && other.candidate != row.candidate
             && other.share() >= self.lowest_of_interest(baselines)
-            && let Some(winner) =
-                winner(&self.performance(other), &baselines.sampling.performances())
+            && let Some(winner) = baselines.winner(&self.performance(other))
         {
-            let name = match winner {
-                Winner::Program => "your node".to_owned(),
-                Winner::Sampling => format!("`{SAMPLING}`"),
-            };
+            let name = winner.name();
             text += &format!(
                 " At the lower reliability of {}, {name} is cheaper.",
                 self.label(other)
@@ -279,13 +350,14 @@ fn describe_figures(setting: &str, program: &Performance, tuned: &TunedSampling)
              reach all nodes."
         )
     };
-    let other = if tuned.is_at_limit {
-        format!(
-            "When `{SAMPLING}` forwards to every neighbor, it sends {other_cost} and achieves {}.",
-            format_share(tuned.figures.share())
-        )
-    } else {
-        format!("To be as reliable, `{SAMPLING}` needs about {other_cost}.")
+    let achieved = format!(
+        "sends {other_cost} and achieves {}",
+        format_share(tuned.figures.share())
+    );
+    let other = match tuned.choice {
+        Choice::All => format!("When `{SAMPLING}` forwards to every neighbor, it {achieved}."),
+        Choice::Fanout(fanout) => format!("With a fanout of {fanout}, `{SAMPLING}` {achieved}."),
+        Choice::Probability => format!("To be as reliable, `{SAMPLING}` needs about {other_cost}."),
     };
     Some(format!("{own} {other}"))
 }

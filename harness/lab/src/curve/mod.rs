@@ -174,7 +174,7 @@ impl Curve {
             .as_ref()
             .map(|all| self.lowest_of_interest(all));
         match (&mut self.baselines, lowest) {
-            (Some(baselines), Some(lowest)) => baselines.sampling.outline(lowest, control),
+            (Some(baselines), Some(lowest)) => baselines.outline(lowest, control),
             _ => Ok(()),
         }
     }
@@ -188,7 +188,7 @@ impl Curve {
         };
         let program = self.performance(row);
         if let Some(baselines) = &mut self.baselines {
-            baselines.tuned = baselines.sampling.tune(&program, control)?;
+            baselines.tune(&program, control)?;
         }
         Ok(())
     }

@@ -455,8 +455,9 @@ impl Curve {
         let tuned = self.baselines.as_ref()?.tuned.as_ref();
         tuned.map(|_| {
             format!(
-                "The last two rows are built-in strategies. `{SAMPLING}` forwards a value to each \
-                 neighbor at random, with the probability that comes closest to your node's reliability."
+                "The last two rows are built-in strategies. `{SAMPLING}` forwards a value to random \
+                 neighbors. Its row has the cheapest probability or fanout that comes close to your \
+                 node's reliability."
             )
         })
     }

@@ -66,6 +66,8 @@ struct Header<'a> {
     blocks: &'a [BlockRange],
     /// The id of the value that each anomaly refers to, if any.
     anomaly_values: Vec<Option<ValueId>>,
+    /// The id of the value that each cause uses as its example, if any.
+    example_values: Vec<Option<ValueId>>,
     latency_limits: Vec<LatencyLimit>,
     omissions: &'a [String],
     end: Nanos,
@@ -274,12 +276,22 @@ impl<'a> Records<'a> {
             operations: self.operations.all.len(),
             blocks: &self.blocks.ranges,
             anomaly_values: self.anomaly_values(),
+            example_values: self.example_values(),
             latency_limits: missed_latency_limits(report),
             omissions,
             end: self.archive.end(&self.operations, &self.messages),
             time_limit: report.spec.time_limit().as_nanos() as Nanos,
             columns,
         }
+    }
+
+    /// Returns the id of the value that each cause uses as its example, if any.
+    fn example_values(&self) -> Vec<Option<ValueId>> {
+        let causes = &self.archive.report.causes;
+        causes
+            .iter()
+            .map(|cause| self.paths.as_ref()?.find(cause.example.as_deref()?))
+            .collect()
     }
 
     /// Returns the id of the value that each anomaly refers to, if any.

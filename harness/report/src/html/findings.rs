@@ -10,7 +10,7 @@ use swelkie_store::report::{Cause, LogLine, Report, ViolationReport};
 
 use crate::advice;
 use crate::counterexample::{self, Cluster};
-use crate::page::{self, safe_line};
+use crate::page::{self, first_line, further_lines, safe_line};
 use crate::summary::is_reported;
 
 /// Longer names are not written to `data-*` attributes.
@@ -122,10 +122,11 @@ impl<'a> Findings<'a> {
 
     fn anomaly(&self, (index, anomaly): (usize, &Anomaly)) -> Markup {
         let metric = anomaly.metric.as_deref();
-        let is_about_traffic = matches!(
-            metric.and_then(|name| KeyMetric::find(name, self.workload)),
-            Some(KeyMetric::MessagesPerOperation | KeyMetric::BytesPerOperation)
-        );
+        let is_about_traffic = anomaly.kind == AnomalyKind::MessageStorm
+            || matches!(
+                metric.and_then(|name| KeyMetric::find(name, self.workload)),
+                Some(KeyMetric::MessagesPerOperation | KeyMetric::BytesPerOperation)
+            );
 
         html! {
             li.anomaly.traffic[is_about_traffic] id={ "anomaly-" (index) } {
@@ -218,20 +219,6 @@ fn split_first_sentence(text: &str) -> (&str, &str) {
         }
     }
     (text, "")
-}
-
-fn first_line(text: &str) -> String {
-    safe_line(text.lines().next().unwrap_or_default())
-}
-
-/// Renders the lines after the first, which quote a log or a stack trace.
-fn further_lines(text: &str) -> Markup {
-    let lines: Vec<&str> = text.lines().skip(1).collect();
-    html! {
-        @if !lines.is_empty() {
-            div.quoted { @for line in lines { p { (safe_line(line)) } } }
-        }
-    }
 }
 
 /// Returns `name` for use in a `data-*` attribute, if it is short and has no characters that need

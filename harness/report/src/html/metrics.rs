@@ -14,6 +14,15 @@ pub(crate) fn main_numbers(report: &Report) -> Markup {
     html! { dl.numbers { (definitions(metrics::brief_facts(report))) } }
 }
 
+/// Renders the notice that the run was cut short, or nothing if it was not.
+pub(crate) fn early_stop(report: &Report) -> Markup {
+    html! {
+        @if let Some((label, text)) = metrics::early_stop(report) {
+            p #stopped { "Swelkie " (label) " " (text) "." }
+        }
+    }
+}
+
 /// Renders the numbers of the full terminal summary.
 pub(crate) fn key_metrics(report: &Report) -> Markup {
     html! { dl.facts { (definitions(metrics::facts(report))) } }

@@ -107,6 +107,7 @@ fn summary(report: &Report, data: &ReportData) -> Markup {
         @if report.anomalies.is_empty() {
             (metrics::main_numbers(report))
         } @else {
+            (metrics::early_stop(report))
             (Findings::of_run(report).causes())
         }
         (findings::last_logs(&report.run.last_logs))
@@ -219,21 +220,21 @@ fn flame_graph(report: &Report, data: &ReportData) -> Option<Markup> {
 /// Returns the parameters of a run, and how to reproduce it.
 fn run_facts(report: &Report, data: &ReportData) -> Vec<Fact> {
     let spec = &report.spec;
-    let network = match spec.topology() {
-        Some(topology) if report.run.ignores_topology => {
-            format!(
-                "latency {}, topology {topology} (no effect)",
-                spec.latency()
-            )
-        }
-        Some(topology) => format!("latency {}, topology {topology}", spec.latency()),
-        None => format!("latency {}", spec.latency()),
-    };
+    let mut network = vec![format!("latency {}", spec.latency())];
+    network.extend_from_slice(&report.run.link_conditions);
+    if let Some(topology) = spec.topology() {
+        let remark = if report.run.ignores_topology {
+            " (no effect)"
+        } else {
+            ""
+        };
+        network.push(format!("topology {topology}{remark}"));
+    }
 
     let mut facts = vec![
         Fact::new("nodes", describe_cluster(report)),
         Fact::new("load", describe_load(report)),
-        Fact::new("network", network),
+        Fact::new("network", network.join(", ")),
         Fact::new("messages", grouped(data.messages as u64)),
         Fact::new("seed", spec.seed().0),
     ];

@@ -288,7 +288,11 @@ pub fn warnings(warnings: &[impl ToString]) -> Markup {
     }
 
     let list = html! {
-        ul { @for warning in warnings { li { (safe_line(&warning.to_string())) } } }
+        ul {
+            @for text in warnings.iter().map(ToString::to_string) {
+                li { (first_line(&text)) (further_lines(&text)) }
+            }
+        }
     };
     section("warnings", "Warnings", list)
 }
@@ -322,7 +326,32 @@ pub(crate) fn encode_path<'a>(path: impl Iterator<Item = &'a [u8]>) -> String {
     segments.collect::<Vec<String>>().join("/")
 }
 
+/// Returns the first line of untrusted text, escaped and truncated.
+pub(crate) fn first_line(text: &str) -> String {
+    safe_line(text.lines().next().unwrap_or_default())
+}
+
+/// Renders the lines after the first, which quote a log or a stack trace.
+pub(crate) fn further_lines(text: &str) -> Markup {
+    let lines: Vec<&str> = text.lines().skip(1).collect();
+    html! {
+        @if !lines.is_empty() {
+            div.quoted { @for line in lines { p { (safe_line(line)) } } }
+        }
+    }
+}
+
 /// Escapes and truncates untrusted text for display on one line.
 pub(crate) fn safe_line(text: &str) -> String {
     excerpt(text, MAX_TEXT_CHARS)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn warning_keeps_its_lines_and_is_escaped() {
+        let html = super::warnings(&["first\n<second>"]).into_string();
+        assert!(html.contains("<p>&lt;second&gt;</p>"), "{html}");
+        assert!(!html.contains("\\n"), "{html}");
+    }
 }

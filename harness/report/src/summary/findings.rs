@@ -127,7 +127,8 @@ fn write_cause(out: &mut SummaryWriter, report: &Report, cause: &Cause, detail: 
     }
 
     let mut listed = cause.anomalies.iter();
-    let value = listed.find_map(|&index| report.anomalies[index].value.as_deref());
+    let first_value = listed.find_map(|&index| report.anomalies[index].value.as_deref());
+    let value = cause.example.as_deref().or(first_value);
     if detail == Detail::Full {
         write_examples(out, report, cause, detail);
     } else if let Some(command) = follow_command(report, value) {

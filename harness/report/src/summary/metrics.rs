@@ -103,7 +103,7 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<SummaryLine> {
 }
 
 /// Returns the line that says that a violation has cut the run short, if one has.
-fn early_stop(report: &Report) -> Option<SummaryLine> {
+pub(crate) fn early_stop(report: &Report) -> Option<SummaryLine> {
     if !report.run.ended_at_violation {
         return None;
     }
@@ -255,7 +255,7 @@ fn add_errors(facts: &mut Vec<SummaryLine>, metrics: &Metrics) {
     for (label, prefix) in [
         ("errors", "ops.fail."),
         ("indeterminate", "ops.info."),
-        ("failed commits", "ops.follow-up."),
+        ("commit errors", "ops.follow-up."),
     ] {
         let errors = largest_first(metrics, prefix);
         if !errors.is_empty() {

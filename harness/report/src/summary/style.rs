@@ -114,7 +114,9 @@ impl SummaryWriter {
     }
 
     fn labeled(&self, label: &str, text: &str) -> String {
-        self.paint(&format!("{label:<LABEL_WIDTH$}"), FAINT) + text
+        // Even a label that is too long for its column is followed by a space.
+        let width = LABEL_WIDTH - 1;
+        self.paint(&format!("{label:<width$} "), FAINT) + text
     }
 
     /// Appends a table whose first row is the header, in which a title may have several lines. The

@@ -409,3 +409,10 @@ fn throughput_covers_only_the_time_with_operations() {
     let text = wrapped_summary(&report, false, usize::MAX, Detail::Brief);
     assert!(text.contains("104 ok, about 52 per second"), "{text}");
 }
+
+#[test]
+fn long_label_does_not_run_into_its_text() {
+    let mut out = super::SummaryWriter::new(false);
+    out.fact("a very long label", "text");
+    assert_eq!(out.into_text(), "a very long label text\n");
+}

@@ -58,6 +58,8 @@ export const RUNS = {
   noisy: { status: 0, args: [...logging, "--node-count", "2", "--time-limit", "5", "--seed", "1"], node: ["4000"] },
   // Nodes that log markup and control characters.
   hostile: { status: 1, args: ["-w", "broadcast", "--bin", join(NODES, "hostile.py"), "--sim", "--node-count", "2", "--time-limit", "2", "--seed", "1"] },
+  // Nodes forward every copy of a value.
+  storm: { status: 1, args: ["-w", "broadcast", "--builtin", "flood-forever", "--sim", "--node-count", "9", "--storm-limit", "500", "--seed", "1"] },
   // About 100,000 messages.
   large: { status: 1, args: ["-w", "broadcast", "--builtin", "flood", "--sim", "--node-count", "25", "--topology", "total", "--latency", "20", "--time-limit", "10", "--rate", "38", "--nemesis", "partition,pause", "--nemesis-interval", "2", "--seed", "3"] },
 };

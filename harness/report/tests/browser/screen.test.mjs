@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openTab, ready, saveScreenshot, settled, textOf, withPage } from "./browser.mjs";
-import { load, reportPath, runDirectory } from "./runs.mjs";
+import { load, reportPath, runDirectory, runWith } from "./runs.mjs";
 
 const SCREENS = [{ width: 1400, height: 900 }, { width: 1000, height: 700 }];
 
@@ -17,6 +17,7 @@ const ANSWERS = {
   staleReads: [".cause.current", ".anomaly.current .operation.offender"],
   lostUpdates: [".cause.current", ".anomaly.current table"],
   crashed: [".cause.current", ".anomaly.current .quoted"],
+  storm: [".cause.current", "#links .grid"],
   valid: [".numbers", "#propagation .timeline"],
 };
 
@@ -160,5 +161,71 @@ test("one click copies the reproduce command", async () => {
     await page.evaluate(() => Object.defineProperty(navigator, "clipboard", { value: undefined }));
     await page.click("#copy");
     assert.equal(await page.evaluate(() => getSelection().toString()), command, "without a clipboard, the command is selected");
+  });
+});
+
+test("run that stopped early says so beside every tab", async () => {
+  const args = "-w broadcast --builtin broken-duplicate-reads --sim --time-limit 5 --rate 10 --latency 300 --seed 1";
+  await withPage(reportPath(runWith(args.split(" "), { status: 1 })), {}, async (page) => {
+    await ready(page);
+    await assertInView(page, "aside #stopped");
+  });
+});
+
+test("run with a flame graph opens on it", async () => {
+  const args = "-w broadcast --builtin shared-file --node-count 2 --time-limit 1 --rate 20 --trace flame --seed 1";
+  await withPage(reportPath(runWith(args.split(" "))), {}, async (page) => {
+    await ready(page);
+    assert.ok(await page.locator("#flame img").isVisible());
+  });
+});
+
+test("timeline of a storm shows the copies", async () => {
+  await withPage(reportPath("storm"), {}, async (page) => {
+    await ready(page);
+    await page.click(".cause.current .jump");
+    await page.locator("#diagram .period").getByText(/\d,\d{3}\smessages/).waitFor();
+  });
+});
+
+test("timeline follows the value that the cause names", async () => {
+  const args = "-w broadcast --builtin flood --sim --time-limit 10 --rate 20 --nemesis partition,kill --nemesis-interval 2 --seed 1";
+  const path = reportPath(runWith(args.split(" "), { status: 1 }));
+  const { causes, anomalies } = (await load(path)).report;
+  assert.ok(causes.some((cause) => cause.example !== anomalies[cause.anomalies[0]].value));
+
+  await withPage(path, {}, async (page) => {
+    await ready(page);
+    await page.click(".cause.current .jump");
+    for (const [index, cause] of causes.entries()) {
+      await page.click(`.cause > .kind >> nth=${index}`);
+      assert.match(await textOf(page, ".path h3"), new RegExp(`value ${cause.example}$`));
+    }
+  });
+});
+
+test("path is opaque in a run that is too busy for arrows", async () => {
+  await withPage(reportPath("large"), {}, async (page) => {
+    await ready(page);
+    await page.evaluate(() => {
+      const { stroke } = CanvasRenderingContext2D.prototype;
+      window.opacities = new Set();
+      // Only the outlines of highlighted arrows are this wide.
+      CanvasRenderingContext2D.prototype.stroke = function () {
+        if (this.lineWidth > 5) opacities.add(this.globalAlpha);
+        stroke.call(this);
+      };
+    });
+    await page.click(".cause.current .jump");
+    await page.waitForFunction(() => opacities.size > 0);
+    assert.deepEqual(await page.evaluate(() => [...opacities]), [1]);
+  });
+});
+
+test("chart of clients counts the operations as the summary does", async () => {
+  const { report } = await load(reportPath("lost"));
+  await withPage(reportPath("lost"), {}, async (page) => {
+    await ready(page);
+    assert.match(await textOf(page, "#clients .unit"), new RegExp(`^${report.metrics["ops.count"]} operations, and \\d+ extra`));
   });
 });

@@ -256,6 +256,7 @@ fn keeps(keep: Keep, status: ExitStatus) -> bool {
 /// Returns the report of a run that has just started. `spec` names the stored copies of its inputs.
 fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: SystemTime) -> Report {
     let harness = &resolved.harness;
+    let permanent = &resolved.faults.plan.network.permanent;
     let run = RunInfo {
         command: harness.format_command(spec),
         program: harness
@@ -263,6 +264,10 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
             .map(|program| program.to_string_lossy().into_owned()),
         custom_node: harness.tests_custom_node(spec),
         ignores_topology: crate::plan::ignores_topology(spec, &harness.registry),
+        link_conditions: permanent
+            .iter()
+            .map(|fault| fault.summary.clone())
+            .collect(),
         started: humantime::format_rfc3339_seconds(started).to_string(),
         directory: store.directory().map(ToOwned::to_owned),
         // JSON cannot hold a path that is not UTF-8.

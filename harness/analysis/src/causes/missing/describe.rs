@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use swelkie_checkers::{History, Nanos, Outcome, Value};
+use swelkie_checkers::{History, Nanos, Outcome, Value, ValueId};
 use swelkie_engine::{DropReason, FaultRecord};
 use swelkie_protocol::text::{counted, list, short};
 use swelkie_protocol::units::timestamp;
@@ -16,6 +16,9 @@ use crate::propagation::{Arrival, EndpointState, INFERRED_CAVEAT, Path, Propagat
 
 /// The maximum number of nodes or faults to list by name.
 const MAX_NAMES: usize = 5;
+
+/// The maximum number of sets of nodes whose missing values are counted separately.
+const MAX_CLAUSES: usize = 3;
 
 /// The path of a missing value, and the nodes on which it is missing for the same reason.
 pub(super) struct Case<'a> {
@@ -102,23 +105,41 @@ impl<'a> Group<'a> {
         })
     }
 
-    /// Returns the first loss with the lowest `rank`.
-    fn example<K: Ord>(&self, rank: impl Fn(&Loss) -> K) -> Loss<'a> {
-        self.losses()
-            .min_by_key(rank)
-            .expect("a group is never empty")
+    /// Returns the value that the explanation uses as its example.
+    pub(super) fn example_value(&self) -> ValueId {
+        self.example().path.value_id
     }
 
-    /// Returns the loss with the most attempts by one sender, which shows when the retries stop.
-    fn most_retried(&self) -> Loss<'a> {
-        self.example(|loss| {
-            let attempts = loss
-                .recipient()
-                .into_iter()
-                .flat_map(|recipient| &recipient.attempts);
-            let count = attempts.map(|attempts| attempts.count).max();
-            (loss.arrival().is_some(), Reverse(count))
-        })
+    /// Returns the loss that shows the cause best.
+    fn example(&self) -> Loss<'a> {
+        let mut losses = self.losses();
+        let best = match self.cause {
+            LossCause::NotStored | LossCause::NeverSent => losses.next(),
+            LossCause::TooLate => losses.min_by_key(|loss| !loss.evidence.is_spreading),
+            // Prefer a value that the node is known to have had, with only one restart that can
+            // have lost it, and on the node that acknowledged it.
+            LossCause::LostOnRestart => losses.min_by_key(|loss| {
+                let hops = loss.arrival().map(|arrival| arrival.hops);
+                (
+                    loss.evidence.is_unconfirmed,
+                    loss.evidence.outages.len(),
+                    hops,
+                )
+            }),
+            // Prefer the most attempts by one sender, which show when the retries stop.
+            LossCause::NotRetried
+            | LossCause::NotResumed
+            | LossCause::NotReplicated
+            | LossCause::NoRoute => losses.min_by_key(|loss| {
+                let attempts = loss
+                    .recipient()
+                    .into_iter()
+                    .flat_map(|recipient| &recipient.attempts);
+                let count = attempts.map(|attempts| attempts.count).max();
+                (loss.arrival().is_some(), Reverse(count))
+            }),
+        };
+        best.expect("a group is never empty")
     }
 
     fn name(&self, endpoint: usize) -> &'a str {
@@ -137,7 +158,8 @@ impl<'a> Group<'a> {
             .collect()
     }
 
-    /// Formats the number of values per node: `7 values never reached n1; 5 never reached n0`.
+    /// Formats where the values are missing: `7 values never reached n1; 5 never reached n0 and n1`.
+    /// Each value is counted in one clause, so that the numbers add up to the size of the group.
     fn describe_missing(&self) -> String {
         let was_delivered = self.losses().any(|loss| loss.arrival().is_some());
         let verb = match self.cause {
@@ -148,16 +170,15 @@ impl<'a> Group<'a> {
         };
 
         // If there are many groups, merge them into one clause. In a large cluster, almost every
-        // node would otherwise have a clause of its own.
-        let groups = self.nodes_by_losses();
-        if groups.len() > MAX_NAMES {
-            let names: Vec<&str> = groups.into_iter().flat_map(|(_, names)| names).collect();
-            let names = list(&names, MAX_NAMES);
+        // value would otherwise have a clause of its own.
+        let groups = self.counts_by_nodes();
+        if groups.len() > MAX_CLAUSES {
+            let names = self.list_affected_nodes();
             return format!("{} {verb} one or more of {names}", self.describe_values());
         }
 
         let mut clauses = Vec::new();
-        for (count, names) in groups {
+        for (nodes, count) in groups {
             // Only the first clause has the noun.
             let subject = if !clauses.is_empty() {
                 count.to_string()
@@ -166,35 +187,32 @@ impl<'a> Group<'a> {
             } else {
                 counted(count, "value", "values")
             };
-            clauses.push(format!("{subject} {verb} {}", list(&names, MAX_NAMES)));
+            clauses.push(format!("{subject} {verb} {}", self.list_nodes(&nodes)));
         }
         clauses.join("; ")
     }
 
-    /// Groups the nodes that lack the same values. Returns the number of those values and the names of
-    /// the nodes, with the largest number first.
-    fn nodes_by_losses(&self) -> Vec<(u64, Vec<&'a str>)> {
-        let mut cases_by_node: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-        for (index, case) in self.cases.iter().enumerate() {
-            for evidence in &case.nodes {
-                cases_by_node.entry(evidence.node).or_default().push(index);
-            }
+    /// Counts the values that are missing on exactly the same nodes. The largest count comes first.
+    fn counts_by_nodes(&self) -> Vec<(BTreeSet<usize>, u64)> {
+        let mut counts: BTreeMap<BTreeSet<usize>, u64> = BTreeMap::new();
+        for case in self.cases {
+            let nodes = case.nodes.iter().map(|evidence| evidence.node).collect();
+            *counts.entry(nodes).or_default() += 1;
         }
 
-        let mut nodes_by_cases: BTreeMap<Vec<usize>, Vec<usize>> = BTreeMap::new();
-        for (node, cases) in cases_by_node {
-            nodes_by_cases.entry(cases).or_default().push(node);
-        }
-
-        let mut groups = Vec::from_iter(nodes_by_cases);
-        groups.sort_by_key(|(cases, nodes)| (Reverse(cases.len()), nodes[0]));
+        let mut groups = Vec::from_iter(counts);
+        groups.sort_by_key(|&(_, count)| Reverse(count));
         groups
-            .into_iter()
-            .map(|(cases, nodes)| {
-                let names = nodes.into_iter().map(|node| self.name(node)).collect();
-                (cases.len() as u64, names)
-            })
-            .collect()
+    }
+
+    fn list_nodes(&self, nodes: &BTreeSet<usize>) -> String {
+        let names: Vec<&str> = nodes.iter().map(|&node| self.name(node)).collect();
+        list(&names, MAX_NAMES)
+    }
+
+    /// Lists the nodes that lack any of the values.
+    fn list_affected_nodes(&self) -> String {
+        self.list_nodes(&self.losses().map(|loss| loss.evidence.node).collect())
     }
 
     /// Formats one value as `value 17`, and several as `29 values`.
@@ -246,7 +264,8 @@ impl<'a> Group<'a> {
 
     fn describe_too_late(&self) -> String {
         let mut text = self.describe_missing() + " when the final reads were invoked";
-        if let Some(loss) = self.losses().find(|loss| loss.evidence.is_spreading)
+        let loss = self.example();
+        if loss.evidence.is_spreading
             && let Some(latest) = loss.path.arrivals.last()
         {
             let _ = write!(
@@ -261,7 +280,7 @@ impl<'a> Group<'a> {
     }
 
     fn describe_not_retried(&self) -> String {
-        let loss = self.most_retried();
+        let loss = self.example();
         let recipient = loss.recipient().expect("messages were dropped");
         format!(
             "{}. The messages containing {} were dropped by {}. {}{}, and no node sent it there \
@@ -276,7 +295,7 @@ impl<'a> Group<'a> {
 
     /// Describes values whose sender restarted or stayed down before it got them through.
     fn describe_failed_sender(&self) -> String {
-        let loss = self.most_retried();
+        let loss = self.example();
         let path = loss.path;
         let outage = loss.evidence.outages[0];
         let sender = self.name(outage.node);
@@ -298,7 +317,7 @@ impl<'a> Group<'a> {
     }
 
     fn describe_no_route(&self) -> String {
-        let loss = self.most_retried();
+        let loss = self.example();
         let outage = loss.evidence.outages[0];
         let mut text = format!(
             "{}. The route to {} leads through {}, which {}",
@@ -316,15 +335,12 @@ impl<'a> Group<'a> {
     /// Describes values that a node received but does not return, with any earlier restart of the
     /// recipient or the sender.
     fn describe_not_stored(&self) -> String {
-        let nodes: BTreeSet<usize> = self.losses().map(|loss| loss.evidence.node).collect();
-        let names: Vec<&str> = nodes.into_iter().map(|node| self.name(node)).collect();
-
-        let example = self.losses().next().expect("a group is never empty");
+        let example = self.example();
         let arrival = example.arrival().expect("the value arrived");
         format!(
             "{} received {}, but the final reads do not return {}: {} received value {} from {} \
              at {}{}",
-            list(&names, MAX_NAMES),
+            self.list_affected_nodes(),
             self.describe_values(),
             self.pronoun(),
             arrival.to.as_str(),
@@ -371,16 +387,7 @@ impl<'a> Group<'a> {
 
     /// Formats `n1 acknowledged value 0 at 1.194 s, was killed by kill-1 at 2.422 s, ...`.
     fn describe_lost_on_restart(&self) -> String {
-        // As the example, prefer a value that the node is known to have had, with only one restart
-        // that can have lost it, and on the node that acknowledged it.
-        let loss = self.example(|loss| {
-            let hops = loss.arrival().map(|arrival| arrival.hops);
-            (
-                loss.evidence.is_unconfirmed,
-                loss.evidence.outages.len(),
-                hops,
-            )
-        });
+        let loss = self.example();
         let node = self.name(loss.evidence.node);
         let outages = &loss.evidence.outages;
 

@@ -64,6 +64,7 @@ pub(super) fn find(
         causes.push(ValueCause {
             reason: cause.reason(),
             text: group.describe(),
+            example: group.example_value(),
             faults: group.fault_names(),
             cases: cases
                 .iter()

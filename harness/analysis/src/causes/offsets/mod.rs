@@ -89,6 +89,7 @@ impl Diagnosis {
             reason: Some(Reason::Offsets(self.mistake)),
             cases,
             text: Some(format!("{}:\n{}", self.summary, self.example.join("\n"))),
+            example: None,
             faults: Vec::new(),
             anomalies: positions(anomalies, |anomaly| kinds.contains(&anomaly.kind)),
         }

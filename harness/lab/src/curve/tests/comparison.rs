@@ -72,8 +72,7 @@ fn finish(mut curve: Curve, program: &dyn Program, seed: u64) -> Curve {
 
 fn winner_of(curve: &Curve) -> Option<Winner> {
     let program = curve.performance(compared(&curve.rows()).unwrap());
-    let sampling = &curve.baselines.as_ref().unwrap().sampling;
-    winner(&program, &sampling.performances())
+    curve.baselines.as_ref().unwrap().winner(&program)
 }
 
 /// Returns the performance of a setting that has lost this many of its values.
@@ -118,21 +117,67 @@ fn winner_must_be_clearly_cheaper_and_no_less_reliable() {
         (14.0, 0, Some(Winner::Program)),
     ] {
         let program = measured(cost, lost, 1000);
-        assert_eq!(winner(&program, &sampling), expected, "{cost}, {lost}");
+        assert_eq!(winner(&program, &sampling, &[]), expected, "{cost}, {lost}");
+    }
+}
+
+#[test]
+fn program_must_beat_the_fixed_fanouts_too() {
+    let sampling = [measured(20.0, 2000, 10_000), measured(30.0, 0, 10_000)];
+    let fanouts = [measured(10.0, 500, 10_000), measured(15.0, 10, 10_000)];
+    for (cost, lost, expected) in [
+        (10.0, 50, None),
+        (9.0, 50, Some(Winner::Program)),
+        (10.0, 5, Some(Winner::Program)),
+        (16.0, 50, Some(Winner::Sampling)),
+    ] {
+        let program = measured(cost, lost, 1000);
+        assert_eq!(
+            winner(&program, &sampling, &fanouts),
+            expected,
+            "{cost}, {lost}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn exact_copy_of_a_fixed_fanout_neither_wins_nor_loses() {
+    let program = Imitation {
+        spec: "sample:among=neighbors,fanout={}",
+        overhead: 1.0,
+    };
+    for seed in 0..test_size(1, 5) {
+        let found = finish(
+            question("1..3", "nodes = 9, topology = 'grid'"),
+            &program,
+            seed,
+        );
+        let text = found.comparison().unwrap();
+        assert!(
+            text.starts_with("Neither") && text.contains("With a fanout of 2"),
+            "{seed}: {text}"
+        );
     }
 }
 
 #[test]
 #[ignore = "slow"]
 fn exact_copy_of_sampling_neither_wins_nor_loses() {
-    // A coarse step overshoots the target. The last setting is flooding, which loses no value.
+    // A coarse step overshoots the target. The last setting is flooding, which loses no value. On
+    // a line, no fixed fanout can do better than a probability.
     for (step, seed) in [0.25, 0.5]
         .into_iter()
         .cartesian_product(0..test_size(1, 5))
     {
-        let mut curve = question("0..1", "nodes = 5");
+        let mut curve = question("0..1", "nodes = 3, topology = 'line'");
+        curve.question.sampling.target = 0.4;
         curve.question.candidates = curve.question.candidates.with_step(step, "x").unwrap();
-        let found = finish(curve, &EXACT_COPY, seed);
+        let program = Imitation {
+            spec: "sample:among=neighbors,probability={}",
+            ..EXACT_COPY
+        };
+        let found = finish(curve, &program, seed);
 
         let text = found.comparison().unwrap();
         assert!(
@@ -194,6 +239,10 @@ fn program_without_a_loss_is_credited_with_the_lower_end_of_its_interval() {
         let text = found.comparison().unwrap();
         assert_eq!(winner_of(&found), expected, "{text}");
         assert!(text.contains("at least 99.75%"), "{text}");
+
+        // The model takes 5 ms, and sampling 2 ms. That is mentioned only if the model wins.
+        let is_winner = expected == Some(Winner::Program);
+        assert_eq!(text.contains("is slower"), is_winner, "{text}");
     }
 }
 

@@ -113,8 +113,6 @@ enum Kind {
     Measured,
     /// A colored line without dots.
     Line,
-    /// A faint, colored line without dots, which shows nothing that was measured.
-    Guess,
     /// Colored dots and error bars without a line.
     Scattered,
     /// A colored, dashed line across the chart, at the height of the only point.
@@ -187,13 +185,6 @@ impl Series {
     pub(super) fn line(name: &str, points: Vec<Point>) -> Series {
         Series {
             kind: Kind::Line,
-            ..Series::measured(name, points)
-        }
-    }
-
-    pub(super) fn guess(name: &str, points: Vec<Point>) -> Series {
-        Series {
-            kind: Kind::Guess,
             ..Series::measured(name, points)
         }
     }
@@ -275,7 +266,6 @@ impl Chart {
                             li.reference { (series.name) }
                         } @else {
                             li.baseline[series.kind == Kind::Baseline].line[series.kind == Kind::Line]
-                                .guess[series.kind == Kind::Guess]
                                 style={ "--color:rgb(" (red) " " (green) " " (blue) ")" } { (series.name) }
                         }
                     }
@@ -356,9 +346,6 @@ impl Chart {
                 let line = LineSeries::new(positions.clone(), color.stroke_width(LINE_WIDTH));
                 chart.draw_series(line)?;
             }
-            Kind::Guess => {
-                chart.draw_series(LineSeries::new(positions.clone(), color.mix(0.4)))?;
-            }
             Kind::Baseline => {
                 let ends = [self.x.range.start, self.x.range.end].map(|x| (x, points[0].y));
                 let style = color.stroke_width(LINE_WIDTH);
@@ -384,7 +371,7 @@ impl Chart {
                 }))?;
                 (DOT_RADIUS, color.filled())
             }
-            Kind::Line | Kind::Guess | Kind::Baseline => return Ok(()),
+            Kind::Line | Kind::Baseline => return Ok(()),
             Kind::Reference | Kind::Rings => (RING_RADIUS, BLACK.into()),
         };
         chart.draw_series(positions.map(|position| Circle::new(position, radius, style)))?;

@@ -30,6 +30,7 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
         program,
         compared,
         sampling,
+        fanouts,
         flooding,
         lowest,
     } = curve.cost_curves()?;
@@ -60,13 +61,25 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
     }
     labels.retain(|label| label.point.y >= bottom);
 
-    let own_line = line(&own, bottom);
+    let dots: Vec<Point> = own
+        .iter()
+        .copied()
+        .filter(|point| point.y >= bottom)
+        .collect();
+    let rings: Vec<Point> = fanouts
+        .iter()
+        .filter_map(point)
+        .filter(|point| point.y >= bottom)
+        .collect();
     let other_line = line(&other, bottom);
-    let visible = own_line.iter().chain(&other_line).chain(&flooding);
+    let visible = dots
+        .iter()
+        .chain(&rings)
+        .chain(&other_line)
+        .chain(&flooding);
     let x = Axis::compact(visible.map(|point| point.x).chain([own[compared].x]));
     let y = Axis::tight([bottom, 100.0].into_iter());
 
-    let dots = own.into_iter().filter(|point| point.y >= bottom).collect();
     let target = curve.target();
     let series = vec![
         Series::line(
@@ -74,9 +87,8 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
             other_line,
         )
         .with_color(SAMPLING_COLOR),
+        Series::rings(&format!("{SAMPLING} with a fixed fanout"), rings),
         Series::scattered("your node; a bar shows the margin of error", dots)
-            .with_color(PROGRAM_COLOR),
-        Series::guess("your node, guessed between its settings", own_line)
             .with_color(PROGRAM_COLOR),
         Series::scattered(FLOODING, Vec::from_iter(flooding)).with_color(FLOODING_COLOR),
         Series::baseline(
@@ -86,7 +98,7 @@ pub(super) fn chart(curve: &Curve) -> Option<Chart> {
         .with_color(GRAY),
     ];
 
-    let title = "Reliability against cost. A dot to the left of the curve of sample is cheaper.";
+    let title = "Reliability against cost. At the same height, further left is cheaper.";
     let chart = Chart::new(
         title.to_owned(),
         "messages per value",
@@ -108,8 +120,6 @@ fn point(performance: &Performance) -> Option<Point> {
 ///
 /// The line is interpolated in the logarithm of the loss, because each further message removes
 /// about the same share of the remaining losses. Straight segments would lie below the true curve.
-/// A program with few measured settings would then look worse than sampling, even if it behaved
-/// identically.
 fn line(points: &[Point], bottom: f64) -> Vec<Point> {
     let log_loss = |y: f64| libm::log(100.0 - y + LOSS_OFFSET);
 

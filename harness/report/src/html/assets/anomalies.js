@@ -8,6 +8,13 @@ export function firstAnomaly({ report }) {
   return report.causes?.[0]?.anomalies[0] ?? -1;
 }
 
+/** Returns the example value of the cause whose first anomaly has this index, or -1. */
+export function exampleValue({ report, exampleValues, propagation }, index) {
+  const value = exampleValues[report.causes.findIndex((cause) => cause.anomalies[0] === index)] ?? -1;
+  // The report of a very large run leaves out some values.
+  return value < propagation?.values.count ? value : -1;
+}
+
 /**
  * Returns the event at which an anomaly or violation became visible, or -1. Among the events at
  * its time, that is the last one that is evidence for it, or else the last one of all.

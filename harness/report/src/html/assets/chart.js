@@ -55,7 +55,7 @@ export function chart(run, container, options) {
       dataTable.refresh();
     },
     margin(context, { left, scale }) {
-      for (const value of scale.ticks) drawText(context, format(value), left - 6, scale.y(value), { color: "--muted", align: "right" });
+      for (const value of scale.ticks) drawText(context, tickLabel(value, format), left - 6, scale.y(value), { color: "--muted", align: "right" });
     },
     hitTest(x, y, frame) {
       const point = nearestPoint(drawn, x, y);
@@ -71,6 +71,12 @@ export function chart(run, container, options) {
   const dataTable = lazyTable("Show as table", () => ({ caption: `${title}, ${unit}`, headers, rows: Array.from(data.x, row) }));
   if (headers.length > 1) figure.append(dataTable.box);
   return plot;
+}
+
+/** Formats a tick. A count of millions is shortened to `25M`, because it would not fit the margin. */
+function tickLabel(value, format) {
+  if (format !== formatCount || value < 1e6) return format(value);
+  return value.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 });
 }
 
 /** Returns the only value that a chart of the whole run shows, or null if there are several. */

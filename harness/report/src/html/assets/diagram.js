@@ -231,6 +231,7 @@ class Diagram {
     drawTracks(context, frame, layout, node);
     context.globalAlpha = fade;
     for (const { index, box } of scene.operations) drawOperation(context, run, index, box);
+    context.globalAlpha = 1;
     if (!scene.density) drawArrows(context, frame, scene.arrows, fade);
     else if (!path) drawDensity(context, frame, layout, scene.density);
     drawLogMarks(context, scene.logs);

@@ -1,7 +1,8 @@
 // Connects the causes and violations that `findings.rs` renders to the tabs that show them.
 
+import { exampleValue } from "./anomalies.js";
 import { CELLS, cellState } from "./matrix.js";
-import { showAnomaly, showIncident } from "./navigation.js";
+import { showAnomaly, showCause, showIncident } from "./navigation.js";
 import { hasPaths } from "./path.js";
 import { view } from "./view.js";
 
@@ -25,13 +26,16 @@ export function proofTab(run, index) {
 
 /** Returns true if the timeline can show the anomaly with this index. */
 function isLocated(run, index) {
-  return run.report.anomalies[index].time_ns != null || (hasPaths(run) && run.anomalyValue(index) >= 0);
+  return run.report.anomalies[index].time_ns != null || (hasPaths(run) && (run.anomalyValue(index) >= 0 || exampleValue(run, index) >= 0));
 }
 
 /** Makes the causes, their examples and the violations selectable. */
 export function mountFindings(run) {
+  // The anomaly that the user has picked from a list. Any other anomaly stands for its cause.
+  let picked = -1;
+  const show = (index) => (index === picked ? showAnomaly(run, index) : showCause(run, index));
   const select = (index) => {
-    showAnomaly(run, index);
+    show(index);
     // A user who is reading the timeline stays there.
     if (view.tab !== "timeline" || !isLocated(run, index)) view.setTab(proofTab(run, index));
   };
@@ -42,10 +46,11 @@ export function mountFindings(run) {
       const link = event.target.closest("a[href]") ?? cause.querySelector(".cause:not(.current) > a[href]");
       if (!link) return;
       event.preventDefault();
+      picked = link.closest("li") ? linkedAnomaly(link) : -1;
       select(linkedAnomaly(link));
     });
     cause.querySelector(".jump").addEventListener("click", () => {
-      showAnomaly(run, view.selection.anomaly);
+      show(view.selection.anomaly);
       view.setTab("timeline");
     });
   }

@@ -6,7 +6,7 @@ import { defaultAxisName, hasEventOrder } from "./axis.js";
 import { onPrint } from "./canvas.js";
 import { build } from "./dom.js";
 import { mountDiagram } from "./diagram.js";
-import { showAnomaly, showExcerpt, showFirstOperations } from "./navigation.js";
+import { showCause, showExcerpt, showFirstOperations } from "./navigation.js";
 import { isMessageEvent } from "./events.js";
 import { mountFindings, proofTab } from "./findings.js";
 import { mountLatency } from "./latency.js";
@@ -69,8 +69,8 @@ async function start() {
 }
 
 /**
- * Opens the evidence for the first cause. If there is none, opens the tab of values or of
- * operations.
+ * Opens the evidence for the first cause. If there is none, opens the flame graph, or else the tab
+ * of values or of operations.
  */
 function showAnswer(run) {
   view.setEnd(run.end);
@@ -80,13 +80,14 @@ function showAnswer(run) {
 
   const anomaly = firstAnomaly(run);
   if (anomaly >= 0) {
-    showAnomaly(run, anomaly);
+    showCause(run, anomaly);
     view.setTab(proofTab(run, anomaly));
     return;
   }
 
   showFirstOperations(run);
-  if (hasPaths(run)) view.setTab("values");
+  if (tabIds().includes("flame")) view.setTab("flame");
+  else if (hasPaths(run)) view.setTab("values");
   else view.setTab(run.operations.count > 0 ? "operations" : "timeline");
 }
 

@@ -43,6 +43,7 @@ export async function loadRun(read = embeddedReader()) {
     events,
     propagation: header.propagation && readPropagation(file, header),
     anomalyValue: (anomaly) => header.anomaly_values[anomaly] ?? -1,
+    exampleValues: header.example_values,
     latencyLimits: header.latency_limits,
     uptimes: readUptimes(events, nodes.length, header.end),
     topology: header.topology && readTopology(file, header),

@@ -1,6 +1,6 @@
 // Navigation: selects a value, message, operation, event or time, and moves the window to it.
 
-import { anomalyEvent } from "./anomalies.js";
+import { anomalyEvent, exampleValue } from "./anomalies.js";
 import { defaultAxisName, diagramAxis, hasEventOrder } from "./axis.js";
 import { lowerBound } from "./bins.js";
 import { assignColumns, excerptMask, isMessageEvent, isOperationEvent } from "./events.js";
@@ -109,9 +109,27 @@ export function showAnomaly(run, index) {
   const anomaly = run.report.anomalies[index];
   const value = run.anomalyValue(index);
   view.select({ anomaly: index });
-  if (value >= 0 && hasPaths(run)) showPath(run, value, run.endpointIndex(anomaly.node));
+  if (anomaly.kind === "message-storm") showStorm(run);
+  else if (value >= 0 && hasPaths(run)) showPath(run, value, run.endpointIndex(anomaly.node));
   else if (anomaly.time_ns != null) showIncident(run, anomaly, index);
   else showFirstOperations(run);
+}
+
+/**
+ * Selects the anomaly with this index. If it is the first of a cause, follows the value that the
+ * cause's explanation uses as its example.
+ */
+export function showCause(run, index) {
+  showAnomaly(run, index);
+
+  const value = exampleValue(run, index);
+  if (value >= 0 && value !== run.anomalyValue(index) && hasPaths(run)) showPath(run, value, -1);
+}
+
+/** Shows all messages of the run. The path of the repeated value would leave out its copies. */
+function showStorm(run) {
+  showFirstOperations(run);
+  view.order.reset();
 }
 
 /**

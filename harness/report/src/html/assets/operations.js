@@ -109,13 +109,21 @@ export function operationLanes(run) {
   return lanes.map((lane) => ({ ...lane, starts: Float64Array.from(lane.rows, (index) => operations.invoked[index]) }));
 }
 
+/** Counts the operations as the summary does, and separately the requests that it leaves out. */
+function describeCount({ operations, report }) {
+  const counted = Math.min(operations.count, report.metrics?.["ops.count"] ?? Infinity);
+  const extra = operations.count - counted;
+  const text = pluralize(counted, "operation");
+  return extra > 0 ? `${text}, and ${pluralize(extra, "extra request")} with which Swelkie checked the nodes` : text;
+}
+
 /** Appends the timeline of operations to `container`. */
 export function mountOperations(run, container) {
   const { operations } = run;
   const lanes = operationLanes(run);
   const height = Math.max(1, Math.min(18, Math.floor(480 / lanes.length)));
   const announcement = build("p", { class: "announcement", role: "status" });
-  const { figure } = buildFigure("Clients", `${pluralize(operations.count, "operation")}, one lane per client, grouped by node`, legend(operationLegend(run)));
+  const { figure } = buildFigure("Clients", `${describeCount(run)}; one lane per client, grouped by node`, legend(operationLegend(run)));
   const next = (direction) => {
     const { operation } = view.selection;
     const lane = lanes.find((candidate) => candidate.rows.includes(operation)) ?? lanes[0];

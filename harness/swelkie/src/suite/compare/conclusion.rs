@@ -7,7 +7,7 @@
 //! With `--all`, the conclusion normally recommends strategies instead.
 
 use itertools::Itertools as _;
-use swelkie_protocol::text::{counted, list, quantity};
+use swelkie_protocol::text::{counted, list, quantity, three_digits};
 use swelkie_protocol::units::percent;
 
 use super::evidence::{acknowledged, is_lower, most_reliable, refuses_more};
@@ -72,6 +72,16 @@ impl Ranking<'_> {
         };
         Conclusion { sentences, advice }
     }
+}
+
+/// The reason why a contender is not among the most reliable ones.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Shortfall {
+    Failed,
+    Unknown,
+    Skipped,
+    RefusedValues,
+    LostValues { is_cheaper: bool },
 }
 
 /// Writes the sentences of a [`Conclusion`].
@@ -215,7 +225,7 @@ impl Writer<'_> {
     /// Returns a sentence that says why the other `nodes` are not among the `reliable` ones, or
     /// `None` if all of them are.
     fn describe_others(&self, nodes: &[&TestResults], reliable: &[&TestResults]) -> Option<String> {
-        let mut groups: Vec<(&str, Vec<&TestResults>)> = Vec::new();
+        let mut groups: Vec<(Shortfall, Vec<&TestResults>)> = Vec::new();
         for &node in nodes {
             if reliable
                 .iter()
@@ -223,31 +233,60 @@ impl Writer<'_> {
             {
                 continue;
             }
-            let predicate = self.describe_shortfall(node, nodes, reliable);
-            match groups.iter_mut().find(|(other, _)| *other == predicate) {
+            let shortfall = self.find_shortfall(node, nodes, reliable);
+            match groups.iter_mut().find(|(other, _)| *other == shortfall) {
                 Some((_, members)) => members.push(node),
-                None => groups.push((predicate, vec![node])),
+                None => groups.push((shortfall, vec![node])),
             }
         }
 
         let mut clauses = groups
             .iter()
-            .map(|(predicate, members)| format!("{} {predicate}", self.names(members)));
+            .map(|(shortfall, members)| self.describe_shortfall(*shortfall, members));
         (!groups.is_empty()).then(|| clauses.join("; ") + ".")
     }
 
-    /// Says why `node` is not in `reliable`, as the predicate of a sentence. `nodes` are all
-    /// contenders.
-    fn describe_shortfall(
+    /// Returns a clause that says that `nodes` have this `shortfall`.
+    fn describe_shortfall(&self, shortfall: Shortfall, nodes: &[&TestResults]) -> String {
+        let mut text = self.names(nodes);
+        match shortfall {
+            Shortfall::Failed => text += " failed",
+            Shortfall::Unknown => text += " had a run without a verdict",
+            Shortfall::Skipped => text += " did not finish a run",
+            Shortfall::RefusedValues => text += " acknowledged fewer values",
+            Shortfall::LostValues { is_cheaper } => {
+                if is_cheaper {
+                    text += " sent fewer messages";
+                    let costs = nodes
+                        .iter()
+                        .map(|node| Some(messages_per_value(node)?.median));
+                    if let Some(range) = format_range(costs, three_digits) {
+                        text += &format!(" ({range} per value)");
+                    }
+                    text += ", but";
+                }
+
+                text += " lost more values";
+                let shares = nodes.iter().map(|node| reached_all(node));
+                if let Some(range) = format_range(shares, percent) {
+                    text += &format!(" ({range} reached all nodes)");
+                }
+            }
+        }
+        text
+    }
+
+    /// Returns the reason why `node` is not in `reliable`. `nodes` are all contenders.
+    fn find_shortfall(
         &self,
         node: &TestResults,
         nodes: &[&TestResults],
         reliable: &[&TestResults],
-    ) -> &'static str {
+    ) -> Shortfall {
         match ContenderOutcome::of(node) {
-            ContenderOutcome::Failed => return "failed",
-            ContenderOutcome::Unknown => return "had a run without a verdict",
-            ContenderOutcome::Skipped => return "did not finish a run",
+            ContenderOutcome::Failed => return Shortfall::Failed,
+            ContenderOutcome::Unknown => return Shortfall::Unknown,
+            ContenderOutcome::Skipped => return Shortfall::Skipped,
             ContenderOutcome::Passed | ContenderOutcome::LostValues => {}
         }
 
@@ -255,16 +294,12 @@ impl Writer<'_> {
             .iter()
             .filter(|other| ContenderOutcome::of(other).is_comparable());
         if measured.any(|other| refuses_more(node, other)) {
-            return "acknowledged fewer values";
+            return Shortfall::RefusedValues;
         }
         let is_cheaper = reliable
             .iter()
             .all(|other| is_lower(node, other, RankingMetric::Messages, self.ranking.source));
-        if is_cheaper {
-            "sent fewer messages, but lost more values"
-        } else {
-            "lost more values"
-        }
+        Shortfall::LostValues { is_cheaper }
     }
 
     /// Recommends the [`FIRST_CHOICE`], and the `strategies` that improve on it. Returns `None` if the
@@ -360,6 +395,16 @@ fn leaders<'a>(
     nodes
         .filter(|node| !is_lower(best, node, metric, source))
         .collect()
+}
+
+/// Formats the range of `figures`, as in `3 to 5`. Returns `None` if any of them is unknown.
+fn format_range(
+    figures: impl Iterator<Item = Option<f64>>,
+    format: fn(f64) -> String,
+) -> Option<String> {
+    let figures: Vec<f64> = figures.collect::<Option<_>>()?;
+    let (lowest, highest) = figures.into_iter().minmax().into_option()?;
+    Some([lowest, highest].map(format).iter().dedup().join(" to "))
 }
 
 /// Describes the share of the values of `nodes` that reached all nodes, as the predicate of a sentence.

@@ -9,8 +9,8 @@ use swelkie_checkers::{AnomalyKind, ViolationKind};
 use swelkie_lab::experiment::html::tradeoff::{self, Contender, Tradeoff};
 use swelkie_protocol::Priority;
 use swelkie_protocol::text::{counted, excerpt, grouped, list, table, three_digits};
-use swelkie_protocol::units::{exact_fraction, percent};
-use swelkie_report::page::{Badge, Page};
+use swelkie_protocol::units::percent;
+use swelkie_report::page::{Badge, Fact, Page};
 use swelkie_report::shell;
 use swelkie_report::suite::ComparisonParts;
 use swelkie_report::summary::{self, BAD, SummaryWriter, UNDECIDED, safe};
@@ -215,9 +215,6 @@ impl Ranking<'_> {
         if !self.is_complete() {
             summary.headline = format!("{INCOMPLETE}\n{}", summary.headline);
         }
-        summary
-            .notes
-            .insert(0, format!("Conditions: {}.", self.conditions()));
         summary.notes.extend(self.saturated_samples());
         summary
             .notes
@@ -242,7 +239,9 @@ impl Ranking<'_> {
             charts: tradeoff::figures(&self.tradeoffs()),
             lossy,
         };
-        summary.comparison_page(&parts, store)
+        let mut page = summary.comparison_page(&parts, store);
+        page.facts.push(Fact::new("conditions", self.conditions()));
+        page
     }
 
     /// Returns the badge of the page, or `None` unless a contender failed or the results are
@@ -328,11 +327,11 @@ impl Ranking<'_> {
             }
             parts.push(part);
         }
-        parts.push(format!("{} latency", spec.latency()));
-        parts.extend(
-            spec.loss
-                .map(|loss| format!("{} loss", exact_fraction(loss))),
-        );
+        // Take the network from a run, because a schedule can override the options.
+        if let Some(report) = nodes.iter().flat_map(reports).next() {
+            parts.push(format!("{} latency", report.spec.latency()));
+            parts.extend(report.run.link_conditions.iter().map(|text| safe(text)));
+        }
         parts.extend(spec.nemesis().iter().map(|kind| kind.name().to_owned()));
         if spec.is_set(Key::Faults) {
             parts.push("scheduled faults".to_owned());
