@@ -40,9 +40,12 @@ const MAX_LISTED_INTERVALS: usize = 4;
 /// (unknown), and the anomalies of [`liveness`].
 #[must_use]
 pub fn check(history: &History, prefix: &str) -> Verdict {
-    let mut unreadable = Findings::default();
-    let sums = PossibleSums::new(history, &mut unreadable);
-    let (wrong_sums, wrong_values) = find_wrong_sums(history, &sums, &mut unreadable);
+    if let Some(verdict) = unreadable_add(history) {
+        return verdict;
+    }
+
+    let sums = PossibleSums::new(history);
+    let (wrong_sums, wrong_values) = find_wrong_sums(history, &sums);
 
     let mut verdict = Verdict::valid();
     // If only the bounds of the sums are known, a read outside them is still wrong, but one within
@@ -77,25 +80,34 @@ pub fn check(history: &History, prefix: &str) -> Verdict {
     check_bounds(history, prefix, &wrong_values, &mut verdict);
     liveness::check_with_final_reads(history, &mut verdict);
 
-    if let Some(&index) = unreadable.examples.first() {
-        let text = format!(
-            "{} operations cannot be checked because their value is not an integer",
-            unreadable.count
-        );
-        let anomaly = Anomaly::new(AnomalyKind::Unreadable, text).with_operations([index]);
-        verdict.add_anomaly(Validity::Unknown, anomaly);
-    }
-
     write_metrics(history, &sums, prefix, &mut verdict.metrics);
-    verdict
+    verdict.merge(check_read_types(history))
+}
+
+fn unreadable_add(history: &History) -> Option<Verdict> {
+    Verdict::of_unreadable_write(history, "add", |add| matches!(add.input, Value::Int(_)))
+}
+
+/// Reports the first successful read that did not return an integer.
+fn check_read_types(history: &History) -> Verdict {
+    let Some((index, _)) = reads(history).find(|(_, read)| !matches!(read.output, Value::Int(_)))
+    else {
+        return Verdict::valid();
+    };
+    let text = format!("the read in operation {index} did not return an integer");
+    Verdict::unreadable(index, text)
 }
 
 /// Checks a history without final reads, in which only an `impossible-read` can be found.
 #[must_use]
 pub fn check_unfinished(history: &History, prefix: &str) -> Verdict {
+    if let Some(verdict) = unreadable_add(history) {
+        return verdict;
+    }
+
     let mut verdict = Verdict::valid();
     check_bounds(history, prefix, &BTreeSet::new(), &mut verdict);
-    verdict
+    verdict.merge(check_read_types(history))
 }
 
 /// Checks that each read includes every add that was acknowledged before the read began, as Jepsen's
@@ -105,6 +117,10 @@ pub fn check_unfinished(history: &History, prefix: &str) -> Verdict {
 /// Reports `stale-read` (invalid), and `never-read` (unknown) if no read follows an acknowledged add.
 #[must_use]
 pub fn check_fresh(history: &History, prefix: &str) -> Verdict {
+    if let Some(verdict) = unreadable_add(history) {
+        return verdict;
+    }
+
     let delta_of = |add: &Operation| match add.input {
         Value::Int(delta) if add.outcome != Outcome::Fail => i128::from(delta),
         _ => 0,
@@ -215,7 +231,7 @@ pub fn has_converged(history: &History) -> bool {
 /// Returns `true` if a final read may return `sum`.
 #[must_use]
 pub fn is_possible_sum(history: &History, sum: i64) -> bool {
-    PossibleSums::new(history, &mut Findings::default()).contains(sum)
+    PossibleSums::new(history).contains(sum)
 }
 
 /// Returns `true` if all final reads of the checked nodes returned the same sum.
@@ -330,13 +346,11 @@ fn check_agreement(history: &History, prefix: &str, verdict: &mut Verdict) {
 fn find_wrong_sums(
     history: &History,
     sums: &PossibleSums,
-    unreadable: &mut Findings<usize>,
 ) -> (Findings<(usize, i64)>, BTreeSet<i64>) {
     let mut wrong_values = BTreeSet::new();
     let mut wrong_sums = Findings::default();
     for (index, read) in reads(history) {
         let Value::Int(value) = read.output else {
-            unreadable.push(index);
             continue;
         };
 
@@ -372,7 +386,7 @@ fn is_excused_by_tie(history: &History, read: usize, value: i64) -> bool {
         return false;
     }
 
-    let mut adds = Adds::collect(history, &mut Findings::default());
+    let mut adds = Adds::collect(history);
     adds.indeterminate_deltas.extend(reversals);
     PossibleSums::from_adds(adds).contains(value)
 }
@@ -411,14 +425,12 @@ fn check_bounds(
 
     let mut bounds = Interval { low: 0, high: 0 };
     let mut impossible = Findings::default();
-    'reads: for (rank, (index, read)) in history.completed().enumerate() {
+    for (rank, (index, read)) in history.completed().enumerate() {
         while let Some(add) = adds.next_if(|add| add.prior_completions <= rank) {
-            // Stop at an unreadable add, after which the counter can have any value.
-            let Value::Int(delta) = add.input else {
-                break 'reads;
-            };
-            bounds.low += i128::from(delta.min(0));
-            bounds.high += i128::from(delta.max(0));
+            if let Value::Int(delta) = add.input {
+                bounds.low += i128::from(delta.min(0));
+                bounds.high += i128::from(delta.max(0));
+            }
         }
 
         if let ("read", Outcome::Ok, &Value::Int(value)) = (read.f, read.outcome, &read.output)
@@ -566,15 +578,10 @@ struct Adds {
 }
 
 impl Adds {
-    /// Collects the adds, and puts the indices of those without an integer delta in `unreadable`.
-    fn collect(history: &History, unreadable: &mut Findings<usize>) -> Adds {
+    fn collect(history: &History) -> Adds {
         let mut adds = Adds::default();
-        for (index, operation) in history.operations.iter().enumerate() {
-            if operation.f != "add" {
-                continue;
-            }
-            let Value::Int(delta) = operation.input else {
-                unreadable.push(index);
+        for operation in &history.operations {
+            let ("add", &Value::Int(delta)) = (operation.f, &operation.input) else {
                 continue;
             };
 
@@ -592,10 +599,9 @@ impl Adds {
 }
 
 impl PossibleSums {
-    /// Computes the sums of the adds in `history`. An add whose delta is not an integer is left
-    /// out, and its index is added to `unreadable`.
-    fn new(history: &History, unreadable: &mut Findings<usize>) -> PossibleSums {
-        PossibleSums::from_adds(Adds::collect(history, unreadable))
+    /// Computes the sums of the adds in `history`.
+    fn new(history: &History) -> PossibleSums {
+        PossibleSums::from_adds(Adds::collect(history))
     }
 
     fn from_adds(mut adds: Adds) -> PossibleSums {
@@ -677,7 +683,7 @@ impl PossibleSums {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
+    use crate::testing::{HistoryBuilder, Span, assert_verdict, fail, info, ok, pending};
     use proptest::prelude::*;
     use swelkie_testing::test_size;
 
@@ -767,6 +773,7 @@ mod tests {
             let verdict = check(&history, "");
             let found = verdict.anomalies.iter().map(|each| each.kind.as_str());
             assert_eq!(found.collect_vec(), anomalies, "{rounds:?}");
+            assert_eq!(verdict.validity == Validity::Invalid, !anomalies.is_empty());
             let warned = verdict.warnings.iter().map(|each| each.kind);
             assert_eq!(warned.collect_vec(), warnings, "{rounds:?}");
             assert_eq!(
@@ -802,6 +809,8 @@ mod tests {
         add(&mut builder, 2, ok(1, 2));
         builder.read_counter(0, Phase::Main, ok(3, 4), 2);
         builder.read_counter(0, Phase::Main, ok(5, 6), 1);
+        assert_eq!(backward_reads(&builder.build()), 1);
+
         builder.incarnations[0] = 1;
         builder.read_counter(0, Phase::Main, ok(7, 8), 0);
         builder.read_counter(0, Phase::Final, ok(9, 10), 2);
@@ -865,7 +874,7 @@ mod tests {
         for index in 0..100_000_i64 {
             add(&mut builder, index % 10 - 5, pending(1));
         }
-        let sums = PossibleSums::new(&builder.build(), &mut Findings::default());
+        let sums = PossibleSums::new(&builder.build());
         assert_eq!(
             sums.intervals,
             [Interval {
@@ -879,7 +888,7 @@ mod tests {
         for _ in 0..adds {
             add(&mut builder, 4, pending(1));
         }
-        let sums = PossibleSums::new(&builder.build(), &mut Findings::default());
+        let sums = PossibleSums::new(&builder.build());
         let multiple = 4 * (adds / 2 + 1);
         assert!(sums.contains(multiple) && !sums.contains(multiple + 2));
     }
@@ -896,6 +905,65 @@ mod tests {
         assert_eq!(check_counter(&adds, &[1]).validity, Validity::Valid);
         assert_eq!(check_counter(&adds, &[i64::MAX]).validity, Validity::Valid);
         assert_eq!(check_counter(&adds, &[2]).validity, Validity::Invalid);
+    }
+
+    #[test]
+    fn too_many_sums_are_unknown() {
+        // Each add doubles the number of sums. All of them are even, so no two form an interval.
+        let powers = 1..=MAX_INTERVALS.ilog2() + 1;
+        let adds = powers.map(|power| (1 << power, pending(1))).collect_vec();
+        assert_verdict(
+            &check_counter(&adds, &[1]),
+            Validity::Unknown,
+            &["too-many-sums"],
+        );
+    }
+
+    #[test]
+    fn unreadable_add_may_explain_any_read() {
+        let mut builder = HistoryBuilder::new(1);
+        builder.operation(0, "add", Value::Nothing, ok(1, 2), Value::Nothing);
+        builder.read_counter(0, Phase::Final, ok(3, 4), 7);
+        for checker in [check, check_unfinished, check_fresh] {
+            assert_verdict(
+                &checker(&builder.build(), ""),
+                Validity::Unknown,
+                &["unreadable"],
+            );
+        }
+    }
+
+    #[test]
+    fn unreadable_read_is_unknown_and_hides_no_violation() {
+        for checker in [check, check_unfinished] {
+            let mut builder = HistoryBuilder::new(1);
+            builder.operation(0, "read", Value::Nothing, ok(1, 2), Value::Nothing);
+            builder.read_counter(0, Phase::Final, ok(5, 6), 0);
+            assert_verdict(
+                &checker(&builder.build(), ""),
+                Validity::Unknown,
+                &["unreadable"],
+            );
+
+            builder.read_counter(0, Phase::Main, ok(3, 4), 7);
+            assert_verdict(
+                &checker(&builder.build(), ""),
+                Validity::Invalid,
+                &["impossible-read", "unreadable"],
+            );
+        }
+    }
+
+    #[test]
+    fn freshness_needs_a_read_after_an_add() {
+        let mut builder = HistoryBuilder::new(1);
+        add(&mut builder, 1, ok(1, 3));
+        builder.read_counter(0, Phase::Main, ok(2, 4), 0);
+        assert_verdict(
+            &check_fresh(&builder.build(), ""),
+            Validity::Unknown,
+            &["never-read"],
+        );
     }
 
     fn span() -> impl Strategy<Value = Span> {

@@ -375,7 +375,7 @@ fn is_unimplemented(operation: &Operation) -> bool {
 mod tests {
     use super::*;
     use crate::Value;
-    use crate::testing::{HistoryBuilder, fail, ok, pending};
+    use crate::testing::{HistoryBuilder, assert_verdict, fail, ok, pending};
 
     /// Checks a sequence of operations, each a name and `ok`, `pending` or an error kind.
     fn verdict(operations: &[(&'static str, &str)]) -> Verdict {
@@ -440,8 +440,7 @@ mod tests {
             ("timeout", "not-supported", Validity::Invalid),
         ] {
             let verdict = verdict(&[("get", "ok"), ("put", first), ("put", second)]);
-            assert_eq!(verdict.validity, expected, "{first}, {second}");
-            assert_eq!(verdict.anomalies[0].kind, AnomalyKind::NeverSucceeded);
+            assert_verdict(&verdict, expected, &["never-succeeded"]);
         }
     }
 
@@ -450,5 +449,27 @@ mod tests {
         let verdict = verdict(&[("assign", "not-supported"), ("put", "ok"), ("get", "ok")]);
         assert_eq!(verdict.validity, Validity::Invalid);
         assert_eq!(verdict.anomalies[0].kind, AnomalyKind::NeverSucceeded);
+    }
+
+    #[test]
+    fn lenient_checks_still_need_successful_operations() {
+        let mut builder = History::builder();
+        let failed = builder.invoke(0, "f", ()).fail(0, "abort").build();
+        let succeeded = builder.invoke(0, "f", ()).ok(0, ()).build();
+
+        for verdict in [
+            check_any_succeeded(&History::default()),
+            check_any_succeeded(&failed),
+            check_written_and_read(&failed, |_| Role::ReadWrite),
+            check_written_and_read(&succeeded, |_| Role::Read),
+            check_written_and_read(&succeeded, |_| Role::Write),
+        ] {
+            assert_verdict(&verdict, Validity::Unknown, &["no-operations"]);
+        }
+        assert_eq!(check_any_succeeded(&succeeded), Verdict::valid());
+        assert_eq!(
+            check_written_and_read(&succeeded, |_| Role::ReadWrite),
+            Verdict::valid()
+        );
     }
 }

@@ -103,3 +103,33 @@ fn describe(origin: &Origin, race: &DataRace) -> String {
     }
     text + "\nthe node's stderr has the full report of Go's race detector"
 }
+
+#[cfg(test)]
+mod tests {
+    use swelkie_protocol::Time;
+
+    use super::*;
+    use crate::testing::assert_verdict;
+
+    #[test]
+    fn race_is_invalid_and_reported_once() {
+        let origin = Origin {
+            node: "n0".into(),
+            incarnation: 0,
+            time: Time::ZERO,
+        };
+        for is_with_init in [false, true] {
+            let mut races = DataRaces::default();
+            assert_eq!(races.check(), Verdict::valid());
+
+            let race = DataRace {
+                identity: None,
+                accesses: Vec::new(),
+                is_with_init,
+            };
+            races.record(0, &origin, &race);
+            races.record(0, &origin, &race);
+            assert_verdict(&races.check(), Validity::Invalid, &["data-race"]);
+        }
+    }
+}

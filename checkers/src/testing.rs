@@ -1,4 +1,4 @@
-//! A builder for handwritten test histories.
+//! A builder for handwritten test histories, and an assertion on their verdicts.
 //!
 //! Operations can be added in any order. Times are in milliseconds, and values are small integers.
 
@@ -6,6 +6,23 @@ use crate::history::{
     Cause, History, Nanos, NodeRecord, Operation, Outcome, Phase, ReadTracker, Value,
 };
 use crate::value_table::{ValueId, ValueTable};
+use crate::verdict::{Validity, Verdict};
+
+/// Asserts that `verdict` has this `validity`, and anomalies of exactly these `kinds`.
+#[track_caller]
+pub(crate) fn assert_verdict(verdict: &Verdict, validity: Validity, kinds: &[&str]) {
+    let found: Vec<&str> = verdict
+        .anomalies
+        .iter()
+        .map(|each| each.kind.as_str())
+        .collect();
+    assert_eq!(
+        (verdict.validity, &found[..]),
+        (validity, kinds),
+        "{:#?}",
+        verdict.anomalies
+    );
+}
 
 pub(crate) fn ms(milliseconds: u64) -> Nanos {
     milliseconds * 1_000_000

@@ -174,7 +174,7 @@ pub fn register_metrics(catalog: &mut MetricCatalog) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{HistoryBuilder, info, ok};
+    use crate::testing::{HistoryBuilder, assert_verdict, info, ok};
     use proptest::prelude::*;
 
     fn history(ids: &[&str]) -> History {
@@ -258,5 +258,12 @@ mod tests {
             let expected = if has_duplicate { Validity::Invalid } else { Validity::Valid };
             prop_assert_eq!(check(&history).validity, expected);
         }
+    }
+
+    #[test]
+    fn reply_without_an_id_is_unknown() {
+        let mut builder = HistoryBuilder::new(1);
+        builder.operation(0, "generate", Value::Nothing, ok(0, 1), Value::Nothing);
+        assert_verdict(&check(&builder.build()), Validity::Unknown, &["unreadable"]);
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use crate::counterexample::Counterexample;
 use crate::crash::Crash;
 use crate::excuses::{CircumstanceKind, Class, Scope};
-use crate::history::{History, Nanos};
+use crate::history::{History, Nanos, Operation};
 use crate::kinds::AnomalyKind;
 use crate::metrics::Metrics;
 use crate::value_table::ValueId;
@@ -373,6 +373,30 @@ impl Verdict {
     pub fn unknown(kind: impl Into<AnomalyKind>, text: impl Into<String>) -> Verdict {
         let mut verdict = Verdict::valid();
         verdict.add_anomaly(Validity::Unknown, Anomaly::new(kind, text));
+        verdict
+    }
+
+    /// Returns an unknown verdict if `history` has a write named `f` that is not readable.
+    ///
+    /// A checker must then give up instead of skipping the write, because correct reads of what it
+    /// wrote would look like violations.
+    pub(crate) fn of_unreadable_write(
+        history: &History,
+        f: &str,
+        is_readable: impl Fn(&Operation) -> bool,
+    ) -> Option<Verdict> {
+        let index = history
+            .operations
+            .iter()
+            .position(|operation| operation.f == f && !is_readable(operation))?;
+        let text = format!("the argument of the {f} in operation {index} has an unexpected type");
+        Some(Verdict::unreadable(index, text))
+    }
+
+    /// Creates the unknown verdict of a check that gives up at the operation with this `index`.
+    pub(crate) fn unreadable(index: usize, text: String) -> Verdict {
+        let mut verdict = Verdict::unknown(AnomalyKind::Unreadable, text);
+        verdict.anomalies[0].operations.push(index);
         verdict
     }
 

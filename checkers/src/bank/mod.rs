@@ -318,6 +318,12 @@ pub fn totals(history: &History) -> impl Iterator<Item = i128> {
 /// Reports the anomalies in the [module documentation](self), and those of [`liveness`].
 #[must_use]
 pub fn check(history: &History, rules: &Rules) -> Verdict {
+    if let Some(verdict) =
+        Verdict::of_unreadable_write(history, TRANSFER, |each| Transfer::of(each).is_some())
+    {
+        return verdict;
+    }
+
     let (reads, unreadable): (Vec<Read>, Vec<usize>) = reads(history).partition_result();
     let mut verdict = Verdict::valid();
 

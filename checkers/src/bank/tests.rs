@@ -7,7 +7,7 @@ use serde_json::json;
 use swelkie_testing::test_size;
 
 use super::*;
-use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
+use crate::testing::{HistoryBuilder, Span, assert_verdict, fail, info, ok, pending};
 
 const INITIAL: &str = r#"{"0":2,"1":1,"2":0}"#;
 
@@ -271,4 +271,27 @@ fn final_reads_must_agree_and_one_must_succeed() {
         let verdict = check(&builder.build(), &rules(FinalReads::Once));
         assert_ne!(verdict.validity, Validity::Invalid, "{reads:?}");
     }
+}
+
+#[test]
+fn unreadable_transfer_may_explain_any_balances() {
+    let mut builder = HistoryBuilder::new(1);
+    builder.operation(0, TRANSFER, Value::Nothing, ok(0, 1), Value::Nothing);
+    read(&mut builder, ok(2, 3), r#"{"0":3}"#);
+    assert_verdict(&verdict(&builder), Validity::Unknown, &["unreadable"]);
+}
+
+#[test]
+fn unreadable_balances_are_unknown() {
+    let mut builder = HistoryBuilder::new(1);
+    read(&mut builder, ok(0, 1), "[2,1,0]");
+    assert_verdict(&verdict(&builder), Validity::Unknown, &["unreadable"]);
+}
+
+#[test]
+fn missing_final_read_is_unknown() {
+    let mut builder = HistoryBuilder::new(1);
+    read(&mut builder, ok(0, 1), INITIAL);
+    let verdict = check(&builder.build(), &rules(FinalReads::Once));
+    assert_verdict(&verdict, Validity::Unknown, &["no-final-read"]);
 }

@@ -21,11 +21,11 @@ use super::register::{Access, Call, INITIAL, Position, Value};
 use super::search::{SearchResult, with_limit};
 use super::violation::{Rejections, Violation};
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::History;
+use crate::history::{History, Operation, Outcome};
 use crate::kinds::AnomalyKind;
 use crate::liveness;
 use crate::value_table::ValueId;
-use crate::verdict::{Anomaly, Findings, Validity, Verdict};
+use crate::verdict::{Findings, Validity, Verdict};
 
 /// The search steps available to a history of any length: a few seconds.
 const BUDGET: u64 = 1_000_000_000;
@@ -58,6 +58,18 @@ pub fn check_from(history: &History, initial: &str) -> Verdict {
 /// Like [`check_from`], with a budget of `budget` search steps.
 pub(super) fn check_with_budget(history: &History, initial: &str, budget: u64) -> Verdict {
     let accesses = Accesses::parse(history, initial);
+
+    // Give up if an unreadable operation may have changed a value. Without that operation, correct
+    // reads would look like violations.
+    let malformed = &accesses.malformed;
+    if malformed
+        .examples
+        .iter()
+        .any(|&index| may_write(&history.operations[index]))
+    {
+        return unreadable(malformed);
+    }
+
     let KeyResults {
         violations,
         undecided,
@@ -79,8 +91,9 @@ pub(super) fn check_with_budget(history: &History, initial: &str, budget: u64) -
         let anomaly = evidence::undecided(history, &accesses, entries, before);
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
-    if accesses.malformed.count > 0 {
-        verdict.add_anomaly(Validity::Unknown, unreadable(&accesses.malformed));
+    verdict.add_omitted_without_metric(undecided.omitted(history.max_examples()));
+    if malformed.count > 0 {
+        verdict = verdict.merge(unreadable(malformed));
     }
 
     liveness::check(history, &mut verdict);
@@ -192,12 +205,16 @@ fn check_key(
     }
 }
 
-fn unreadable(operations: &Findings<usize>) -> Anomaly {
+fn may_write(operation: &Operation) -> bool {
+    operation.f != "read" && operation.outcome != Outcome::Fail
+}
+
+fn unreadable(operations: &Findings<usize>) -> Verdict {
     let text = format!(
         "{} could not be parsed: expected a read, write or cas with [key, value]",
         counted(operations.count as u64, "operation", "operations")
     );
-    Anomaly::new(AnomalyKind::Unreadable, text).with_operations([operations.examples[0]])
+    Verdict::unreadable(operations.examples[0], text)
 }
 
 /// Renumbers the values of one key densely from [`INITIAL`], so that tables indexed by value grow

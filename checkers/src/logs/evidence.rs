@@ -161,6 +161,20 @@ impl LogFindings {
         let writer = EvidenceWriter { history, parser };
         let mut verdict = Verdict::valid();
 
+        let max = history.max_examples();
+        for (index, error) in self.unreadable.listed(max) {
+            let text = format!("{} cannot be checked: {error}", writer.operation(*index));
+            let anomaly = Anomaly::new(AnomalyKind::Unreadable, text).with_operations([*index]);
+            verdict.add_anomaly(Validity::Unknown, anomaly);
+        }
+        verdict.add_omitted_without_metric(self.unreadable.omitted(max));
+
+        // Report nothing else if an operation is unreadable. It may have sent a value that seems
+        // unexpected, or polled one that seems lost.
+        if self.unreadable.count > 0 {
+            return verdict;
+        }
+
         for kind in VIOLATIONS {
             let findings = self.by_kind.get(&kind).cloned().unwrap_or_default();
             let metric = metric_name(&kind);
@@ -169,7 +183,6 @@ impl LogFindings {
             });
         }
 
-        let max = history.max_examples();
         if let Some(not_polled) = self.by_kind.get(&AnomalyKind::NotPolled) {
             if let Some(timeout) = writer.final_timeout(not_polled.count) {
                 verdict.add_anomaly(Validity::Unknown, timeout);
@@ -181,12 +194,6 @@ impl LogFindings {
             }
         }
 
-        for (index, error) in self.unreadable.listed(max) {
-            let text = format!("{} cannot be checked: {error}", writer.operation(*index));
-            let anomaly = Anomaly::new(AnomalyKind::Unreadable, text).with_operations([*index]);
-            verdict.add_anomaly(Validity::Unknown, anomaly);
-        }
-        verdict.add_omitted_without_metric(self.unreadable.omitted(max));
         verdict
     }
 }

@@ -5,7 +5,8 @@ use serde_json::{Value as Json, json};
 
 use super::*;
 use crate::history::{Outcome, Phase, Value};
-use crate::testing::{HistoryBuilder, Span, fail, info, ok};
+use crate::testing::{HistoryBuilder, Span, assert_verdict, fail, info, ok};
+use crate::verdict::Validity;
 
 /// An operation and its result.
 struct TestOperation {
@@ -56,8 +57,27 @@ impl Log {
         self.anomaly_kinds().into_iter().collect()
     }
 
-    /// Returns the kind of each anomaly, including repeats.
+    /// Returns the kind of each anomaly, including repeats. Asserts that the verdict fits them.
     fn anomaly_kinds(&self) -> Vec<String> {
+        let verdict = check(&self.history());
+        let kinds: Vec<String> = verdict
+            .anomalies
+            .iter()
+            .map(|each| each.kind.to_string())
+            .collect();
+
+        let validities = kinds.iter().map(|kind| match kind.as_str() {
+            "not-polled" | "unreadable" => Validity::Unknown,
+            _ => Validity::Invalid,
+        });
+        assert_eq!(
+            verdict.validity,
+            validities.min().unwrap_or(Validity::Valid)
+        );
+        kinds
+    }
+
+    fn history(&self) -> History {
         let mut builder = HistoryBuilder::new(1);
         for op in &self.0 {
             let [input, output] =
@@ -68,8 +88,7 @@ impl Log {
         for (operation, op) in history.operations.iter_mut().zip(&self.0) {
             operation.process = op.process;
         }
-        let kinds = check(&history).anomalies.into_iter();
-        kinds.map(|anomaly| anomaly.kind.to_string()).collect()
+        history
     }
 }
 
@@ -263,6 +282,44 @@ fn rereading_requires_a_seek() {
     log.assign(1, &["9", "8"]);
     log.poll(1, &all);
     assert_eq!(log.kinds(), kinds(["nonmonotonic-poll"]));
+}
+
+#[test]
+fn unreadable_operation_is_unknown() {
+    let send = json!([["send", "9", 2]]);
+    for (f, input, output) in [
+        ("send", json!(2), json!(2)),
+        ("send", send.clone(), json!("done")),
+        ("send", send, json!([["send", "9", [1, 3]]])),
+        (
+            "send",
+            json!([["send", "9", 1]]),
+            json!([["send", "9", [2, 1]]]),
+        ),
+        ("poll", json!([["poll"]]), json!("done")),
+        ("assign", json!(9), json!(9)),
+    ] {
+        // Without the unreadable operation, 1 would be lost and 2 would be unexpected.
+        let mut log = Log::default();
+        log.send(0, "9", 1, 0);
+        log.push(0, f, input, Outcome::Ok, output);
+        log.poll(1, &json!({"9": [[1, 2]]}));
+        assert_eq!(log.anomaly_kinds(), ["unreadable"], "{f}");
+    }
+}
+
+#[test]
+fn timeout_of_the_final_poll_is_one_anomaly() {
+    let mut log = Log::default();
+    log.send(0, "9", 1, 0);
+    log.send(0, "9", 2, 1);
+    log.push(1, "poll", json!([["poll"]]), Outcome::Info, Json::Null);
+    let mut history = log.history();
+    history.operations[2].phase = Phase::Final;
+
+    // Keep the liveness check from reporting the timeout too.
+    history.nodes[0].checked = false;
+    assert_verdict(&check(&history), Validity::Unknown, &["not-polled"]);
 }
 
 /// A request to a simulated server, with flags for the bugs that it triggers.

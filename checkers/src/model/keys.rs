@@ -175,6 +175,7 @@ fn search_keys<S: Specification>(
     }
 
     let mut verdict = Verdict::valid();
+    verdict.is_out_of_budget = !undecided.is_empty();
     for (validity, anomalies) in [
         (Validity::Invalid, violations),
         (Validity::Unknown, undecided),

@@ -10,6 +10,7 @@ use swelkie_testing::test_size;
 use super::program::{self, Connection};
 use super::{Completion, Model, check, check_with_budget};
 use crate::counterexample::{Action, Counterexample, Reason};
+use crate::testing::assert_verdict;
 use crate::{CauseKind, History, HistoryBuilder, Operation, Outcome, Validity, Value, Verdict};
 
 /// Queues, by key, that may drop an item when they hold two. A dequeue fails if there is no item.
@@ -303,19 +304,28 @@ fn evidence_shows_the_order_and_what_cannot_follow() {
 #[test]
 fn history_that_cannot_contradict_the_model_is_unknown() {
     let mut history = History::builder();
-    assert_eq!(kinds(&check(&Queues, &history.build())), ["no-operations"]);
+    assert_verdict(
+        &check(&Queues, &history.build()),
+        Validity::Unknown,
+        &["no-operations"],
+    );
 
     history.invoke(1, "enqueue", [0, 1]).info(1);
     history.invoke(0, "dequeue", [0]).fail(0, EMPTY);
-    assert_eq!(kinds(&check(&Queues, &history.build())), ["no-operations"]);
+    assert_verdict(
+        &check(&Queues, &history.build()),
+        Validity::Unknown,
+        &["no-operations"],
+    );
 
     let mut history = History::builder();
     enqueue(&mut history, 0, 1);
     enqueue(&mut history, 1, 1);
     history.invoke(1, "dequeue", [0]).info(1);
-    assert_eq!(
-        kinds(&check(&Queues, &history.build())),
-        ["nothing-checked"]
+    assert_verdict(
+        &check(&Queues, &history.build()),
+        Validity::Unknown,
+        &["nothing-checked"],
     );
 
     dequeue(&mut history, 1, 1);
@@ -444,6 +454,7 @@ fn hard_key_is_unknown_and_hides_no_violation() {
     let verdict = check_with_budget(&Queues, &history.build(), 10_000);
     assert_eq!(verdict.validity, Validity::Unknown);
     assert_eq!(kinds(&verdict), ["undecided"]);
+    assert!(verdict.is_out_of_budget);
 
     dequeue(&mut history, 1, 99);
     let verdict = check_with_budget(&Queues, &history.build(), 10_000);

@@ -5,7 +5,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use swelkie_testing::test_size;
 
 use super::*;
-use crate::testing::{HistoryBuilder, Span, fail, info, ok, pending};
+use crate::testing::{HistoryBuilder, Span, assert_verdict, fail, info, ok, pending};
 
 const ITEMS: usize = 3;
 
@@ -174,4 +174,78 @@ fn loss_names_all_candidates() {
          the end of the drain. It is one of 2 missing items (4 and 7), of which 1 indeterminate \
          dequeue can have removed only 1"
     );
+}
+
+#[test]
+fn missing_item_is_unknown_if_another_operation_leaves_doubt() {
+    use Value::{Int, Interned, Nothing};
+
+    for (f, input, span, output, phase, kind) in [
+        (
+            ENQUEUE,
+            Nothing,
+            ok(2, 3),
+            Nothing,
+            Phase::Main,
+            "unreadable",
+        ),
+        (
+            DEQUEUE,
+            Nothing,
+            ok(2, 3),
+            Int(0),
+            Phase::Main,
+            "unreadable",
+        ),
+        (
+            ENQUEUE,
+            Interned(0),
+            ok(2, 3),
+            Nothing,
+            Phase::Main,
+            "ambiguous-write",
+        ),
+        (
+            DEQUEUE,
+            Nothing,
+            info(2, 3),
+            Nothing,
+            Phase::Main,
+            "no-operations",
+        ),
+        (
+            DEQUEUE,
+            Nothing,
+            info(2, 3),
+            Nothing,
+            Phase::Final,
+            "incomplete-drain",
+        ),
+        (
+            DRAIN,
+            Nothing,
+            info(2, 3),
+            Nothing,
+            Phase::Final,
+            "incomplete-drain",
+        ),
+    ] {
+        let mut builder = HistoryBuilder::new(1);
+        enqueue(&mut builder, ok(0, 1), 0);
+        builder.operation(0, f, input, span, output);
+        builder.operations[1].0.phase = phase;
+        dequeue(&mut builder, 0, ok(4, 5), None);
+
+        let verdict = check(&builder.build(), Duplicates::Allow);
+        assert_verdict(&verdict, Validity::Unknown, &[kind]);
+    }
+}
+
+#[test]
+fn drain_needs_a_checked_node() {
+    let mut builder = HistoryBuilder::new(1);
+    enqueue(&mut builder, ok(0, 1), 0);
+    builder.nodes[0].checked = false;
+    let verdict = check(&builder.build(), Duplicates::Allow);
+    assert_verdict(&verdict, Validity::Unknown, &["incomplete-drain"]);
 }

@@ -48,14 +48,14 @@ pub(super) fn find_anomalies(
     };
     let mut verdict = writer.verdict(found);
 
-    let unreadable = [&ledger.unreadable[..], &reads.unreadable].concat();
+    let unreadable = &reads.unreadable;
     if !unreadable.is_empty() {
         let text = format!(
             "{} operations cannot be checked because their value has an unexpected type",
             unreadable.len()
         );
         let anomaly = Anomaly::new(AnomalyKind::Unreadable, text)
-            .with_operations(unreadable.into_iter().take(MAX_EXAMPLES));
+            .with_operations(unreadable.iter().copied().take(MAX_EXAMPLES));
         verdict.add_anomaly(Validity::Unknown, anomaly);
     }
     verdict

@@ -7,6 +7,7 @@ use swelkie_protocol::text::short;
 use super::audience::Audiences;
 use super::ledger::{Ledger, Reads};
 use super::rules::Rules;
+use super::unreadable_add;
 use crate::history::History;
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
@@ -18,6 +19,10 @@ use crate::verdict::{Anomaly, Findings, Verdict};
 /// had to contain any value.
 #[must_use]
 pub fn check_fresh(history: &History, rules: &Rules, audiences: &Audiences) -> Verdict {
+    if let Some(verdict) = unreadable_add(history, rules) {
+        return verdict;
+    }
+
     let reads = Reads::new(history, rules);
     let ledger = Ledger::new(history, rules, audiences);
 

@@ -55,23 +55,18 @@ pub(crate) struct Ledger<'a> {
     pub audiences: &'a Audiences,
     /// Number of required values, regardless of audience.
     required_total: usize,
-    /// The adds whose input is not an interned value.
-    pub unreadable: Vec<usize>,
 }
 
 impl<'a> Ledger<'a> {
     /// Records the adds of each value, and the first read that returned it.
     pub(crate) fn new(history: &History, rules: &Rules, audiences: &'a Audiences) -> Ledger<'a> {
         let mut entries = vec![ValueRecord::default(); history.values.len()];
-        let mut unreadable = Vec::new();
 
         for (index, operation) in history.operations.iter().enumerate() {
-            if operation.f != rules.add {
-                continue;
-            }
-            match operation.input {
-                Value::Interned(value) => entries[value as usize].record_add(history, index),
-                _ => unreadable.push(index),
+            if operation.f == rules.add
+                && let Value::Interned(value) = operation.input
+            {
+                entries[value as usize].record_add(history, index);
             }
         }
 
@@ -90,7 +85,6 @@ impl<'a> Ledger<'a> {
             required_total: entries.iter().filter(|entry| entry.is_required()).count(),
             entries,
             audiences,
-            unreadable,
         }
     }
 

@@ -55,7 +55,7 @@ mod scan;
 use std::collections::BTreeMap;
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::History;
+use crate::history::{History, Value};
 use crate::kinds::AnomalyKind;
 use crate::value_table::ValueId;
 use crate::verdict::Verdict;
@@ -83,8 +83,8 @@ pub const ARRIVED_LATENCY: &str = "arrived-latency";
 /// `<prefix>.anomalies.<kind>`. The latter counts values, or pairs of value and node for
 /// `vanished`, `duplicate` and `leaked`.
 ///
-/// Adds must have [`Value::Interned`](crate::Value::Interned) inputs, and successful reads
-/// [`Value::ReadDiff`](crate::Value::ReadDiff) outputs. Otherwise the verdict is unknown.
+/// Adds must have [`Value::Interned`] inputs, and successful reads
+/// [`Value::ReadDiff`] outputs. Otherwise the verdict is unknown.
 #[must_use]
 pub fn check(history: &History, rules: &Rules) -> Verdict {
     check_with_audiences(history, rules, &Audiences::default())
@@ -93,6 +93,10 @@ pub fn check(history: &History, rules: &Rules) -> Verdict {
 /// Like [`check`], but for values with restricted audiences. Also reports latencies per class.
 #[must_use]
 pub fn check_with_audiences(history: &History, rules: &Rules, audiences: &Audiences) -> Verdict {
+    if let Some(verdict) = unreadable_add(history, rules) {
+        return verdict;
+    }
+
     let reads = Reads::new(history, rules);
     let ledger = Ledger::new(history, rules, audiences);
 
@@ -104,6 +108,12 @@ pub fn check_with_audiences(history: &History, rules: &Rules, audiences: &Audien
     set_full::measure_read_gap(history, rules, &mut verdict.metrics);
     visibility::measure(history, rules, &ledger, &reads, &mut verdict.metrics);
     verdict
+}
+
+fn unreadable_add(history: &History, rules: &Rules) -> Option<Verdict> {
+    Verdict::of_unreadable_write(history, rules.add, |add| {
+        matches!(add.input, Value::Interned(_))
+    })
 }
 
 /// Returns `true` if the final reads already agree, so that waiting longer would change nothing.

@@ -10,6 +10,7 @@ use super::audience::Audiences;
 use super::evidence;
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::Rules;
+use super::unreadable_add;
 use crate::history::History;
 use crate::index::Index;
 use crate::kinds::AnomalyKind;
@@ -20,6 +21,10 @@ use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 /// anomalies that need no final read are the same as in [`check`](super::check).
 #[must_use]
 pub fn check_pooled(history: &History, rules: &Rules, audiences: &Audiences) -> Verdict {
+    if let Some(verdict) = unreadable_add(history, rules) {
+        return verdict;
+    }
+
     let reads = Reads::new(history, rules);
     let ledger = Ledger::new(history, rules, audiences);
     let mut verdict = evidence::find_anomalies(history, rules, &ledger, &reads);

@@ -9,7 +9,7 @@ use swelkie_testing::test_size;
 use super::*;
 use crate::Validity;
 use crate::history::Phase::{Final, Main, Recovery};
-use crate::testing::{HistoryBuilder, fail, info, ok, pending};
+use crate::testing::{HistoryBuilder, assert_verdict, fail, info, ok, pending};
 use crate::{Anomaly, Metric, Outcome};
 
 const RULES: Rules = Rules::G_SET;
@@ -28,7 +28,7 @@ fn kinds(verdict: &Verdict) -> Vec<&str> {
 
 fn only_anomaly(builder: &HistoryBuilder, kind: &str) -> Anomaly {
     let verdict = verdict(builder);
-    assert_eq!(kinds(&verdict), [kind], "{:#?}", verdict.anomalies);
+    assert_verdict(&verdict, Validity::Invalid, &[kind]);
     verdict.anomalies.into_iter().next().unwrap()
 }
 
@@ -468,4 +468,47 @@ fn long_read_with_an_unexpected_value_is_abridged() {
     let text = only_anomaly(&builder, "unexpected").text;
     let expected = "7 values (0, 1, 2, …, 4, 5, 9), when clients had sent 0, 1, 2, 3, 4 and 5";
     assert!(text.ends_with(expected), "{text}");
+}
+
+#[test]
+fn unreadable_add_may_explain_any_value() {
+    let mut builder = base_history(1);
+    add_final_reads(&mut builder, &[&[0]]);
+    let mut history = builder.build();
+    history.operations[0].input = Value::Nothing;
+    for checker in [check_with_audiences, check_pooled, check_fresh] {
+        let verdict = checker(&history, &RULES, &Audiences::default());
+        assert_verdict(&verdict, Validity::Unknown, &["unreadable"]);
+    }
+}
+
+#[test]
+fn pooled_and_fresh_checks_judge_reads_that_follow_the_add() {
+    for (span, values, validity, pooled, fresh) in [
+        (ok(4, 5), &[0][..], Validity::Valid, None, None),
+        (
+            ok(4, 5),
+            &[],
+            Validity::Invalid,
+            Some("lost"),
+            Some("stale-read"),
+        ),
+        (
+            ok(2, 5),
+            &[],
+            Validity::Unknown,
+            Some("never-read"),
+            Some("never-read"),
+        ),
+    ] {
+        let mut builder = HistoryBuilder::new(1);
+        builder.add(0, 0, ok(1, 3));
+        builder.read(0, Main, span, values);
+        let history = builder.build();
+
+        let verdict = check_pooled(&history, &RULES, &Audiences::default());
+        assert_verdict(&verdict, validity, pooled.as_slice());
+        let verdict = check_fresh(&history, &RULES, &Audiences::default());
+        assert_verdict(&verdict, validity, fresh.as_slice());
+    }
 }

@@ -101,7 +101,8 @@ const MIN_MISSES: usize = 5;
 /// The verdict is invalid if one of the models is violated. Anomalies that all of them allow are
 /// only counted. The verdict is unknown if a model has no exact check and is not settled by
 /// stronger or weaker models, if a value was written twice to one key, or if the nodes seem to store
-/// nothing, which weak models allow.
+/// nothing, which weak models allow. If a transaction cannot be parsed, nothing is checked: the
+/// verdict is unknown, and has no metrics.
 ///
 /// The exact checks share a deterministic budget of work and memory. If the budget runs out before
 /// a violation is found, the verdict is valid, with an `incomplete-check` warning.
@@ -123,6 +124,14 @@ fn check_with_budget(
     budget: usize,
 ) -> Verdict {
     let (mut log, malformed) = parse::parse_history(history, data);
+
+    // Give up if a transaction is unreadable. Without its writes, correct reads would look like
+    // violations.
+    if let Some(Malformed { operation, error }) = malformed {
+        let text = format!("T{operation} could not be parsed as a transaction: {error}");
+        return Verdict::unreadable(operation, text);
+    }
+
     log.max_examples = history.max_examples();
     let mut analysis = Analysis::new(&log);
     if may_be_refuted_by_aborts(&analysis, models) {
@@ -142,7 +151,7 @@ fn check_with_budget(
         }
     }
     let open_models = decide_all(&mut analysis, models, budget);
-    let mut verdict = report_findings(history, &analysis, models, &open_models, malformed);
+    let mut verdict = report_findings(history, &analysis, models, &open_models);
 
     let committed = committed_transactions(history, &log);
     let is_complete = is_complete(verdict.validity, &open_models);
@@ -205,7 +214,6 @@ fn report_findings(
     analysis: &Analysis,
     models: &[Model],
     open_models: &OpenModels,
-    malformed: Option<Malformed>,
 ) -> Verdict {
     let reporter = Reporter {
         history,
@@ -214,14 +222,11 @@ fn report_findings(
     };
     let mut verdict = Verdict::valid();
 
-    // Lost appends come first, because they explain many of the cycles. A transaction that could
-    // not be parsed may have read an append that seems lost.
-    if malformed.is_none() {
-        reporter.add_lost_appends(&mut verdict);
-    }
+    // Lost appends come first, because they explain many of the cycles.
+    reporter.add_lost_appends(&mut verdict);
     reporter.add_anomalies(&mut verdict);
 
-    reporter.add_unchecked(malformed, &mut verdict);
+    reporter.add_unchecked(&mut verdict);
     for &model in &open_models.undecided {
         verdict.add_anomaly(Validity::Unknown, report::undecided(model));
     }

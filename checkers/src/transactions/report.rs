@@ -7,7 +7,6 @@ use swelkie_protocol::text::{counted, excerpt};
 use super::analysis::Analysis;
 use super::evidence::Evidence;
 use super::models::{Model, is_forbidden};
-use super::parse::Malformed;
 use super::{diagram, lost};
 use crate::counterexample::Counterexample;
 use crate::history::{History, Outcome, Value};
@@ -115,14 +114,8 @@ impl Reporter<'_> {
         }
     }
 
-    /// Adds an anomaly for each part of the history that could not be checked.
-    pub(super) fn add_unchecked(&self, malformed: Option<Malformed>, verdict: &mut Verdict) {
-        if let Some(Malformed { operation, error }) = malformed {
-            let text = format!("T{operation} could not be parsed as a transaction: {error}");
-            let anomaly = Anomaly::new(AnomalyKind::Unreadable, text).with_operations([operation]);
-            verdict.add_anomaly(Validity::Unknown, anomaly);
-        }
-
+    /// Adds an anomaly if some keys could not be checked.
+    pub(super) fn add_unchecked(&self, verdict: &mut Verdict) {
         let Analysis { log, versions, .. } = self.analysis;
         if let Some(&key) = versions.ambiguous.first() {
             let text = format!(

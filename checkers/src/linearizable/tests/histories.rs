@@ -14,6 +14,7 @@ use crate::history::{Cause, History, NodeRecord, Operation, Outcome, Phase, Valu
 use crate::linearizable::keys;
 use crate::linearizable::register::{Access, Call};
 use crate::linearizable::slots::events;
+use crate::testing::assert_verdict;
 use crate::verdict::{Anomaly, Validity};
 
 proptest! {
@@ -316,6 +317,48 @@ fn exhausted_budget_is_unknown() {
     let verdict = keys::check_with_budget(&history(&calls, |_| 0), "null", 1_000);
     assert_eq!(verdict.validity, Validity::Unknown);
     assert_eq!(verdict.anomalies[0].kind, "undecided");
+}
+
+#[test]
+fn every_undecided_key_is_counted() {
+    let mut history = History::builder();
+    for key in 0..20 {
+        // A value that is written twice makes a search necessary.
+        for value in [1, 2, 1] {
+            history.invoke(0, "write", (key, value));
+            history.invoke(1, "read", (key, ())).ok(1, (key, value));
+            history.ok(0, (key, value));
+        }
+    }
+
+    let verdict = keys::check_with_budget(&history.build(), "null", 0);
+    assert_verdict(&verdict, Validity::Unknown, &["undecided"; 9]);
+    assert_eq!(
+        verdict.anomalies.iter().map(Anomaly::count).sum::<u64>(),
+        20
+    );
+    assert!(verdict.is_out_of_budget);
+}
+
+#[test]
+fn unreadable_operation_excuses_a_read_only_if_it_may_have_written() {
+    let unknown = (Validity::Unknown, &["unreadable"][..]);
+    let invalid = (Validity::Invalid, &["not-linearizable", "unreadable"][..]);
+    for (f, outcome, (validity, kinds)) in [
+        ("write", Outcome::Ok, unknown),
+        ("cas", Outcome::Info, unknown),
+        ("put", Outcome::Ok, unknown),
+        ("write", Outcome::Fail, invalid),
+        ("read", Outcome::Ok, invalid),
+    ] {
+        let mut builder = History::builder();
+        builder.invoke(0, f, ()).ok(0, ());
+        builder.invoke(1, "read", ("x", ())).ok(1, ("x", 1));
+        let mut history = builder.build();
+        history.operations[0].input = Value::Nothing;
+        history.operations[0].outcome = outcome;
+        assert_verdict(&keys::check(&history), validity, kinds);
+    }
 }
 
 fn operation(f: &'static str, input: Value, time: u64, after: usize) -> Operation {

@@ -2,8 +2,8 @@
 
 use itertools::Itertools as _;
 
-use crate::history::{History, Value};
-use crate::testing::{HistoryBuilder, fail, ok};
+use crate::history::{History, Outcome, Value};
+use crate::testing::{HistoryBuilder, assert_verdict, fail, ok};
 use crate::transactions::{DataType, Model, check, check_with_budget};
 use crate::{Metric, Validity, Verdict};
 
@@ -65,11 +65,7 @@ fn reports_the_weakest_violated_model() {
     let fractured = "x+1 y+1 | x+2 y+2 | x=1 y=2";
     for name in ["read-atomic", "causal", "consistent-view", "serializable"] {
         let verdict = verdict(fractured, name);
-        let kinds = verdict
-            .anomalies
-            .iter()
-            .map(|anomaly| anomaly.kind.as_str());
-        assert_eq!(kinds.collect_vec(), ["fractured-read"], "{name}");
+        assert_verdict(&verdict, Validity::Invalid, &["fractured-read"]);
     }
 }
 
@@ -215,4 +211,134 @@ fn many_reads_need_linear_work() {
     };
     assert!(check(2_000).validity == Validity::Valid && is_complete(&check(2_000)));
     assert_eq!(check(1_000).validity, Validity::Invalid);
+}
+
+/// Like [`history`], but one process runs the transactions one after another.
+fn session(transactions: &str) -> History {
+    let mut history = history(transactions);
+    for (index, operation) in history.operations.iter_mut().enumerate() {
+        operation.process = 0;
+        operation.prior_completions = index;
+        operation.invoked = 2 * index as u64;
+        operation.completed = Some(operation.invoked + 1);
+    }
+    history
+}
+
+#[test]
+fn violation_of_one_of_two_models_is_invalid() {
+    let models = [model("read-committed"), model("serializable")];
+    let verdict = check(&history(WRITE_SKEW), DataType::Registers, &models);
+    assert_verdict(&verdict, Validity::Invalid, &["G2-item"]);
+}
+
+#[test]
+fn anomalies_are_counted_whether_or_not_they_are_allowed() {
+    for (name, validity) in [
+        ("read-uncommitted", Validity::Valid),
+        ("read-committed", Validity::Invalid),
+    ] {
+        let verdict = verdict("x+1 x+2 | x=1", name);
+        assert_eq!(verdict.validity, validity);
+        assert_eq!(
+            verdict.metrics.get("txn.anomalies.G1b"),
+            Some(Metric::Count(1))
+        );
+    }
+}
+
+#[test]
+fn only_definite_aborts_count_as_aborted_reads() {
+    // The read of z is a violation, so the checker tries again as if the write of y had aborted.
+    let mut history = history("x+1 | y+1 | x=1 | y=1 | z=9");
+    history.operations[0].outcome = Outcome::Fail;
+    history.operations[1].outcome = Outcome::Info;
+
+    let verdict = check(&history, DataType::Registers, &[model("read-uncommitted")]);
+    assert_verdict(&verdict, Validity::Invalid, &["unexpected"]);
+    assert_eq!(
+        verdict.metrics.get("txn.anomalies.G1a"),
+        Some(Metric::Count(1))
+    );
+}
+
+#[test]
+fn stale_read_of_own_write_is_found_without_an_exact_check() {
+    let models = [model("strong-session-serializable")];
+    let verdict = check_with_budget(&session("x+1 | x+2 | x=1"), DataType::Registers, &models, 0);
+    assert_eq!(verdict.validity, Validity::Invalid);
+}
+
+#[test]
+fn causal_check_reports_a_violation_that_it_reached_before_its_budget_ran_out() {
+    let later_reads = ["w=1 x=3"; 20].join("|");
+    let check = |value, budget| {
+        let chain = "x+1 y+1 | y=1 x+2 z+1 | z=1 w+1";
+        let history = history(&format!("{chain} | w=1 x={value} | x+3 | {later_reads}"));
+        check_with_budget(
+            &history,
+            DataType::Registers,
+            &[model("causal-cerone")],
+            budget,
+        )
+    };
+
+    // Find a budget that is just too small even for the history in which the read is correct.
+    let budgets = (0..100_000).collect_vec();
+    let too_small = budgets.partition_point(|&budget| check(2, budget).is_out_of_budget) - 1;
+    assert_verdict(
+        &check(1, too_small),
+        Validity::Invalid,
+        &["causality-violation"],
+    );
+}
+
+#[test]
+fn unreadable_transaction_may_explain_any_read() {
+    let verdict = verdict("x+1 y+null | x=1", "serializable");
+    assert_verdict(&verdict, Validity::Unknown, &["unreadable"]);
+    assert_eq!(verdict.anomalies[0].operations, [0]);
+}
+
+#[test]
+fn value_that_is_written_twice_is_unknown() {
+    let verdict = verdict("x+1 | x+1 | x=1", "serializable");
+    assert_verdict(&verdict, Validity::Unknown, &["ambiguous-write"]);
+}
+
+#[test]
+fn store_that_keeps_nothing_is_unknown() {
+    let history = session("x+1 | x=null | x=null | x=null | x=null | x=null");
+    let verdict = check(&history, DataType::Registers, &[model("read-committed")]);
+    assert_verdict(&verdict, Validity::Unknown, &["no-operations"]);
+}
+
+#[test]
+fn unlisted_cycles_are_counted() {
+    let cycles = (0..10)
+        .map(|key| format!("x{key}+1 y{key}=1 | y{key}+1 x{key}=1"))
+        .join("|");
+    let verdict = verdict(&cycles, "read-committed");
+    assert_verdict(&verdict, Validity::Invalid, &["G1c"; 9]);
+    assert_eq!(verdict.anomalies[8].omitted, Some(2));
+}
+
+#[test]
+fn long_fork_violates_prefix_consistency() {
+    let verdict = verdict("x+1 | y+1 | x=1 y=null | x=null y=1", "prefix");
+    assert_verdict(&verdict, Validity::Invalid, &["long-fork"]);
+}
+
+#[test]
+fn session_that_misses_its_own_write_violates_causality() {
+    let verdict = check(
+        &session("x+1 | x=null"),
+        DataType::Registers,
+        &[model("causal")],
+    );
+    assert_verdict(
+        &verdict,
+        Validity::Invalid,
+        &["causality-violation-process"],
+    );
 }

@@ -333,3 +333,19 @@ fn released_messages_are_ordered_by_due_time() {
     network.end_fault(at(20), FaultId(0));
     assert_eq!(delivered_ids(&mut network, at(20)), [2, 1, 3]);
 }
+
+#[test]
+fn set_operations_treat_nodes_services_and_clients_alike() {
+    for endpoint in [1, SERVICE, CLIENT] {
+        let other = set(&[endpoint]);
+        let mut endpoints = set(&[0]);
+        assert!(!other.is_empty() && !endpoints.intersects(&other));
+
+        endpoints.insert_all(&other);
+        assert_eq!(endpoints, set(&[0, endpoint]));
+        assert!(endpoints.intersects(&other));
+
+        endpoints.remove_all(&other);
+        assert_eq!(endpoints, set(&[0]));
+    }
+}

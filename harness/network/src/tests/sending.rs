@@ -353,3 +353,21 @@ fn loss_and_duplication_preserve_other_delays() {
             .all(|arrival| duplicated.binary_search(arrival).is_ok())
     );
 }
+
+#[test]
+fn each_duplicate_has_a_new_latency() {
+    let mut network = network_with_latency(Latency::exponential(ms(10)), 7);
+    network.start_fault(
+        at(0),
+        FaultId(0),
+        between_nodes(),
+        LinkFault::Duplicate(1.0),
+    );
+    for id in 0..10 {
+        network.send(at(0), packet(id, 0, 1));
+    }
+
+    let mut arrivals = delivered(&mut network, Time::MAX);
+    arrivals.dedup_by_key(|(_, due)| *due);
+    assert_eq!(arrivals.len(), 20);
+}
