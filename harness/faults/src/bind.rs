@@ -7,7 +7,7 @@
 use swelkie_network::{EndpointSet, Links};
 
 use crate::action::Action;
-use crate::cluster::{Participants, has_links};
+use crate::cluster::Participants;
 use crate::describe;
 use crate::dynamic::{DynamicTargets, Reference};
 use crate::kinds::FaultKind;
@@ -55,6 +55,7 @@ fn explain_empty(reference: &Reference) -> String {
             format!("group `{name}` was empty, because no node had sent {pattern}")
         }
         Reference::Fault(_) => format!("`{name}` had not targeted any node"),
+        Reference::Random { .. } => format!("`{name}` was empty, because there are too few nodes"),
     }
 }
 
@@ -111,7 +112,7 @@ fn set_targets(
         }
         Action::Link { links, .. } => {
             *links = select_links(selector, &sets, kind, cluster);
-            if !has_links(links) {
+            if !cluster.has_links(links) {
                 return Err(BindError::NoLinks);
             }
         }

@@ -109,7 +109,7 @@ impl Participants {
     }
 
     /// Returns the nodes that are not in `targets`.
-    fn other_nodes(&self, targets: &EndpointSet) -> EndpointSet {
+    pub(crate) fn other_nodes(&self, targets: &EndpointSet) -> EndpointSet {
         let mut others = self.all_nodes();
         others.remove_all(targets);
         others
@@ -169,6 +169,23 @@ impl Participants {
             (None, None) => self.between_nodes(),
         }
     }
+
+    /// Returns `true` if `links` connects two different endpoints.
+    ///
+    /// In a cluster of one node, it is enough that neither end is empty. A schedule that selects all
+    /// links is not a mistake merely because such a cluster has none.
+    pub(crate) fn has_links(&self, links: &Links) -> bool {
+        match links {
+            Links::Between { from, to } | Links::Both(from, to) => {
+                let is_loop = self.nodes.len() > 1 && from == to && self.names_in(from).len() == 1;
+                !from.is_empty() && !to.is_empty() && !is_loop
+            }
+            Links::Sides(sides) => group_by_side(sides).len() > 1,
+            Links::Grudge(grudge) => self.names().zip(grudge).any(|(recipient, senders)| {
+                !senders.is_empty() && self.names_in(senders) != [recipient]
+            }),
+        }
+    }
 }
 
 /// Groups the endpoints of [`Links::Sides`] by side. Both levels are in ascending order.
@@ -180,14 +197,4 @@ pub(crate) fn group_by_side(sides: &[u16]) -> Vec<Vec<usize>> {
         }
     }
     members.into_values().collect()
-}
-
-/// Returns `true` if `links` has endpoints at both ends.
-pub(crate) fn has_links(links: &Links) -> bool {
-    match links {
-        Links::Between { from, to } => !from.is_empty() && !to.is_empty(),
-        Links::Both(left, right) => !left.is_empty() && !right.is_empty(),
-        Links::Sides(sides) => group_by_side(sides).len() > 1,
-        Links::Grudge(senders) => senders.iter().any(|set| !set.is_empty()),
-    }
 }

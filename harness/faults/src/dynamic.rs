@@ -3,6 +3,7 @@
 use swelkie_network::EndpointSet;
 use swelkie_protocol::Seed;
 
+use crate::keyword::Keyword;
 use crate::pattern::Pattern;
 
 /// A name whose endpoints are known only during a run.
@@ -31,6 +32,14 @@ pub enum Reference {
     },
     /// The [`Binding::targets`](crate::Binding::targets) of the latest activation of the fault with this name.
     Fault(String),
+    /// A random side whose other side has a dynamic name, like `one` in
+    /// `between = ["leader", "one"]`. The choice has to wait until the other side is known.
+    Random {
+        /// The keyword that chooses the nodes.
+        keyword: Keyword,
+        /// The other side, which the choice avoids.
+        opposite: Members,
+    },
 }
 
 impl Reference {
@@ -51,6 +60,7 @@ impl Reference {
             Reference::Busiest => "busiest",
             Reference::Victim => "corruption-victim",
             Reference::LastSent { group: name, .. } | Reference::Fault(name) => name,
+            Reference::Random { keyword, .. } => keyword.name(),
         }
     }
 }

@@ -9,15 +9,20 @@
 //! | `all` | n |
 //! | `random` | a uniformly random number from 1 to n |
 //!
-//! A partition needs nodes on both sides. For partitions, `majority` therefore splits the nodes
-//! into two random halves, and `random` leaves out at least one node. With `majorities-ring`, every
-//! node receives from a different majority.
+//! A partition needs nodes on both sides. If it names only one side, `majority` therefore splits
+//! the nodes into two random halves, and `random` leaves out at least one node. With
+//! `majorities-ring`, every node receives from a different majority.
+//!
+//! If a selector names two sides, a keyword avoids the other side: see [`Keyword::choose_opposite`].
 
 use rand::RngExt as _;
 use rand::seq::SliceRandom;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use swelkie_protocol::Rng;
+use swelkie_network::EndpointSet;
+use swelkie_protocol::{Rng, Seed};
+
+use crate::cluster::Participants;
 
 /// Keywords for fixed sets of endpoints, which are valid wherever a name is.
 pub(crate) const SET_KEYWORDS: [&str; 3] = ["nodes", "services", "clients"];
@@ -72,6 +77,45 @@ impl Keyword {
             .into_iter()
             .find(|keyword| keyword.name() == name)
     }
+
+    /// Chooses one side of some links from the nodes that are not on the `opposite` side. If too
+    /// few of those nodes are left, chooses all of them.
+    ///
+    /// If `opposite` contains every node, as in `between = ["one", "nodes"]`, any node may be
+    /// chosen, because it still has links to the others.
+    #[must_use]
+    pub fn choose_opposite(
+        self,
+        opposite: &EndpointSet,
+        cluster: &Participants,
+        seed: Seed,
+    ) -> EndpointSet {
+        let node_count = cluster.nodes.len();
+        let mut nodes = cluster.nodes_in(&cluster.other_nodes(opposite));
+        if nodes.is_empty() && node_count > 1 {
+            nodes.extend(0..node_count);
+        }
+
+        // Rank the nodes by name instead of shuffling them, so that a chosen node stays chosen when
+        // `swelkie shrink` removes other nodes.
+        nodes.sort_by_cached_key(|&node| seed.child(cluster.name(node)).0);
+        nodes.truncate(self.size(node_count, nodes.len(), &mut seed.rng()));
+        cluster.node_set(&nodes)
+    }
+
+    /// Returns the number of nodes to choose in a cluster of `n`, which is at most `available`.
+    fn size(self, n: usize, available: usize, rng: &mut Rng) -> usize {
+        let size = match self {
+            Keyword::One => 1,
+            Keyword::Minority => n.saturating_sub(1) / 2,
+            Keyword::MinorityThird => n.saturating_sub(1) / 3,
+            Keyword::Majority => n / 2 + 1,
+            Keyword::MajoritiesRing | Keyword::All => n,
+            Keyword::Random if available == 0 => 0,
+            Keyword::Random => rng.random_range(1..=available),
+        };
+        size.min(available)
+    }
 }
 
 /// Returns `true` if `name` is a keyword of any kind, and so cannot be the name of a group.
@@ -83,16 +127,7 @@ pub fn is_reserved(name: &str) -> bool {
 /// Chooses nodes from `0..n` for `keyword`, in ascending order. `majorities-ring` selects all
 /// nodes.
 pub(crate) fn choose(keyword: Keyword, n: usize, rng: &mut Rng) -> Vec<usize> {
-    let size = match keyword {
-        Keyword::One => 1,
-        Keyword::Minority => n.saturating_sub(1) / 2,
-        Keyword::MinorityThird => n.saturating_sub(1) / 3,
-        Keyword::Majority => n / 2 + 1,
-        Keyword::MajoritiesRing | Keyword::All => n,
-        Keyword::Random if n == 0 => 0,
-        Keyword::Random => rng.random_range(1..=n),
-    };
-    sample(size.min(n), n, rng)
+    sample(keyword.size(n, n, rng), n, rng)
 }
 
 /// Chooses one side of a partition, in ascending order. The other nodes form the other side.
@@ -140,7 +175,6 @@ pub(crate) fn majorities_ring(n: usize, rng: &mut Rng) -> Vec<Vec<usize>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use swelkie_protocol::Seed;
 
     /// Returns the distinct sizes of the selections over many seeds, in ascending order.
     fn sizes(n: usize, draw: impl Fn(&mut Rng) -> Vec<usize>) -> Vec<usize> {

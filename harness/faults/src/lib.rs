@@ -16,7 +16,8 @@
 //! an ordinary schedule file without random choices, which resolves to the same plan for any seed.
 //!
 //! A fault can also depend on the course of the run: see [`Reactive`]. A plan keeps those parts
-//! unresolved, and the engine evaluates them.
+//! unresolved, and the engine evaluates them. They include a random side that must avoid a node
+//! such as the leader ([`Reference::Random`]), which the engine chooses with the seed of the run.
 //!
 //! Time zero is when operations start. After the time limit, the *final heal* ends the faults that
 //! are still active, except those with `forever`. Faults compose: ending one leaves the others

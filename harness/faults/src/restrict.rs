@@ -4,8 +4,8 @@ use rustc_hash::FxHashSet;
 use swelkie_network::{Endpoint, EndpointSet, Links};
 
 use crate::action::Action;
-use crate::cluster::{Participants, group_by_side, has_links};
-use crate::dynamic::Members;
+use crate::cluster::{Participants, group_by_side};
+use crate::dynamic::{Members, Reference};
 use crate::plan::{Fault, NetworkPlan, PermanentFault, Plan, Schedule, ScheduledOperation};
 use crate::reactive::{Reactive, Trigger};
 
@@ -74,7 +74,7 @@ impl Restriction<'_> {
         let mut permanent = Vec::new();
         for condition in &network.permanent {
             let links = self.links(&condition.links);
-            if has_links(&links) {
+            if self.cluster.has_links(&links) {
                 permanent.push(PermanentFault::new(
                     links,
                     condition.fault.clone(),
@@ -144,9 +144,15 @@ impl Restriction<'_> {
     }
 
     fn members(&self, members: &Members) -> Members {
+        let mut dynamic = members.dynamic.clone();
+        for reference in &mut dynamic {
+            if let Reference::Random { opposite, .. } = reference {
+                *opposite = self.members(opposite);
+            }
+        }
         Members {
             fixed: self.set(&members.fixed),
-            dynamic: members.dynamic.clone(),
+            dynamic,
         }
     }
 
@@ -156,7 +162,7 @@ impl Restriction<'_> {
         let has_targets = match &mut restricted {
             Action::Link { links, .. } => {
                 *links = self.links(links);
-                has_links(links)
+                self.cluster.has_links(links)
             }
             Action::Operator { nodes, .. } if nodes.is_empty() => true,
             Action::Process { nodes, .. } | Action::Operator { nodes, .. } => {

@@ -270,7 +270,7 @@ fn link_table(permanent: &PermanentFault, cluster: &Participants) -> LinkTable {
     table
 }
 
-/// Returns the `[[fault]]` table that resolves to `fault` without any random choice.
+/// Returns the `[[fault]]` table that resolves to `fault` for any seed.
 fn fault_table(fault: &Fault, cluster: &Participants) -> FaultTable {
     let selection = match (&fault.reactive.targets, &fault.action) {
         (Some(targets), _) => dynamic_selection(targets, cluster),

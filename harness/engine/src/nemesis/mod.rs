@@ -349,7 +349,7 @@ impl Nemesis {
     fn bind_targets(&mut self, now: Time, activation: usize, fault: &Fault) -> Result<(), String> {
         let cause = self.activations[activation].cause;
         let binding = fault
-            .bind(&self.cluster, |name| self.lookup(now, name, cause))
+            .bind(&self.cluster, |name| self.lookup(now, fault, name, cause))
             .map_err(|error| error.to_string())?;
 
         let Activation { record, action, .. } = &mut self.activations[activation];

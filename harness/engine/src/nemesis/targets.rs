@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use swelkie_faults::{Pattern, Reference, Schedule};
+use swelkie_faults::{Fault, Pattern, Reference, Schedule};
 use swelkie_network::{Endpoint, EndpointSet};
 use swelkie_protocol::Time;
 
@@ -50,7 +50,8 @@ impl Senders {
                 Reference::Sender
                 | Reference::Receiver
                 | Reference::Victim
-                | Reference::Fault(_) => {}
+                | Reference::Fault(_)
+                | Reference::Random { .. } => {}
             }
         }
         Senders { groups, activity }
@@ -132,10 +133,12 @@ impl RecentMessages {
 }
 
 impl Nemesis {
-    /// Returns the endpoints of a dynamic name. `cause` is the event that started the fault.
+    /// Returns the endpoints of a dynamic name in `fault`. `cause` is the event that started the
+    /// fault.
     pub(super) fn lookup(
         &self,
         now: Time,
+        fault: &Fault,
         reference: &Reference,
         cause: Option<Occurrence>,
     ) -> EndpointSet {
@@ -153,6 +156,14 @@ impl Nemesis {
                 Some(targets) => return targets.clone(),
                 None => None,
             },
+            Reference::Random { keyword, opposite } => {
+                let mut taken = opposite.fixed.clone();
+                for name in &opposite.dynamic {
+                    taken.insert_all(&self.lookup(now, fault, name, cause));
+                }
+                let seed = self.seed.child("random-side").child(&fault.name);
+                return keyword.choose_opposite(&taken, &self.cluster, seed);
+            }
         };
 
         let mut set = EndpointSet::empty(self.cluster.layout());

@@ -445,11 +445,12 @@ impl Nemesis {
         let cause = watch
             .ends
             .and_then(|activation| self.activations[activation].cause);
+        let fault = &self.schedule.faults[watch.fault];
         members.fixed.contains(endpoint)
             || members
                 .dynamic
                 .iter()
-                .any(|name| self.lookup(now, name, cause).contains(endpoint))
+                .any(|name| self.lookup(now, fault, name, cause).contains(endpoint))
     }
 
     /// Returns the faults with a condition that was never met, such as a trigger, a target or a

@@ -2,15 +2,15 @@
 
 use std::slice;
 
-use swelkie_network::{EndpointSet, Links};
-use swelkie_protocol::Rng;
+use rand::RngExt as _;
+use swelkie_network::{Endpoint, EndpointSet, Links};
 use swelkie_protocol::diagnostic::{Diagnostic, Span};
+use swelkie_protocol::{Rng, Seed};
 
 use super::Resolver;
-use crate::cluster::has_links;
 use crate::diagnostics::{error_at, warning_at};
 use crate::format::{NameList, Selection, SendersByReceiver, Sides, Spanned};
-use crate::keyword::{Keyword, choose_side, majorities_ring};
+use crate::keyword::{Keyword, choose, choose_side, majorities_ring};
 use crate::kinds::FaultKind;
 
 impl Resolver<'_> {
@@ -27,10 +27,14 @@ impl Resolver<'_> {
                 Some(kind) if kind.blocks_messages() => self.resolve_isolation(kind, names, rng),
                 _ => Ok(self.cluster.around(self.resolve_set(kind, names, rng)?)),
             },
-            Selection::Between(left, right) => Ok(Links::Both(
-                self.resolve_set(kind, left, rng)?,
-                self.resolve_set(kind, right, rng)?,
-            )),
+            Selection::Between(left, right) => {
+                let [left, right] = self.resolve_pair(kind, [left, right], rng)?;
+                Ok(Links::Both(left, right))
+            }
+            Selection::FromTo(Some(from), Some(to)) => {
+                let [from, to] = self.resolve_pair(kind, [from, to], rng)?;
+                Ok(Links::Between { from, to })
+            }
             Selection::FromTo(from, to) => {
                 let senders = self.resolve_optional_set(kind, from.as_ref(), rng)?;
                 let recipients = self.resolve_optional_set(kind, to.as_ref(), rng)?;
@@ -42,9 +46,64 @@ impl Resolver<'_> {
     }
 
     pub(super) fn warn_if_no_links(&mut self, links: &Links, span: Span) {
-        if !has_links(links) {
+        if !self.cluster.has_links(links) {
             let warning = warning_at(span, "no links are selected");
-            self.warn(warning.with_label("one side has no endpoints"));
+            self.warn(warning.with_label("a link needs a sender and a different recipient"));
+        }
+    }
+
+    /// Resolves two sides. A side that is chosen at random avoids the nodes of the other side.
+    pub(super) fn resolve_pair(
+        &mut self,
+        kind: Option<FaultKind>,
+        [left, right]: [&Spanned<NameList>; 2],
+        rng: &mut Rng,
+    ) -> Result<[EndpointSet; 2], Diagnostic> {
+        // Start with the side that has less freedom: names come before keywords, and keywords of a
+        // fixed size come before `random`.
+        let is_right_first = matches!(
+            (
+                self.random_keyword(kind, left)?,
+                self.random_keyword(kind, right)?
+            ),
+            (Some(_), None) | (Some(Keyword::Random), _)
+        );
+        let [first, second] = if is_right_first {
+            [right, left]
+        } else {
+            [left, right]
+        };
+
+        // If the first side is random too, it must leave a node for the second.
+        let mut reserved = self.cluster.empty_set();
+        if self.random_keyword(kind, first)?.is_some() {
+            reserved = self
+                .cluster
+                .node_set(&choose(Keyword::One, self.cluster.nodes.len(), rng));
+        }
+
+        let first = self.resolve_opposite(kind, first, &reserved, rng)?;
+        let second = self.resolve_opposite(kind, second, &first, rng)?;
+        Ok(if is_right_first {
+            [second, first]
+        } else {
+            [first, second]
+        })
+    }
+
+    /// Like [`Resolver::resolve_set`], but a random choice avoids the nodes in `opposite`.
+    fn resolve_opposite(
+        &mut self,
+        kind: Option<FaultKind>,
+        names: &Spanned<NameList>,
+        opposite: &EndpointSet,
+        rng: &mut Rng,
+    ) -> Result<EndpointSet, Diagnostic> {
+        match self.random_keyword(kind, names)? {
+            Some(keyword) => {
+                Ok(keyword.choose_opposite(opposite, self.cluster, Seed(rng.random())))
+            }
+            None => self.resolve_set(kind, names, rng),
         }
     }
 
@@ -130,7 +189,9 @@ impl Resolver<'_> {
             let Some(index) = self.cluster.index_of(receiver.get_ref()) else {
                 return Err(self.unknown_name(receiver));
             };
-            senders[index] = self.resolve_set(None, names, rng)?;
+            let mut recipient = self.cluster.empty_set();
+            recipient.insert(Endpoint(index as u32));
+            senders[index] = self.resolve_opposite(None, names, &recipient, rng)?;
         }
         Ok(Links::Grudge(senders))
     }

@@ -81,6 +81,16 @@ impl Resolver<'_> {
         Ok(self.cluster.node_set(&nodes))
     }
 
+    /// Returns the keyword in `names`, if it chooses a set of nodes at random.
+    pub(super) fn random_keyword(
+        &self,
+        kind: Option<FaultKind>,
+        names: &Spanned<NameList>,
+    ) -> Result<Option<Keyword>, Diagnostic> {
+        let keyword = self.keyword(names, |keyword| selects_set(keyword, kind))?;
+        Ok(keyword.filter(|&keyword| keyword != Keyword::All))
+    }
+
     /// Resolves a list of names to a set of endpoints.
     pub(super) fn resolve_list(
         &mut self,

@@ -124,10 +124,11 @@ impl Resolver<'_> {
         let Some(entry) = entry else {
             return Ok(None);
         };
+        let [from, to] = self.resolve_from_to(None, entry.from.as_ref(), entry.to.as_ref(), rng)?;
         Ok(Some(Trigger {
             event: entry.event.clone(),
-            from: self.resolve_optional_members(None, entry.from.as_ref(), rng)?,
-            to: self.resolve_optional_members(None, entry.to.as_ref(), rng)?,
+            from,
+            to,
             skip: entry.skip,
             times: entry.times,
             within: entry.within,
@@ -150,14 +151,15 @@ impl Resolver<'_> {
                 }
                 DynamicTargets::Targets(members)
             }
-            Selection::Between(left, right) => DynamicTargets::Between(
-                self.resolve_members(Some(kind), left, rng)?,
-                self.resolve_members(Some(kind), right, rng)?,
-            ),
-            Selection::FromTo(from, to) => DynamicTargets::FromTo(
-                self.resolve_optional_members(Some(kind), from.as_ref(), rng)?,
-                self.resolve_optional_members(Some(kind), to.as_ref(), rng)?,
-            ),
+            Selection::Between(left, right) => {
+                let [left, right] = self.resolve_dynamic_pair(Some(kind), [left, right], rng)?;
+                DynamicTargets::Between(left, right)
+            }
+            Selection::FromTo(from, to) => {
+                let [from, to] =
+                    self.resolve_from_to(Some(kind), from.as_ref(), to.as_ref(), rng)?;
+                DynamicTargets::FromTo(from, to)
+            }
             Selection::Sides(sides) => DynamicTargets::Sides(self.resolve_dynamic_sides(sides)?),
         };
         Ok(Some(targets))
@@ -184,15 +186,53 @@ impl Resolver<'_> {
             .collect())
     }
 
-    fn resolve_optional_members(
+    /// Resolves the keys `from` and `to`, either of which may be missing.
+    fn resolve_from_to(
         &mut self,
         kind: Option<FaultKind>,
-        names: Option<&Spanned<NameList>>,
+        from: Option<&Spanned<NameList>>,
+        to: Option<&Spanned<NameList>>,
         rng: &mut Rng,
-    ) -> Result<Option<Members>, Diagnostic> {
-        names
-            .map(|names| self.resolve_members(kind, names, rng))
-            .transpose()
+    ) -> Result<[Option<Members>; 2], Diagnostic> {
+        Ok(match (from, to) {
+            (Some(from), Some(to)) => self.resolve_dynamic_pair(kind, [from, to], rng)?.map(Some),
+            (Some(from), None) => [Some(self.resolve_members(kind, from, rng)?), None],
+            (None, Some(to)) => [None, Some(self.resolve_members(kind, to, rng)?)],
+            (None, None) => [None, None],
+        })
+    }
+
+    /// Like [`Resolver::resolve_pair`], but accepts dynamic names. If one side has such a name, a
+    /// random choice on the other side is left to the run.
+    fn resolve_dynamic_pair(
+        &mut self,
+        kind: Option<FaultKind>,
+        [left, right]: [&Spanned<NameList>; 2],
+        rng: &mut Rng,
+    ) -> Result<[Members; 2], Diagnostic> {
+        let names = [left.to_list(), right.to_list()].concat();
+        if self.split(&names).dynamic.is_empty() {
+            let sets = self.resolve_pair(kind, [left, right], rng)?;
+            return Ok(sets.map(|fixed| Members {
+                fixed,
+                dynamic: Vec::new(),
+            }));
+        }
+
+        let mut sides = [
+            self.resolve_members(kind, left, rng)?,
+            self.resolve_members(kind, right, rng)?,
+        ];
+        for (index, names) in [left, right].into_iter().enumerate() {
+            if let Some(keyword) = self.random_keyword(kind, names)? {
+                let opposite = sides[1 - index].clone();
+                sides[index] = Members {
+                    fixed: self.cluster.empty_set(),
+                    dynamic: vec![Reference::Random { keyword, opposite }],
+                };
+            }
+        }
+        Ok(sides)
     }
 
     /// Like [`Resolver::resolve_set`], but accepts dynamic names.

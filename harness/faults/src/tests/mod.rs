@@ -6,6 +6,7 @@ mod reactive;
 mod resolution;
 mod roundtrip;
 mod schema;
+mod selectors;
 mod values;
 
 use std::time::Duration;

@@ -1,5 +1,6 @@
 //! Random faults are generated before the run starts, so the recorded schedule can be replayed.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use swelkie_engine::FaultRecord;
@@ -145,4 +146,34 @@ fn live_run_and_replay_match_simulation() {
         assert_eq!(generated[..shared], expected[..shared], "seed {SEED}");
         assert_eq!(started_faults(files), started_faults(&observed));
     }
+}
+
+#[test]
+fn random_side_avoids_a_dynamic_name_and_replays() {
+    // If the trigger's random side were `origin`, the second fault would never start.
+    let schedule = r#"fault = [
+        { name = "origin", kind = "slow", delay = "1ms", targets = "n0" },
+        { kind = "partition", every = "100ms", for = "1ms", between = ["one", "origin"], on = { sent = {}, from = "origin", to = "one" } },
+    ]"#;
+    let run = |schedule: &str| {
+        simulated("flood-retry").schedule(schedule).with(|options| {
+            options.node_count = Some(3);
+            options.time_limit = Some(Duration::from_secs(2));
+        })
+    };
+
+    let first = run(schedule);
+    let faults = first.report().faults;
+    let partitions = &faults[1..18];
+    assert!(partitions.iter().all(|fault| fault.start.is_some()));
+    let links: BTreeSet<_> = partitions
+        .iter()
+        .map(|fault| fault.scope.links[0].clone())
+        .collect();
+    let expected = ["n1", "n2"].map(|node| (vec![node.to_owned()], vec!["n0".to_owned()]));
+    assert_eq!(links, BTreeSet::from(expected));
+
+    let replay = run(&recorded_schedule(&first));
+    replay.report();
+    assert!(first.bytes("faults.toml") == replay.bytes("faults.toml"));
 }
