@@ -4,6 +4,7 @@
 //! The engine retries each [`Probe`] of a workload until it succeeds through some node.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{
@@ -227,6 +228,10 @@ pub fn has_worked(probe: &Probe, workload: &dyn Workload, history: &History) -> 
 pub fn is_success(operation: &Operation, workload: &dyn Workload) -> bool {
     operation.outcome == Outcome::Ok || workload.role(operation) == Role::NegativeRead
 }
+
+/// The time for which a node may reject a type of request after another node has first served one.
+/// The node may still be starting, or looking for its leader.
+pub const REJECTION_GRACE: Duration = Duration::from_secs(10);
 
 /// Removes the operations of the progress phase from the history of a workload that
 /// [has a final state](crate::Properties::final_state), and returns the violations that they

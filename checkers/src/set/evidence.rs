@@ -463,8 +463,10 @@ impl EvidenceWriter<'_> {
 
     fn duplicate(&self, sighting: Sighting) -> Anomaly {
         let text = format!(
-            "{} is listed more than once in the read of {}; \
-             pass `--duplicates allow` to accept duplicates",
+            "{} is listed more than once in the read of {}.\n\
+             A value is stored twice if it arrives twice and the node does not check for it, or if \
+             two handlers both check before either stores it. Keeping the values in a set prevents \
+             both. If duplicates are intended, pass `--duplicates allow`",
             self.describe_value(sighting.value),
             self.describe_operation(sighting.read),
         );

@@ -245,17 +245,15 @@ impl FailedTest<'_> {
     /// Renders the section of the failed test with this `number`, which starts at 1.
     fn section(&self, number: usize, store: &Path) -> Markup {
         let unlisted = self.run_count - self.runs.len() as u64;
+        let added = self.added.unwrap_or_default();
         let content = html! {
             p { (safe_line(&self.description)) }
-            @if let Some(added) = self.added {
-                @for (index, paragraph) in added.lines().enumerate() {
-                    p { @if index == 0 { "Added test: " } (safe_line(paragraph)) }
-                }
-            }
+            @if let Some(text) = added.lines().next() { p { "Added test: " (safe_line(text)) } }
             @if let Some(rate) = &self.failure_rate { p.muted { "Failure rate: " (rate) } }
             @if let Some((first, further)) = self.runs.split_first() {
                 p { (first.listed.link(store)) }
                 (first.evidence())
+                @for mistake in added.lines().skip(1) { p { (safe_line(mistake)) } }
                 @if !further.is_empty() {
                     details {
                         summary { "Further failed runs" }

@@ -245,7 +245,7 @@ pub enum Keep {
     /// Keep the records of every run.
     #[default]
     All,
-    /// Keep the records of runs that are not valid.
+    /// Keep the records of runs that are not valid, or in which a thread of a node has died.
     Failed,
     /// Keep no records.
     None,

@@ -272,7 +272,7 @@ pub struct VirtualTime {
     pub determinism: Determinism,
     /// The number of processors reported to the programs.
     pub processors: u32,
-    /// `true` if `--explore` has paused a thread.
+    /// `true` if `--explore` has paused a thread of a node that has several.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused_threads: bool,
     /// The directories, such as `/run`, that should have been private to each node, but were

@@ -155,7 +155,7 @@ pub struct JournalAnalysis {
     pub stacks: BTreeMap<usize, String>,
     /// The input that simulated nodes have left unread, by node index.
     pub unread_input: BTreeMap<usize, UnreadInput>,
-    /// `true` if `--explore` has paused a thread.
+    /// `true` if `--explore` has paused a thread of a node that has several.
     pub paused_threads: bool,
     /// Warnings from the analysis.
     pub warnings: Vec<Warning>,

@@ -11,7 +11,7 @@ use std::time::Duration;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_checkers::{
-    Anomaly, AnomalyKind, CauseKind, Class, MetricExample, Operation, Outcome, Phase, Verdict,
+    Anomaly, AnomalyKind, CauseKind, Class, MetricExample, Operation, Outcome, Verdict,
 };
 use swelkie_engine::{
     EndReason, FaultRecord, FinishedRun, TimedOutRequest, UndeliveredReason, ViolationKind,
@@ -22,14 +22,11 @@ use swelkie_protocol::text::{excerpt, grouped, list, short};
 use swelkie_store::NEVER_ANSWERING;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::FinalState;
-use swelkie_workloads::progress::is_success;
+use swelkie_workloads::progress::{REJECTION_GRACE, is_success};
 
 /// The number of requests of one type that a node must ignore or reject to count for
 /// [`NEVER_ANSWERING`].
 const MIN_UNSERVED: usize = 3;
-/// The time for which a node may reject a type of request after another node has first served one.
-/// The node may still be looking for its leader, or lose a few races for a compare-and-set.
-const REJECTION_GRACE: Duration = Duration::from_secs(1);
 /// A request is overdue once it has waited this many times as long as the slowest reply of its node
 /// took.
 const PATIENCE: u32 = 2;
@@ -310,8 +307,7 @@ fn overdue_before(requests: &[Request], now: Time) -> Option<Time> {
 
 /// The requests of one type to which one node replied with an error.
 struct Rejected<'a> {
-    count: usize,
-    /// One of the operations that got an error.
+    /// The last operation that got an error.
     example: &'a Operation,
     error: &'a CauseKind,
 }
@@ -344,10 +340,7 @@ fn find_rejected(run: &FinishedRun) -> Vec<Rejected<'_>> {
         } else if timed_out.is_some_and(|request| request.late_reply.is_some()) {
             // The content of a late reply is not recorded, so assume that it was a success.
             served.insert(key);
-        } else if timed_out.is_none()
-            && operation.phase == Phase::Main
-            && error(operation).is_some()
-        {
+        } else if timed_out.is_none() && error(operation).is_some() {
             errors.entry(key).or_default().push(operation);
         }
     }
@@ -359,17 +352,13 @@ fn find_rejected(run: &FinishedRun) -> Vec<Rejected<'_>> {
         let Some(&first_success) = first_successes.get(kind) else {
             continue;
         };
-        let mut after_grace = operations
-            .iter()
-            .filter(|operation| Time(operation.invoked) > first_success + REJECTION_GRACE);
-        if let Some(example) = after_grace.nth(MIN_UNSERVED - 1)
+        // In a short run, the progress phase has kept asking the node until the end of the grace.
+        if operations.len() >= MIN_UNSERVED
+            && let Some(example) = operations.last()
+            && Time(example.end_time()) >= first_success + REJECTION_GRACE
             && let Some(error) = error(example)
         {
-            found.push(Rejected {
-                count: operations.len(),
-                example,
-                error,
-            });
+            found.push(Rejected { example, error });
         }
     }
     found
@@ -385,10 +374,9 @@ fn error(operation: &Operation) -> Option<&CauseKind> {
 fn describe_rejected(run: &FinishedRun, rejected: &Rejected) -> String {
     let example = rejected.example;
     format!(
-        "{} replied to {} `{}` requests with an error and served none, although no message was \
-         lost.\nThe request that c{} sent at {} got the error `{}`",
+        "{} replied to `{}` requests with errors and never served one, although no message was \
+         lost.\nThe last one, which c{} sent at {}, got the error `{}`",
         run.nodes[example.node],
-        grouped(rejected.count as u64),
         short(example.f),
         example.client,
         Time(example.invoked),

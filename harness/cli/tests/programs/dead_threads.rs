@@ -67,7 +67,7 @@ fn expected_deaths_do_not_count() {
 fn passed_suite_shows_the_error_and_its_run() {
     let directory = tempfile::tempdir().unwrap();
     let node = nodes_directory().join("dying_thread.py");
-    let flags = "suite glomers/1 --sim --seed 1 --time-limit 1 --rate 10 --bin";
+    let flags = "suite glomers/1 --sim --seed 1 --time-limit 1 --rate 10 --keep failed --bin";
     let mut arguments: Vec<&str> = flags.split(' ').collect();
     arguments.extend([node.to_str().unwrap(), "--", "thread"]);
     let stdout = text(&swelkie(directory.path(), &arguments).stdout);
@@ -77,7 +77,8 @@ fn passed_suite_shows_the_error_and_its_run() {
     }
     let (_, rest) = stdout.split_once("The run is stored in ").expect(&stdout);
     let run = directory.path().join(rest.lines().next().unwrap());
-    assert!(run.join("results.json").exists(), "{stdout}");
+    let log = std::fs::read_to_string(run.join("nodes/n0.stderr.log")).unwrap();
+    assert!(log.contains("KeyError"), "{log}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::common::project::Project;
 use crate::common::{nodes_directory, swelkie, text};
 
 /// The challenges, as (test name prefix, suitable built-in node, official command line without the
@@ -122,8 +123,8 @@ fn tests_that_challenges_share_run_once() {
         [
             "3d efficient",
             "3d+3e long partition",
-            "3d+3e contention",
             "3d+3e burst",
+            "3d+3e contention",
             "3e more efficient"
         ]
     );
@@ -132,8 +133,8 @@ fn tests_that_challenges_share_run_once() {
         [
             "3e more efficient",
             "3e long partition",
-            "3e contention",
-            "3e burst"
+            "3e burst",
+            "3e contention"
         ]
     );
     assert_eq!(
@@ -142,8 +143,8 @@ fn tests_that_challenges_share_run_once() {
             "5b+5c log on two nodes",
             "5b+5c consumers",
             "5b+5c uneven latency",
-            "5b+5c contention",
-            "5b+5c burst"
+            "5b+5c burst",
+            "5b+5c contention"
         ]
     );
 }
@@ -159,8 +160,10 @@ fn failure_of_only_an_added_test_is_explained() {
         "{output}"
     );
     let (_, after_verdict) = output.split_once('\n').expect(&output);
-    let (overview, _) = after_verdict.split_once("\n\nINVALID").expect(&output);
+    let (overview, evidence) = after_verdict.split_once("\n\nINVALID").expect(&output);
     insta::assert_snapshot!(overview);
+    let (_, mistakes) = evidence.split_once("These mistakes").expect(&output);
+    assert!(mistakes.contains("`in_reply_to`"), "{output}");
 
     // The original test fails too, or does not run.
     for flags in ["--nemesis-interval|2", "--only|3c long partition,3c burst"] {
@@ -186,7 +189,7 @@ fn missing_replies_fail_an_added_test_and_are_a_warning_in_the_original() {
         "but the commit timed out in",
         "warning: 5b log on two nodes: n1 never answered",
         "FAILED 5b consumers",
-        "it requires each node to reply",
+        "it requires each node to serve",
         "For example, n1 never answered",
     ] {
         assert!(output.contains(expected), "{expected}: {output}");
@@ -287,4 +290,50 @@ fn only_an_added_test_explores_thread_races() {
         assert!(stdout.contains("crashed"), "{stdout}");
         assert_eq!(stdout.contains(" --explore "), explored, "{stdout}");
     }
+}
+
+#[test]
+fn one_bug_is_explained_once() {
+    let project = Project::new();
+    let run = project.run(
+        "suite glomers/3a --builtin broken-duplicate-reads --sim --seed 1 --no-report --junit junit.xml",
+    );
+    assert_eq!(run.stdout.matches("INVALID").count(), 1, "{run}");
+    assert_eq!(
+        run.stdout.matches(", as in 3a one node\ndetails").count(),
+        2,
+        "{run}"
+    );
+    assert!(!run.stdout.contains("These mistakes"), "{run}");
+
+    let explanation = "A value is stored twice if";
+    let details = project.run_printed(run.fact("details"));
+    assert!(details.stdout.contains(explanation), "{details}");
+    let junit = project.read("junit.xml");
+    let failures = junit
+        .split("<failure")
+        .filter(|text| text.contains(explanation));
+    assert_eq!(failures.count(), 3, "{junit}");
+}
+
+#[test]
+fn new_symptom_is_explained_and_gets_advice_only_on_its_own() {
+    let project = Project::new();
+    project.write(
+        "suite.toml",
+        r#"
+        defaults = { workload = "echo", builtin = "echo", sim = true, time-limit = "2s" }
+        test = [
+            { name = "a", assert = ["ops.ok < 1"] },
+            { name = "b", assert = ["ops.count < 1"], added = "Does b.\nAdvice b." },
+            { name = "c", assert = ["ops.ok < 1", "ops.fail > 1"], added = "Does c.\nAdvice c." },
+            { name = "d", assert = ["ops.fail > 1"], added = "Does d.\nAdvice d." },
+        ]
+        "#,
+    );
+    let run = project.run("suite suite.toml --seed 1 --no-store");
+    assert_eq!(run.stdout.matches("INVALID").count(), 3, "{run}");
+    assert_eq!(run.stdout.matches("Advice").count(), 1, "{run}");
+    assert!(run.stdout.contains("Advice b."), "{run}");
+    assert!(run.stdout.contains(", as in c\nreproduce"), "{run}");
 }

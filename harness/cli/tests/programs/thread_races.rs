@@ -38,6 +38,7 @@ fn assert_caught(project: &Project, test: &str, node: &str, evidence: &str) {
         .unwrap_or_else(|| panic!("`{node}` passes {test}"));
     assert_eq!(failure.status, 1, "{node}: {failure}");
     assert!(failure.stdout.contains(evidence), "{node}: {failure}");
+    assert!(!failure.stdout.contains("No fault affected"), "{failure}");
 }
 
 /// Asserts that `./node` fails with each of its `bugs`, and passes without them.
@@ -113,5 +114,37 @@ fn mistakes_in_python_are_found() {
         assert_caught(&project, test, &format!("{node} -- {mistake}"), evidence);
         let correct = simulate(&project, test, 1, &node.to_string());
         assert_eq!(correct.status, 0, "{correct}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn split_counter_is_found_in_a_crate_with_the_name_of_a_library() {
+    let project = build(&format!("{RUST_DEBUG} --crate-name log"));
+    assert_caught(
+        &project,
+        "2 cont",
+        "./node -- splits",
+        "INVALID: duplicate-id",
+    );
+
+    let correct = simulate(&project, "2 cont", 1, "./node");
+    assert_eq!(correct.status, 0, "{correct}");
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn pauses_are_mentioned_only_if_a_node_has_several_threads() {
+    let project = Project::new();
+    for (script, has_threads) in [("duplicate_values.py", true), ("local_set.py", false)] {
+        let run = project.run(&format!(
+            "test -w broadcast --node-count 2 --rate 50 --time-limit 1 --recovery 1 --sim --explore \
+             --seed 1 --assert ops.ok<1 --no-report --bin '{}'",
+            nodes_directory().join(script).display()
+        ));
+        assert_eq!(run.status, 1, "{run}");
+        for text in ["paused at random moments", "swelkie shrink"] {
+            assert_eq!(run.stdout.contains(text), has_threads, "{run}");
+        }
     }
 }

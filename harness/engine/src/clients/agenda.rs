@@ -8,7 +8,7 @@
 //! 2. `ClusterWorks`. If that fails, the phase is over.
 //! 3. `FirstSuccess`.
 //! 4. `MemberReplies` or `SilentMemberReplies`, for each member.
-//! 5. `MemberServes`, for each member.
+//! 5. `MemberServes`, for each member. A run without faults has `MemberBecomesReady` instead.
 //! 6. `ReadStoredValues`, for each member, if the run had faults.
 //! 7. `MemberAnswers`, for each member that may have [stopped answering](super::answers) a kind of
 //!    request. If that fails, `OthersServe` and `MemberAnswersAfterOthers` confirm the suspicion.
@@ -22,7 +22,8 @@ use std::collections::BTreeSet;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{CauseKind, Operation, Outcome, Phase, liveness};
 use swelkie_protocol::Time;
-use swelkie_workloads::progress::{self, Probe, ProbeKind, is_success};
+use swelkie_workloads::FinalState;
+use swelkie_workloads::progress::{self, Probe, ProbeKind, REJECTION_GRACE, is_success};
 
 use super::goals::Goal;
 use super::operations::Operations;
@@ -133,6 +134,39 @@ pub(super) fn member_trials(
     let mut trials = Vec::from_iter(Trial::new(Goal::FirstSuccess, unproven, main.nodes.clone()));
     trials.extend(members);
     trials.extend(service_trials(now, main, operations, cluster));
+    if cluster.nemesis.first_start().is_none() {
+        trials.extend(readiness_trials(main, operations));
+    }
+    trials
+}
+
+/// Returns a trial for each member that has its own copy of the state, but has rejected every write.
+/// A short run could not otherwise tell whether the member is broken or only slow to start.
+fn readiness_trials(main: &Trial, operations: &Operations) -> Vec<Trial> {
+    let workload = operations.workload();
+    if workload.properties().final_state != Some(FinalState::PerNode) {
+        return Vec::new();
+    }
+
+    let mut trials = Vec::new();
+    for probe in main.probes.iter().filter(|probe| probe.kind.writes()) {
+        let history = operations.history().operations.iter();
+        let (served, failed): (Vec<&Operation>, Vec<&Operation>) = history
+            .filter(|write| probe.is_like(write, workload) && has_reply(write, operations))
+            .partition(|write| is_success(write, workload));
+        let Some(first_success) = served.first() else {
+            continue;
+        };
+
+        let goal = Goal::MemberBecomesReady(Time(first_success.end_time()) + REJECTION_GRACE);
+        for &node in &main.nodes {
+            if failed.iter().any(|write| write.node == node)
+                && !served.iter().any(|write| write.node == node)
+            {
+                trials.extend(Trial::new(goal, vec![*probe], vec![node]));
+            }
+        }
+    }
     trials
 }
 

@@ -7,6 +7,7 @@
 //! [`progress`](super::progress) carries out their rules.
 
 use swelkie_checkers::liveness;
+use swelkie_protocol::Time;
 
 use super::prober::Persistence;
 
@@ -25,6 +26,8 @@ pub(super) enum Goal {
     SilentMemberReplies,
     /// Does a member serve the operations that all members served before the faults?
     MemberServes,
+    /// Does a member that has rejected every write begin to serve writes by this time?
+    MemberBecomesReady(Time),
     /// Does a member answer a kind of request that all members have answered?
     MemberAnswers,
     /// Does the request that a member has ignored succeed through another member?
@@ -77,6 +80,8 @@ pub(super) enum RetryPeriod {
     /// What is left of one timeout that starts when the cluster works. The members share it, so that
     /// the length of the phase does not grow with the number of members that are stuck.
     Shared,
+    /// What is left until this time.
+    Until(Time),
 }
 
 /// What happens when every probe of a trial has met the demand.
@@ -201,6 +206,13 @@ impl Goal {
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::ReportNotServing,
                 on_hang: OnHang::SkipMember,
+            },
+            Goal::MemberBecomesReady(deadline) => Rules {
+                demand: Demand::SuccessOnThisNode,
+                patience: Patience::new(RetryPeriod::Until(deadline), Persistence::UntilTimeout),
+                on_success: OnSuccess::Continue,
+                on_give_up: OnGiveUp::Continue,
+                on_hang: OnHang::KeepTrying,
             },
             Goal::MemberAnswers => {
                 // On a lossy network, bad luck alone can make a few attempts in a row fail.

@@ -122,6 +122,7 @@ impl ProgressConfig {
             RetryPeriod::Zero => Duration::ZERO,
             RetryPeriod::Own => self.timeout(cluster),
             RetryPeriod::Shared => shared_deadline.since(now),
+            RetryPeriod::Until(deadline) => deadline.since(now),
         };
         let Trial { probes, nodes, .. } = trial.clone();
         Prober::new(now, probes, nodes, timeout, patience.persistence)
@@ -471,7 +472,8 @@ impl ProgressPhase {
 
     /// Schedules the next attempt of the trial.
     fn retry_at(&mut self, time: Time, cluster: &Cluster, cx: &mut Context) -> Next {
-        cx.was_shortened |= self.rules().patience.timeout != RetryPeriod::Zero
+        let period = self.rules().patience.timeout;
+        cx.was_shortened |= matches!(period, RetryPeriod::Own | RetryPeriod::Shared)
             && time >= self.prober.deadline()
             && self.config.timeout(cluster) == self.config.max_timeout;
         self.status = Status::Waiting(time);

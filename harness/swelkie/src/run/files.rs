@@ -3,7 +3,7 @@
 use std::io;
 use std::time::{Instant, SystemTime};
 
-use swelkie_engine::Interface;
+use swelkie_engine::{Interface, ViolationKind};
 use swelkie_report::render;
 use swelkie_report::show::timeline;
 use swelkie_spec::{Keep, RunSpec};
@@ -85,7 +85,7 @@ impl<'a> RunFiles<'a> {
         warnings: &mut Vec<Warning>,
     ) -> io::Result<()> {
         let spec = &self.resolved.spec;
-        let is_kept = keeps(spec.keep(), report.exit_status);
+        let is_kept = keeps(spec.keep(), report);
 
         // Discard the data directories of servers after a valid run, unless the user has passed
         // `--keep all`. They are large, and there is no failure for them to explain.
@@ -244,11 +244,14 @@ fn open_store(resolved: &Resolved, path: &RunPath) -> io::Result<Store> {
     }
 }
 
-/// Returns `true` if a run that ends with `status` keeps its records.
-fn keeps(keep: Keep, status: ExitStatus) -> bool {
+/// Returns `true` if the run of `report` keeps its records.
+fn keeps(keep: Keep, report: &Report) -> bool {
+    // Treat a dead thread like a failure, because its warning sends the user to the node's log.
+    let mut violations = report.violations.iter();
+    let has_dead_thread = violations.any(|violation| violation.kind == ViolationKind::DeadThread);
     match keep {
         Keep::All => true,
-        Keep::Failed => status != ExitStatus::Success,
+        Keep::Failed => report.exit_status != ExitStatus::Success || has_dead_thread,
         Keep::None => false,
     }
 }

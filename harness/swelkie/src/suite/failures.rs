@@ -1,11 +1,15 @@
 //! The terminal output for the tests that failed or were skipped.
 
+use std::collections::BTreeSet;
+
 use itertools::Itertools as _;
 use swelkie_checkers::{AnomalyKind, Validity};
 use swelkie_protocol::text::{counted, grouped};
+use swelkie_report::shell;
 use swelkie_report::show::timeline;
 use swelkie_report::summary::{self, BAD, SummaryWriter, UNDECIDED, safe};
 use swelkie_store::NEVER_ANSWERING;
+use swelkie_store::report::Report;
 
 use super::table::short_name;
 use super::{RunResult, RunStatus, TestResults, group_anomalies};
@@ -14,35 +18,79 @@ use super::{RunResult, RunStatus, TestResults, group_anomalies};
 /// shows it, unless it only repeats that of an `earlier` test.
 pub(super) fn write_failures(out: &mut SummaryWriter, test: &TestResults, earlier: &[TestResults]) {
     if let Some(run) = test.first_failure() {
-        match earlier.iter().find(|other| fails_alike(test, other)) {
-            Some(original) => write_repetition(out, test, run, original),
-            None => write_first_failure(out, test, run),
+        if let Some(original) = earlier.iter().find(|other| repeats(test, other)) {
+            write_repetition(out, test, run, original);
+        } else {
+            write_first_failure(out, test, run);
+            write_typical_mistakes(out, test, earlier);
         }
     }
     write_skipped(out, test);
 }
 
-/// Returns `true` if the failure of `test` only repeats that of `other`. Both must have the same
-/// program and the same causes. In addition, either both failed before their first operation, or
-/// `test` failed only by data races. A node with such a bug fails most tests of a suite in the same
-/// way.
-fn fails_alike(test: &TestResults, other: &TestResults) -> bool {
-    let reports = [test, other].map(|each| each.first_failure().and_then(RunResult::report));
-    let [Some(first), Some(second)] = reports else {
+/// The parts of an anomaly that stay the same when one bug fails several tests.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Symptom<'a> {
+    kind: &'a AnomalyKind,
+    metric: Option<&'a str>,
+    assertion: Option<&'a str>,
+    /// The key of the cause of a crash or a data race, which includes its place in the code.
+    crash: Option<&'a str>,
+}
+
+fn symptoms(report: &Report) -> BTreeSet<Symptom<'_>> {
+    let mut symptoms = BTreeSet::new();
+    for (index, anomaly) in report.anomalies.iter().enumerate() {
+        if anomaly.omitted.is_some() {
+            continue;
+        }
+        let mut causes = report.causes.iter();
+        let cause = causes.find(|cause| cause.anomalies.contains(&index));
+        symptoms.insert(Symptom {
+            kind: &anomaly.kind,
+            metric: anomaly.metric.as_deref(),
+            assertion: anomaly.assertion.as_deref(),
+            crash: match (&anomaly.crash, cause) {
+                (Some(_), Some(cause)) => Some(&cause.key),
+                _ => None,
+            },
+        });
+    }
+    symptoms
+}
+
+fn failed_report<'a>(test: &TestResults<'a>) -> Option<&'a Report> {
+    test.first_failure()?.report()
+}
+
+/// Returns `true` if two runs have exercised the same code. The workload does not matter if both
+/// ended before their first operation.
+fn ran_same_code(first: &Report, second: &Report) -> bool {
+    let never_started = first.milestones.zero.is_none() && second.milestones.zero.is_none();
+    first.spec.target() == second.spec.target()
+        && first.spec.args == second.spec.args
+        && first.spec.env == second.spec.env
+        && (never_started || first.spec.workload() == second.spec.workload())
+}
+
+/// Returns `true` if the failed runs of `test` have no symptom that the first failure of `other`
+/// lacks.
+pub(super) fn repeats(test: &TestResults, other: &TestResults) -> bool {
+    let Some(original) = failed_report(other) else {
         return false;
     };
+    let known = symptoms(original);
 
-    let [first_keys, second_keys] =
-        [first, second].map(|report| report.causes.iter().map(|cause| &cause.key));
-    let never_started = first.milestones.zero.is_none() && second.milestones.zero.is_none();
-    let only_races = !first.anomalies.is_empty()
-        && first
-            .anomalies
-            .iter()
-            .all(|each| each.kind == AnomalyKind::DataRace);
-    (never_started || only_races)
-        && first.spec.target() == second.spec.target()
-        && first_keys.eq(second_keys)
+    let mut failed = test.runs.iter().filter(|run| run.failed());
+    test.test.expect.validity == Validity::Valid
+        && failed.all(|run| {
+            run.report().is_some_and(|report| {
+                ran_same_code(report, original)
+                    && report.validity == original.validity
+                    && symptoms(report).is_subset(&known)
+                    && (!report.anomalies.is_empty() || report.headline == original.headline)
+            })
+        })
 }
 
 fn write_repetition(
@@ -51,17 +99,28 @@ fn write_repetition(
     run: &RunResult,
     original: &TestResults,
 ) {
+    let name = short_name(test.test);
+    let failure = match test.runs {
+        [_] => format!("{name}, {}: {}", run.name(), run.description()),
+        _ => format!("{name}: {}", describe_failures(test)),
+    };
     let heading = format!(
-        "{}  {}, {}: {}, as in {}",
+        "{}  {}, as in {}",
         out.paint("FAILED", BAD),
-        short_name(test.test),
-        run.name(),
-        safe(run.description()),
+        safe(&failure),
         short_name(original.test)
     );
     out.blank_line();
     out.wrapped(&heading, "FAILED  ".len());
-    out.fact_unwrapped("reproduce", &safe(&run.command));
+
+    if let Some(report) = run.report()
+        && let Some(directory) = &report.run.directory
+    {
+        let command = shell::for_run(&report.run, "show", directory);
+        out.fact_unwrapped("details", &safe(&command));
+    } else {
+        out.fact_unwrapped("reproduce", &safe(&run.command));
+    }
 }
 
 fn write_first_failure(out: &mut SummaryWriter, test: &TestResults, run: &RunResult) {
@@ -126,27 +185,48 @@ fn write_heading(out: &mut SummaryWriter, test: &TestResults, first_failure: &Ru
     );
 }
 
-/// For a test that Swelkie has added to a Gossip Glomers challenge, writes what the test does and
-/// what it is meant to catch. The text of the challenge does not explain such a test.
+/// For a test that Swelkie has added to a Gossip Glomers challenge, writes what the test does. The
+/// text of the challenge does not explain such a test.
 fn write_addition(out: &mut SummaryWriter, test: &TestResults) {
-    let Some(description) = &test.test.added else {
+    let added = test.test.added.as_deref().unwrap_or_default();
+    let Some(description) = added.lines().next() else {
         return;
     };
-    let mut paragraphs: Vec<&str> = description.lines().collect();
+    out.fact("added test", &safe(description));
+    if failed_report(test).is_some_and(only_lacks_answers) {
+        out.fact(
+            "",
+            "Like every added test, it requires each node to serve its clients.",
+        );
+    }
+}
 
-    // If the test failed only because a node never replied, keep just the first paragraph. The
-    // others list typical mistakes, which have nothing to do with a missing reply.
-    if let Some(report) = test.first_failure().and_then(RunResult::report)
-        && let [anomaly] = &report.anomalies[..]
-        && anomaly.metric.as_deref() == Some(NEVER_ANSWERING)
-    {
-        paragraphs.truncate(1);
-        paragraphs.push("Like every added test, it requires each node to reply to its clients.");
+/// Returns `true` if a run failed only because a node never served one type of request.
+fn only_lacks_answers(report: &Report) -> bool {
+    matches!(&report.anomalies[..], [only] if only.metric.as_deref() == Some(NEVER_ANSWERING))
+}
+
+/// Writes the mistakes that an added test is meant to catch. Leaves them out if an `earlier` test
+/// had one of the same symptoms, because the bug then does not depend on what this test adds.
+fn write_typical_mistakes(out: &mut SummaryWriter, test: &TestResults, earlier: &[TestResults]) {
+    let added = test.test.added.as_deref().unwrap_or_default();
+    let (Some((_, mistakes)), Some(report)) = (added.split_once('\n'), failed_report(test)) else {
+        return;
+    };
+
+    let own = symptoms(report);
+    let is_known = earlier
+        .iter()
+        .filter_map(failed_report)
+        .any(|other| ran_same_code(report, other) && !own.is_disjoint(&symptoms(other)));
+    let never_started = report.milestones.zero.is_none();
+    if is_known || never_started || only_lacks_answers(report) {
+        return;
     }
 
-    for (index, paragraph) in paragraphs.into_iter().enumerate() {
-        let label = if index == 0 { "added test" } else { "" };
-        out.fact(label, &safe(paragraph));
+    out.blank_line();
+    for paragraph in mistakes.lines() {
+        out.wrapped(&safe(paragraph), "- ".len());
     }
 }
 

@@ -109,7 +109,7 @@ pub struct TestCase {
     pub budget: Option<Duration>,
     /// A description of the test and of the mistakes that typically fail it. It is set only for an
     /// "added" test, which Swelkie adds to the original tests of a Gossip Glomers challenge. Each
-    /// line is a paragraph.
+    /// line is a paragraph. The first describes the test, and the others follow the evidence.
     ///
     /// Such a test aims at one mistake, with options that work only together. Flags therefore do
     /// not override those options, and a pass is shown without figures, which would describe the

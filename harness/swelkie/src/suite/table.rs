@@ -16,7 +16,7 @@ use swelkie_spec::Key;
 use swelkie_store::ExitStatus;
 
 use super::aggregate::named_warnings;
-use super::failures::write_failures;
+use super::failures::{repeats, write_failures};
 use super::scorecard::scorecard;
 use super::seeds::format_seeds_briefly;
 use super::{Counts, Results, RunResult, RunStatus, TestCase, TestResults};
@@ -224,12 +224,22 @@ fn write_details(out: &mut SummaryWriter, results: &Results) {
             write_maelstrom_rejections(out, test);
         }
     }
-    for (index, test) in results.tests.iter().enumerate() {
-        write_failures(out, test, &results.tests[..index]);
-    }
 
-    // The summary of a failed run includes its warnings, so they are not repeated for its test.
-    summary::warnings(out, &named_warnings(&results.tests, is_shown_in_full));
+    // The summary of a failed run includes its warnings, so they are not repeated for its test. An
+    // added test that repeats a failure has no summary, but may have found another defect.
+    let mut printed = BTreeSet::new();
+    for (index, test) in results.tests.iter().enumerate() {
+        let earlier = &results.tests[..index];
+        write_failures(out, test, earlier);
+
+        let is_repeated_addition =
+            test.test.added.is_some() && earlier.iter().any(|other| repeats(test, other));
+        if is_shown_in_full(test) && !is_repeated_addition {
+            printed.insert(&test.test.name);
+        }
+    }
+    let warnings = named_warnings(&results.tests, |test| printed.contains(&test.test.name));
+    summary::warnings(out, &warnings);
 }
 
 /// Returns `true` if a test has one failed run and no passed run, so that its summary is printed.

@@ -275,9 +275,6 @@ fn node_that_rejects_every_update_of_its_own_copy_counts_for_the_metric() {
 
 #[test]
 fn errors_that_a_correct_node_may_return_do_not_count() {
-    let short = spec("g-counter")
-        .rate(200.0)
-        .time_limit(Duration::from_secs(1));
     let partition = "kind = 'partition', targets = 'n1', at = '0s'";
     let partitioned = with_fault(long_spec("g-counter"), partition);
     for (reason, spec, behavior) in [
@@ -286,7 +283,6 @@ fn errors_that_a_correct_node_may_return_do_not_count() {
             long_spec("g-counter"),
             n1_rejects("add", 20.0),
         ),
-        ("still starting", short, n1_rejects("add", f64::MAX)),
         ("cut off", partitioned, n1_rejects("add", f64::MAX)),
         (
             "follower",
@@ -318,4 +314,18 @@ fn late_reply_among_errors_may_have_been_a_success() {
         }
     });
     checked.assert_no_evidence();
+}
+
+#[test]
+fn short_run_waits_for_a_node_that_is_not_ready() {
+    for mode in MODES {
+        for (ready_at, expected) in [(9.0, 0), (f64::MAX, 1)] {
+            let short = spec("g-counter")
+                .rate(100.0)
+                .time_limit(Duration::from_secs(2));
+            let checked = run(short, mode, n1_rejects("add", ready_at));
+            checked.assert_valid();
+            assert_eq!(checked.never_answering(), expected, "{ready_at}");
+        }
+    }
 }

@@ -291,7 +291,7 @@ impl Tracer {
         self.nodes[node].pipes.unread_input()
     }
 
-    /// Returns `true` if a thread of any node has been stalled in order to find races.
+    /// Returns `true` if a thread has been stalled while its node had another one to race with.
     #[must_use]
     pub fn has_stalled_threads(&self) -> bool {
         self.nodes.iter().any(|node| node.was_stalled)

@@ -64,7 +64,7 @@ pub(crate) struct VirtualHost {
     /// The number of calls that may have changed a System V semaphore or message queue.
     pub(crate) ipc_changes: u64,
     pub(crate) explorer: Option<Explorer>,
-    /// `true` if the explorer has stalled one of the node's threads.
+    /// `true` if the explorer has stalled one of the node's threads while it had several.
     pub(crate) was_stalled: bool,
 
     /// The reason to return to the tracer's caller as soon as the running thread stops.

@@ -1,5 +1,6 @@
-//! A broadcast server for one node, with a thread for each request. Its argument names a bug that
-//! shows only if a thread is preempted at a lock. Without an argument, it is correct.
+//! A server for unique IDs, or for broadcast on one node, with a thread for each request. Its
+//! argument names a bug that shows only if a thread is preempted at a lock. Without an argument, it
+//! is correct.
 
 use std::io::stdin;
 use std::sync::{LazyLock, Mutex};
@@ -11,6 +12,18 @@ static BUG: LazyLock<String> = LazyLock::new(|| env::args().nth(1).unwrap_or_def
 /// New values, which a timer moves to `STORED`. Both are lists in which a comma precedes each value.
 static INBOX: Mutex<String> = Mutex::new(String::new());
 static STORED: Mutex<String> = Mutex::new(String::new());
+
+static COUNTER: Mutex<u64> = Mutex::new(0);
+
+fn generate() -> u64 {
+    if *BUG == "splits" {
+        *COUNTER.lock().unwrap() += 1;
+        return *COUNTER.lock().unwrap();
+    }
+    let mut counter = COUNTER.lock().unwrap();
+    *counter += 1;
+    *counter
+}
 
 fn broadcast(value: &str) {
     if *BUG == "copies" {
@@ -49,6 +62,7 @@ fn field<'a>(line: &'a str, name: &str) -> &'a str {
 
 fn handle(line: &str) {
     let (src, kind) = (field(line, "src"), field(line, "type"));
+    let node = field(line, "dest");
     let mut body = format!(
         r#""type":"{kind}_ok","in_reply_to":{}"#,
         field(line, "msg_id")
@@ -56,10 +70,11 @@ fn handle(line: &str) {
     match kind {
         "broadcast" => broadcast(field(line, "message")),
         "read" => body += &format!(r#","messages":[{}]"#, read().trim_start_matches(',')),
+        "generate" => body += &format!(r#","id":"{node}-{}""#, generate()),
         _ => {}
     }
 
-    let reply = format!(r#"{{"src":"n0","dest":"{src}","body":{{{body}}}}}"#);
+    let reply = format!(r#"{{"src":"{node}","dest":"{src}","body":{{{body}}}}}"#);
     if *BUG == "mixes" {
         print!("{reply}");
         println!();

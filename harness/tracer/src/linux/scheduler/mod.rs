@@ -574,7 +574,8 @@ impl Tracer {
     /// Suspends a thread for `delay` nanoseconds on behalf of the explorer.
     fn suspend_stalled(&mut self, id: ThreadId, resume: Resume, delay: u64) -> Flow {
         self.threads[id].is_stalled = true;
-        self.nodes[self.threads[id].node].was_stalled = true;
+        let node = self.threads[id].node;
+        self.nodes[node].was_stalled |= self.threads.count(node) > 1;
         self.suspend(id, resume, delay);
         Flow::Descheduled
     }
