@@ -1,13 +1,17 @@
 # An image with Swelkie and Python, for x86-64 or ARM. In the root of the repository:
 #
 #     docker build -t swelkie -f harness/packaging/Dockerfile .
-#     docker run --rm -v "$PWD:/work" swelkie test -w broadcast --bin ./my_node.py
+#     docker run --rm -v "$PWD:/work" --user "$(id -u):$(id -g)" \
+#         swelkie test -w broadcast --bin ./my_node.py
 #
 # To add Swelkie to another image: COPY --from=swelkie /usr/local/bin/swelkie /usr/local/bin/
 
 FROM python:3-slim AS base
 # PID 1 ignores the signals that it does not handle, so Ctrl-C would not stop every command.
 RUN apt-get update && apt-get install --yes --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
+# The base image has no .pyc files, and a simulated node does not write any. Each node would have to
+# compile every module that it imports. Python's own tests contain files with invalid syntax.
+RUN python -m compileall -q -x '/tests?/' /usr/local/lib/python3*
 WORKDIR /work
 ENTRYPOINT ["tini", "--", "swelkie"]
 

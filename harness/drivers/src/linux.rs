@@ -7,7 +7,6 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::Child;
 use std::sync::LazyLock;
@@ -83,15 +82,6 @@ pub(crate) fn recv_flags() -> RecvFlags {
         return RecvFlags::CMSG_CLOEXEC;
     }
     RecvFlags::empty()
-}
-
-/// Tries to set the capacity of a pipe (`F_SETPIPE_SZ`). Does nothing without the hardening.
-#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
-pub(crate) fn grow_pipe(fd: impl AsFd, bytes: usize) {
-    #[cfg(target_os = "linux")]
-    if is_enabled() {
-        let _ = rustix::pipe::fcntl_setpipe_size(fd, bytes);
-    }
 }
 
 /// Tries to free the disk space of the first `len` bytes of a file. Does nothing without the

@@ -17,7 +17,6 @@ use rustix::process::{Pid, Resource, Rlimit, getpgid, getrlimit, setrlimit};
 use rustix::time::clock_gettime;
 
 use crate::linux;
-pub(crate) use crate::linux::grow_pipe;
 
 /// Returns the time on a monotonic clock that includes time spent in suspend.
 pub(crate) fn uptime() -> Duration {

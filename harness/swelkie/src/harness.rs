@@ -179,7 +179,9 @@ fn test_command(swelkie: &str, spec: &RunSpec) -> String {
 /// The shell words that start `swelkie` in a Linux container, in the current directory.
 ///
 /// The security options let Swelkie create namespaces, mount `/proc` and fix memory addresses.
+/// Without `--user`, the results would belong to root.
 pub const SWELKIE_IN_CONTAINER: &str = "docker run --rm -i -v \"$PWD:/work\" \
+    --user \"$(id -u):$(id -g)\" \
     --security-opt seccomp=unconfined --security-opt systempaths=unconfined swelkie";
 
 /// The options that a live run does not accept.

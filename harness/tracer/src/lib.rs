@@ -34,7 +34,8 @@
 //! # Ticks
 //! A timer interrupts the tracer every 10 ms of real time, so that it can inspect a thread that does
 //! not stop by itself. On a very slow machine, such as an emulated one, ticks are proportionally
-//! longer. A budget of ticks therefore allows about the same work everywhere.
+//! longer. If a tick leads to anything that depends on its moment, the tracer records
+//! [`Nondeterminism`].
 //!
 //! # Examples
 //!
@@ -134,7 +135,7 @@ pub enum Stream {
 /// Bytes that a node wrote to one stream at one time, without writing to the other in between.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutputChunk {
-    /// The stream whose pipe received the bytes.
+    /// The stream that received the bytes.
     pub stream: Stream,
     /// The time of the write, in nanoseconds since the start of the run.
     pub time: u64,
@@ -497,6 +498,8 @@ pub enum Nondeterminism {
         /// The name of the resource, as in `/proc/self/limits`.
         resource: &'static str,
     },
+    /// The pipes of a node are smaller than usual, because the user's quota is used up.
+    SmallPipes,
     /// The tracer could not wait until a child of another thread had closed its copies of files.
     InheritedFiles,
     /// A thread changed memory in a spin loop, which was interrupted after a period of real time.
@@ -540,6 +543,10 @@ impl fmt::Display for Nondeterminism {
                     "this shell's hard limit on {resource} is below that of a simulated node"
                 )
             }
+            Self::SmallPipes => f.write_str(
+                "a node got smaller pipes than usual, because your quota of memory for pipes \
+                 (fs.pipe-user-pages-soft) was used up",
+            ),
             Self::InheritedFiles => {
                 f.write_str("a child of the harness's process may have kept a node's file open")
             }

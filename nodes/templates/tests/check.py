@@ -246,6 +246,14 @@ class TemplateTests:
             self.assertIn(expected, output)
         self.assertRegex(output, "never true +`uncovered`\n")
 
+    def test_ticks_of_the_watchdog_do_not_change_a_run(self):
+        # Only a debug build of Swelkie reads the variable.
+        test = "swelkie test -w broadcast --bin ./glomers --sim --seed 1 --time-limit 3 --no-report"
+        run(f"{test} --rate 50 --store normal", self.project)
+        run(f"SWELKIE_TEST_FAST_TICKS=1 {test} --rate 50 --store fast", self.project)
+        for name in ["history.jsonl", "messages.jsonl"]:
+            run(f"cmp normal/latest/{name} fast/latest/{name}", self.project)
+
     def test_glomers(self):
         # A lower rate keeps the test short. The limits of 3d and 3e need the full rate.
         for challenge in ["1", "2", "3c", "4", "5b", "6c"]:

@@ -11,7 +11,8 @@ use swelkie::ExitStatus;
 use swelkie::Harness;
 use swelkie::RunError;
 use swelkie::RunSpec;
-use swelkie_drivers::traced::{self, CpuLimit};
+use swelkie_drivers::programs;
+use swelkie_drivers::traced::{self, CpuLimit, Nondeterminism};
 use swelkie_protocol::text::list;
 use swelkie_store::report::{Determinism, Warning, WarningKind};
 
@@ -54,6 +55,12 @@ deterministic. Most programs only read the system's clocks, and `swelkie doctor 
 const LOW_LIMITS: &str = "\
 Simulation works on this machine, but a program can run out of a resource earlier than on others.
 `ulimit -Ha` lists the hard limits, which only root or a new login can raise.
+";
+
+const SMALL_PIPES: &str = "\
+Simulation works on this machine, but is not deterministic at the moment. Your other programs have
+used up the memory that Linux allows you for pipes. Close some of them, or raise the kernel setting
+fs.pipe-user-pages-soft.
 ";
 
 const UNAVAILABLE: &str = "\
@@ -112,7 +119,10 @@ fn check_machine() -> Result<ExitStatus> {
     let report = match swelkie::run(&spec) {
         Ok(report) => report,
         Err(RunError::Failed(error)) => {
-            print(UNAVAILABLE)?;
+            let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
+            if cause.is_some_and(programs::Error::is_ptrace_denied) {
+                print(UNAVAILABLE)?;
+            }
             return Err(error.into());
         }
         Err(error) => return Err(error.into()),
@@ -161,15 +171,23 @@ fn explain(warnings: &[Warning], cpu_limits: &[CpuLimit]) -> Vec<&'static str> {
         .count();
     let has_real_counter = cpu_limits.contains(&CpuLimit::RealCounter);
     let low_limit_count = traced::lacking_resources().len();
+    let pipes_subject = Some(Nondeterminism::SmallPipes.to_string());
+    let has_small_pipes = warnings
+        .iter()
+        .any(|warning| warning.subject == pipes_subject);
 
-    // A real cycle counter and each low resource limit cause one warning about nondeterminism.
-    // Attribute any further warning to missing namespaces.
+    // A real cycle counter, small pipes and each low resource limit cause one warning about
+    // nondeterminism. Attribute any further warning to missing namespaces.
     let mut paragraphs = Vec::new();
-    if source_count > usize::from(has_real_counter) + low_limit_count {
+    if source_count > usize::from(has_real_counter) + usize::from(has_small_pipes) + low_limit_count
+    {
         paragraphs.push(PARTLY_DETERMINISTIC);
     }
     if has_real_counter {
         paragraphs.push(REAL_COUNTER);
+    }
+    if has_small_pipes {
+        paragraphs.push(SMALL_PIPES);
     }
     if low_limit_count > 0 {
         paragraphs.push(LOW_LIMITS);

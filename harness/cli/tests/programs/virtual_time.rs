@@ -9,12 +9,16 @@ use swelkie_checkers::excuses::CircumstanceKind;
 use swelkie_store::archive::Archive;
 use swelkie_store::report::{Determinism, WarningKind};
 
+use super::exactness::FAST_TICKS;
 use crate::common::runtimes::{TICKING, prepare};
 use crate::common::{Run, eventually, nodes_directory, program, report_json, swelkie, text};
 
 /// Simulates `node` for 3 s under faults, and returns the history, message journal and schedule.
-fn simulate(node: &[String], store: &Path) -> Vec<Vec<u8>> {
+fn simulate(node: &[String], store: &Path, has_fast_ticks: bool) -> Vec<Vec<u8>> {
     let mut command = program();
+    if has_fast_ticks {
+        command.env(FAST_TICKS, "1");
+    }
     let run = "test -w echo --sim --node-count 3 --time-limit 3 --rate 20 --latency 10 --seed 7 \
                --nemesis partition,kill,pause --nemesis-interval 0.7 --no-report";
     command.args(run.split(' ')).arg("--store").arg(store);
@@ -40,11 +44,18 @@ fn simulate(node: &[String], store: &Path) -> Vec<Vec<u8>> {
         .into()
 }
 
-/// Asserts that `runs` simulations of the node in `ticking/{source}` are identical.
+/// Asserts that `runs` simulations of the node in `ticking/{source}` are identical, however often
+/// the watchdog ticks.
 fn assert_deterministic(source: &str, runs: usize) {
     let directory = tempfile::tempdir().unwrap();
     let node = prepare(&format!("ticking/{source}"), directory.path());
-    let simulate = |index: usize| simulate(&node, &directory.path().join(index.to_string()));
+    let simulate = |index: usize| {
+        simulate(
+            &node,
+            &directory.path().join(index.to_string()),
+            index % 2 == 1,
+        )
+    };
     let first = simulate(0);
     assert!(
         (1..runs).all(|index| simulate(index) == first),
@@ -378,7 +389,7 @@ fn spinning_thread_does_not_block_simulation() {
     let directory = tempfile::tempdir().unwrap();
     let node = prepare("racing/polling.c", directory.path());
     let stores = ["one", "other"].map(|store| directory.path().join(store));
-    let [first, second] = stores.map(|store| simulate(&node, &store));
+    let [first, second] = stores.map(|store| simulate(&node, &store, false));
     assert!(first == second, "the two runs differ");
 }
 
@@ -463,6 +474,18 @@ fn doctor_reports_restrictions_and_fixes() {
             "{calls}: {printed}"
         );
     }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn doctor_does_not_blame_ptrace_for_the_temporary_directory() {
+    let output = program()
+        .arg("doctor")
+        .env("TMPDIR", "/dev/null/tmp")
+        .output()
+        .unwrap();
+    assert!(text(&output.stderr).contains("/dev/null/tmp"), "{output:?}");
+    assert_eq!(text(&output.stdout), "");
 }
 
 /// Some runtimes connect to a server on their own, for example to check for updates.

@@ -161,7 +161,15 @@ pub struct Hooks<'a, C> {
 pub struct Error {
     context: String,
     source: io::Error,
-    is_wrong_architecture: bool,
+    cause: Cause,
+}
+
+/// The cause of an [`Error`], as far as callers distinguish it.
+#[derive(Debug, PartialEq, Eq)]
+enum Cause {
+    WrongArchitecture,
+    PtraceDenied,
+    Other,
 }
 
 impl Error {
@@ -169,21 +177,36 @@ impl Error {
     /// The user can fix that.
     #[must_use]
     pub fn is_wrong_architecture(&self) -> bool {
-        self.is_wrong_architecture
+        self.cause == Cause::WrongArchitecture
+    }
+
+    /// Returns `true` if the system does not permit Swelkie to trace a node.
+    #[must_use]
+    pub fn is_ptrace_denied(&self) -> bool {
+        self.cause == Cause::PtraceDenied
     }
 
     pub(crate) fn new(context: impl Into<String>, source: io::Error) -> Error {
         Error {
             context: context.into(),
             source,
-            is_wrong_architecture: false,
+            cause: Cause::Other,
         }
     }
 
     pub(crate) fn wrong_architecture(context: impl Into<String>, reason: String) -> Error {
         Error {
-            is_wrong_architecture: true,
+            cause: Cause::WrongArchitecture,
             ..Error::new(context, io::Error::other(reason))
+        }
+    }
+
+    pub(crate) fn ptrace_denied(source: io::Error) -> Error {
+        let context = "failed to trace the node, which simulation requires (run `swelkie doctor` \
+                       for advice, or omit --sim to run in real time)";
+        Error {
+            cause: Cause::PtraceDenied,
+            ..Error::new(context, source)
         }
     }
 

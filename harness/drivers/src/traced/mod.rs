@@ -34,7 +34,9 @@ use crate::programs::{Error, Hooks, ProgramSettings};
 use driver::Driver;
 
 pub use host::NAMESPACES_HELP;
-pub use swelkie_tracer::{CpuLimit, DebugFrontend, DebugSettings, cpu_limits, lacking_resources};
+pub use swelkie_tracer::{
+    CpuLimit, DebugFrontend, DebugSettings, Nondeterminism, cpu_limits, lacking_resources,
+};
 
 /// A node that gdb debugs.
 #[derive(Clone, Debug)]

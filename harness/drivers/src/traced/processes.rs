@@ -30,8 +30,6 @@ const DEFAULT_START_DATE: Duration = Duration::from_secs(2_051_222_400);
 /// The range in nanoseconds (10 days) of the random offset from the default start date. Without the
 /// offset, programs that seed from the clock would generate the same numbers for every seed.
 const MAX_DATE_OFFSET_NANOS: u64 = 10 * 86_400 * 1_000_000_000;
-/// The capacity of each pipe in bytes. A write that exceeds it blocks in real time.
-const PIPE_SIZE: usize = 1 << 20;
 /// Environment variables that make some runtimes easier to simulate. They disable:
 ///
 /// - busy-waiting in Erlang and .NET, because the tracer would have to handle every iteration;
@@ -239,9 +237,7 @@ impl Driver<'_> {
                 self.report(Input::Process(id, ProcessInput::Started));
             }
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                let context = "failed to trace the node, which simulation requires (run `swelkie \
-                               doctor` for advice, or omit --sim to run in real time)";
-                return Err(Error::new(context, error));
+                return Err(Error::ptrace_denied(error));
             }
             Err(error) if error.kind() == io::ErrorKind::QuotaExceeded => {
                 return Err(Error::exhausted(error));
@@ -260,7 +256,6 @@ impl Driver<'_> {
         let (stderr, child_stderr) = platform::pipe()?;
         for end in [&stdin, &stdout, &stderr] {
             platform::set_nonblocking(end)?;
-            platform::grow_pipe(end, PIPE_SIZE);
         }
 
         let request = self.spawn_request(id);

@@ -5,16 +5,31 @@ use swelkie_protocol::Time;
 use swelkie_protocol::text::counted;
 use swelkie_store::report::{Determinism, VirtualTime};
 use swelkie_store::report::{Warning, WarningKind};
-use swelkie_tracer::{Halt, Stop};
+use swelkie_tracer::{Halt, Nondeterminism};
 
 use super::TracedReport;
 use super::driver::Driver;
 use super::node::TracedProcess;
 use crate::programs::Error;
 
-/// The real time that all nodes together may compute during shutdown. It is counted in ticks of the
-/// tracer's watchdog, a timer that fires periodically in real time.
-const SHUTDOWN_TICKS: u32 = 50;
+/// The number of system calls after which a node gets no more time to exit or to print its stacks.
+/// Unlike a limit in real time, this ends the node at the same point in every run.
+const MAX_CALLS: u64 = 100_000;
+/// The number of system calls from which a node that does not exit counts as a runaway.
+const RUNAWAY_CALLS: u64 = 10_000;
+/// The number of runaways after which the remaining nodes are killed at once. Those nodes probably
+/// have the same endless loop, and each would take a second or more of real time.
+const MAX_RUNAWAYS: u32 = 2;
+
+/// The state of a process at the end of its grace period.
+#[derive(PartialEq, Eq)]
+enum Ending {
+    Exited,
+    /// The process did not exit, but did little work.
+    Idle,
+    /// The process kept working instead of exiting.
+    Runaway,
+}
 
 impl Driver<'_> {
     /// Lets each node exit, kills the processes that remain, and returns the report of the run.
@@ -71,14 +86,15 @@ impl Driver<'_> {
     /// Gives each node the chance to exit, and then kills it. Leaves the time unchanged.
     fn stop_nodes(&mut self) {
         let end = self.now;
-        let mut ticks_left = SHUTDOWN_TICKS;
+        let mut runaways = 0;
         for process_id in ProcessId::all(self.nodes.len()) {
             let Some(mut process) = self.nodes[process_id].process.take() else {
                 continue;
             };
             // Do not wait for a real server, which does not exit when its stdin closes.
-            if !self.is_server(process_id) {
-                self.let_exit(&mut process, &mut ticks_left);
+            if !self.is_server(process_id) && runaways < MAX_RUNAWAYS {
+                let ending = self.let_exit(&mut process);
+                runaways += u32::from(ending == Ending::Runaway);
             }
             self.tracer.kill(process.tracer_index);
             self.report_output(&mut process);
@@ -90,43 +106,50 @@ impl Driver<'_> {
     }
 
     /// Closes a process's stdin, and runs it until it exits or its time is up. Advances the time.
-    ///
-    /// `ticks_left` is the real time that the process may still compute, in watchdog ticks. All
-    /// nodes share this budget.
-    fn let_exit(&mut self, process: &mut TracedProcess, ticks_left: &mut u32) {
+    fn let_exit(&mut self, process: &mut TracedProcess) -> Ending {
         let index = process.tracer_index;
         self.tracer.close_stdin(index);
         self.tracer.halt_at_disk_calls(index, &[]);
 
         let deadline = self.now + self.settings.shutdown_timeout;
+        let earlier_preemptions = self.preemptions();
+        let mut calls = 0;
         loop {
-            let stop = self.run_at_instant(index, self.now, ticks_left);
-            if stop.halt != Halt::Idle {
-                return;
-            }
+            let may_continue = self.run_at_instant(index, self.now, &mut calls);
             self.report_output(process);
 
             if self.tracer.exit_status(index).is_some() {
-                return;
+                return Ending::Exited;
+            }
+            if !may_continue || self.preemptions() > earlier_preemptions {
+                return Ending::Runaway;
             }
             match self.tracer.next_wakeup(index).map(Time) {
                 Some(wakeup) if wakeup <= deadline => self.now = self.now.max(wakeup),
-                _ => return,
+                _ if calls >= RUNAWAY_CALLS => return Ending::Runaway,
+                _ => return Ending::Idle,
             }
         }
     }
 
     /// Runs the node with this index in the tracer until it halts, without skipping ahead from
-    /// `now` to its next wakeup.
+    /// `now` to its next wakeup. Adds the node's system calls to `calls`.
     ///
-    /// Each watchdog tick is deducted from `ticks_left`. At zero, the node is interrupted.
-    pub(super) fn run_at_instant(&mut self, index: usize, now: Time, ticks_left: &mut u32) -> Stop {
+    /// Returns `false` if the node cannot continue, or has reached [`MAX_CALLS`].
+    pub(super) fn run_at_instant(&mut self, index: usize, now: Time, calls: &mut u64) -> bool {
         let until = now;
-        let mut keep_running = || {
-            *ticks_left = ticks_left.saturating_sub(1);
-            *ticks_left > 0
-        };
-        self.tracer.run(index, now.0, until.0, &mut keep_running)
+        let stop = self.tracer.run(index, now.0, until.0, &mut || true);
+        *calls += self.tracer.take_call_count();
+        stop.halt == Halt::Idle && *calls < MAX_CALLS
+    }
+
+    /// Returns how often a thread has computed for so long that the tracer had to preempt it.
+    fn preemptions(&self) -> u64 {
+        let sources = self.tracer.nondeterminism();
+        sources
+            .get(&Nondeterminism::LongComputation)
+            .copied()
+            .unwrap_or(0)
     }
 
     fn determinism(&self) -> Determinism {
@@ -144,7 +167,13 @@ impl Driver<'_> {
     /// unsynced changes to such a file, so they cannot reveal a missing sync.
     fn warnings(&self) -> Vec<Warning> {
         let mut warnings = Vec::new();
-        for (source, &count) in self.tracer.nondeterminism() {
+        let sources = self.tracer.nondeterminism();
+        let was_halted = sources.contains_key(&Nondeterminism::Watchdog);
+        for (source, &count) in sources {
+            // An endless loop is first preempted and then halted. One warning is enough.
+            if was_halted && *source == Nondeterminism::LongComputation {
+                continue;
+            }
             let times = counted(count, "time", "times");
             let text =
                 format!("this run may not be reproducible from its seed: {source} ({times})");

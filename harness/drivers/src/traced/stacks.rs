@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use swelkie_engine::ProcessId;
 use swelkie_protocol::Time;
-use swelkie_tracer::{Halt, Stream};
+use swelkie_tracer::Stream;
 
 use super::driver::Driver;
 use crate::linux;
@@ -13,9 +13,6 @@ use crate::programs::stacks::{self, MAX_NODES, MAX_PROCESSES, Runtime, StackDump
 
 /// The virtual time that a process has to print its stacks.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// The real time that a process may compute while it prints its stacks, in ticks of the tracer's
-/// watchdog timer.
-const MAX_TICKS: u32 = 500;
 
 impl Driver<'_> {
     /// Returns an excerpt of the stacks of each unresponsive node that prints them, by node index.
@@ -80,15 +77,15 @@ impl Driver<'_> {
 
         // Only this node's time advances, so that a dump does not lengthen the run.
         let mut now = self.now;
-        let mut ticks_left = MAX_TICKS;
+        let mut calls = 0;
         loop {
-            let stop = self.run_at_instant(index, now, &mut ticks_left);
+            let may_continue = self.run_at_instant(index, now, &mut calls);
             for chunk in self.tracer.take_output(index) {
                 if chunk.stream == dump_stream {
                     dump.push(&chunk.bytes);
                 }
             }
-            if stop.halt != Halt::Idle || dump.is_complete() {
+            if !may_continue || dump.is_complete() {
                 return;
             }
 

@@ -181,6 +181,9 @@ impl Tracer {
         let start_ns = tracee.start_ns;
         let mut host = VirtualHost::new(process, tracee);
         self.record_new_directory(&host, start_ns);
+        if host.pipes.set_capacities().is_err() {
+            self.record_nondeterminism(Nondeterminism::SmallPipes);
+        }
         run_to_exec(process, &mut host.pipes)?;
         host.pipes.wait_for_copies();
         let start = host.clock.deadline_at(start_ns);
@@ -305,7 +308,7 @@ impl Tracer {
         }
     }
 
-    /// Closes a node's stdin.
+    /// Closes a node's stdin. The node can still read all input that has been queued.
     pub fn close_stdin(&mut self, node: usize) {
         self.nodes[node].pipes.close_stdin();
     }
@@ -395,15 +398,8 @@ impl Tracer {
 
     /// Kills all processes of a node, and waits until they have exited.
     pub fn kill(&mut self, node: usize) {
-        // If a thread is killed in the middle of a preempted computation, the run may not be
-        // reproducible. A faster machine might have finished that computation in time.
-        if self
-            .threads
-            .of_node(node)
-            .any(|thread| thread.preemptions > 0)
-        {
-            self.record_nondeterminism(Nondeterminism::LongComputation);
-        }
+        // The CPU time that this node has used must not count against the nodes that remain.
+        self.stagnation.reset();
 
         let processes: BTreeSet<Tid> = self
             .threads
@@ -418,7 +414,7 @@ impl Tracer {
 
         let host = &mut self.nodes[node];
         host.next_deadline.take();
-        host.pipes.drain();
+        host.pipes.release();
         if let Some(network) = &mut host.network {
             network.close_all();
         }
@@ -633,9 +629,11 @@ fn run_to_exec(process: Tid, pipes: &mut Pipes) -> io::Result<()> {
             StopReason::Exec => return Ok(()),
             StopReason::Exited(exit) => {
                 pipes.drain();
+                let output = pipes.take_output().into_iter();
+                let text: Vec<u8> = output.flat_map(|chunk| chunk.bytes).collect();
                 return Err(io::Error::other(format!(
                     "the process exited before `execve` ({exit:?}) {}",
-                    String::from_utf8_lossy(pipes.stderr_data()).trim()
+                    String::from_utf8_lossy(&text).trim()
                 )));
             }
             StopReason::Signal(signal) => {

@@ -232,9 +232,11 @@ impl VirtualHost {
             .map_or(&[], |network| network.stack.commands())
     }
 
-    /// Returns `true` if the node has sent data to another node, and must halt after output.
-    pub(crate) fn must_report_send(&self) -> bool {
-        self.halt_after_output && self.socket_commands().iter().any(crate::is_send)
+    /// Returns `true` if the node must halt because it has written output, or has sent data to
+    /// another node.
+    pub(crate) fn must_report_output(&self) -> bool {
+        self.halt_after_output
+            && (self.pipes.has_output() || self.socket_commands().iter().any(crate::is_send))
     }
 
     pub(crate) fn directory(&self) -> Option<&Path> {

@@ -123,14 +123,19 @@ pub(super) fn write(tracer: &mut Tracer, call: &Call) -> CallAction {
     }
 }
 
-/// Charges virtual time for a node's output, and makes room for the output in its pipe.
+/// Copies a node's output from its memory, and charges virtual time for the output.
 fn write_output(tracer: &mut Tracer, call: &Call, stream: Stream, buffers: &Buffers) -> CallAction {
     /// The number of bytes of a write that are scanned for lines.
     const MAX_SCAN_LEN: usize = 1 << 20;
 
-    let text = buffers.read(call, 0, MAX_SCAN_LEN).unwrap_or_default();
-    let newlines = text.iter().filter(|&&byte| byte == b'\n').count() as u64;
-    let bytes = buffers.len() as u64;
+    // If some of the memory is not mapped, let the kernel decide how much it writes.
+    let Ok(text) = buffers.read(call, 0, Buffers::MAX_LEN as usize) else {
+        tracer.nodes[call.node].clock.charge_work(1);
+        return pipes::write(tracer, call, buffers);
+    };
+    let scanned = &text[..text.len().min(MAX_SCAN_LEN)];
+    let newlines = scanned.iter().filter(|&&byte| byte == b'\n').count() as u64;
+    let bytes = text.len() as u64;
 
     let node = &mut tracer.nodes[call.node];
     if stream == Stream::Stdout {
@@ -143,7 +148,7 @@ fn write_output(tracer: &mut Tracer, call: &Call, stream: Stream, buffers: &Buff
         }
     }
     node.charge_output(stream, bytes, newlines);
-    node.pipes.prepare_for_write(stream, bytes);
+    node.pipes.record_write(stream, text);
     if stream == Stream::Stdout
         && newlines > 0
         && let Some(explorer) = &mut node.explorer
@@ -151,7 +156,7 @@ fn write_output(tracer: &mut Tracer, call: &Call, stream: Stream, buffers: &Buff
     {
         tracer.end_stalls(call.node);
     }
-    CallAction::Native
+    CallAction::Return(bytes.cast_signed())
 }
 
 /// Handles the variants of `open`. Files that describe the host are emulated or hidden, and files

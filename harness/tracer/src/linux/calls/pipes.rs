@@ -31,7 +31,7 @@ fn can_block(call: &Call, fd: i32) -> bool {
         && !call.fd_has_flag(fd, libc::O_NONBLOCK)
 }
 
-/// Handles a variant of `write` that is not the node's output, and not on a simulated socket.
+/// Handles a variant of `write` whose data goes through the kernel.
 pub(super) fn write(tracer: &mut Tracer, call: &Call, buffers: &Buffers) -> CallAction {
     let Some(file) = call.first_file().filter(|file| is_channel(file)) else {
         return disk::delay(tracer, call);
@@ -196,6 +196,9 @@ fn repeat(
 ) -> CallAction {
     let previous = tracer.threads[call.thread].transfer;
     let mut done = previous.map_or(0, |transfer| transfer.done);
+
+    // The file may be one of the node's standard pipes.
+    tracer.nodes[call.node].pipes.invalidate();
 
     let mut injector = Injector::new(call);
     let result = while_nonblocking(&mut injector, interest.fd, |injector| {

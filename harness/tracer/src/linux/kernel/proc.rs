@@ -75,6 +75,11 @@ pub(crate) fn first_syscall_argument(tid: Tid) -> Option<u64> {
     parse_hex(line.split(' ').nth(1)?.strip_prefix("0x")?)
 }
 
+/// Returns `true` if a thread is runnable, or is in a ptrace stop.
+pub(crate) fn is_running_or_stopped(tid: Tid) -> bool {
+    matches!(state(tid), Some('R' | 't'))
+}
+
 /// Returns `true` if a thread is a zombie or gone.
 pub(crate) fn has_exited(tid: Tid) -> bool {
     matches!(state(tid), None | Some('Z' | 'X'))

@@ -15,6 +15,7 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use libc::{c_int, c_long, pid_t};
@@ -31,7 +32,7 @@ use rustix::time::Timespec;
 
 use crate::Exit;
 use crate::system::arch::{self, FpRegisters, Registers};
-use crate::system::kernel::slowdown;
+use crate::system::kernel::{proc, slowdown};
 
 /// A thread ID in the tracer's PID namespace.
 pub(crate) type Tid = pid_t;
@@ -44,8 +45,16 @@ pub(crate) const MIN_PAGE_SIZE: u64 = 4096;
 pub(crate) const ERESTARTSYS: i64 = 512;
 /// The kernel's internal error for a call that it restarts unless a signal handler runs.
 pub(crate) const ERESTARTNOHAND: i64 = 514;
-/// The period of the [`WatchdogTimer`] in nanoseconds, on a machine without a [`slowdown`].
-pub(crate) const TICK_PERIOD: u64 = 10_000_000;
+
+/// Returns the period of the [`WatchdogTimer`] in nanoseconds, on a machine without a [`slowdown`].
+///
+/// In a debug build, tests can shorten the period to check that ticks have no effect on a run.
+pub(crate) fn tick_period() -> u64 {
+    static HAS_FAST_TICKS: LazyLock<bool> = LazyLock::new(|| {
+        cfg!(debug_assertions) && std::env::var_os("SWELKIE_TEST_FAST_TICKS").is_some()
+    });
+    if *HAS_FAST_TICKS { 200_000 } else { 10_000_000 }
+}
 
 /// Returns the kernel's page size in bytes.
 pub(crate) fn page_size() -> u64 {
@@ -136,16 +145,23 @@ pub(crate) fn wait() -> WaitStatus {
     }
 }
 
-/// Like [`wait`], but waits only for `tid`, and checks the other tracees only when a tick
-/// interrupts the wait. This takes constant time since Linux 5.14, whereas [`wait`] makes the
-/// kernel inspect every tracee.
+/// Like [`wait`], but waits only for `tid`. This takes constant time since Linux 5.14, whereas
+/// [`wait`] makes the kernel inspect every tracee.
+///
+/// If a tick finds that the thread cannot proceed, this checks the other tracees too. An exit or an
+/// `execve` may be waiting until the tracer has collected the other threads of its process.
 pub(crate) fn wait_expecting(tid: Tid) -> WaitStatus {
     match waitpid(tid, libc::__WALL) {
         Some((_, event)) => WaitStatus::Event(tid, event),
-        None if Errno::last() == Errno::EINTR => match try_wait() {
-            Some((other, event)) => WaitStatus::Event(other, event),
-            None => WaitStatus::Tick,
-        },
+        None if Errno::last() == Errno::EINTR => {
+            if proc::is_running_or_stopped(tid) {
+                return WaitStatus::Tick;
+            }
+            match waitpid(tid, libc::__WALL | libc::WNOHANG).or_else(try_wait) {
+                Some((changed, event)) => WaitStatus::Event(changed, event),
+                None => WaitStatus::Tick,
+            }
+        }
         // The thread has taken over the PID of its process in `execve`.
         None => wait(),
     }
@@ -323,6 +339,8 @@ pub(crate) fn step(tid: Tid) -> Result<(), StopReason> {
     resume(tid, Until::Step);
     match wait_for_thread(tid) {
         StopReason::Signal(libc::SIGTRAP) => Ok(()),
+        // Ignore an interrupt that arrived when the thread had already stopped.
+        StopReason::Interrupted => step(tid),
         event => Err(event),
     }
 }
@@ -604,12 +622,12 @@ thread_local! {
 pub(crate) struct WatchdogTimer(libc::timer_t);
 
 impl WatchdogTimer {
-    /// Starts a timer that interrupts the calling thread with a signal every [`TICK_PERIOD`], times
+    /// Starts a timer that interrupts the calling thread with a signal every [`tick_period`], times
     /// the machine's [`slowdown`].
     pub(crate) fn new() -> io::Result<WatchdogTimer> {
         let period = libc::timespec {
             tv_sec: 0,
-            tv_nsec: (TICK_PERIOD * slowdown::factor()).cast_signed(),
+            tv_nsec: (tick_period() * slowdown::factor()).cast_signed(),
         };
         let setting = libc::itimerspec {
             it_interval: period,

@@ -7,7 +7,7 @@ use crate::system::calls::call::{Call, ThreadId};
 use crate::system::calls::filter;
 use crate::system::calls::{self, CloneArguments};
 use crate::system::kernel::proc;
-use crate::system::kernel::sys::{self, ERESTARTSYS, StopReason, Tid, Until};
+use crate::system::kernel::sys::{self, StopReason, Tid, Until};
 use crate::system::program::{foreign, space};
 use crate::system::scheduler::futexes::{FutexKey, MATCH_ANY};
 use crate::system::scheduler::sync_stalls::Site;
@@ -94,6 +94,8 @@ impl Tracer {
         if let Some(log) = &mut node.syscall_log {
             log.push(call.describe());
         }
+        // Refill stdin, so that the call does not find the pipe empty while more input is queued.
+        node.pipes.flush_stdin();
         node.pipes.may_write_stdin |= call.is_splice();
         node.try_libstdcxx_patch(call.process, call.tid);
         node.refusals.observe_call(&call, &node.pipes);
@@ -134,14 +136,10 @@ impl Tracer {
             node.poll_streak = 0;
         }
 
-        let halts_after_output = node.halt_after_output && self.output_stream(call).is_some();
         if matches!(action, CallAction::Native | CallAction::Then(_)) {
             self.observe_file_change(call);
         }
         match action {
-            CallAction::Native if halts_after_output => {
-                CallAction::Then(Continuation::HaltAfterOutput)
-            }
             CallAction::Native => match self.encode_abstract_names(call) {
                 Some(names) => CallAction::Then(Continuation::DecodeNames(names)),
                 None => CallAction::Native,
@@ -164,7 +162,7 @@ impl Tracer {
                 sys::set_registers(thread.tid, &registers);
                 self.continue_to_syscall_exit(id)
             }
-            CallAction::Return(result) if self.nodes[thread.node].must_report_send() => {
+            CallAction::Return(result) if self.nodes[thread.node].must_report_output() => {
                 thread.set_result(result);
                 self.halt_after_output(id)
             }
@@ -204,12 +202,6 @@ impl Tracer {
             return self.handle_sent_signal(id, call.node);
         }
 
-        // The write blocked on a full pipe, and the watchdog interrupted it. Retry it later.
-        if continuation == Continuation::HaltAfterOutput && result == -ERESTARTSYS {
-            self.suspend(id, Resume::Run, RETRY_INTERVAL);
-            return Flow::Descheduled;
-        }
-
         if let Some((wait, deadline)) = self.run_continuation(&call, continuation, result) {
             let thread = &mut self.threads[id];
             thread.enter_call(call);
@@ -217,13 +209,9 @@ impl Tracer {
             return Flow::Descheduled;
         }
 
-        let node = &mut self.nodes[call.node];
-        if node.halt_after_output && call.is_write() && node.pipes.has_output() {
-            return self.halt_after_output(id);
-        }
         // If a halt is pending, do not resume the thread yet. The tracer's caller must learn that a
         // disk call has ended before the program does.
-        if node.pending_halt.is_some() {
+        if self.nodes[call.node].pending_halt.is_some() {
             self.make_next(id, Resume::Run);
             return Flow::Descheduled;
         }

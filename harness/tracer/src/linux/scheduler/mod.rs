@@ -58,6 +58,7 @@ impl Tracer {
             if let ControlFlow::Break(halt) = self.run_at(node, time, keep_running) {
                 break halt;
             }
+            self.nodes[node].pipes.drain();
             match self.skippable_wakeup(node, until) {
                 Some(wakeup) => time = wakeup,
                 None => break Halt::Idle,
@@ -168,7 +169,10 @@ impl Tracer {
     /// if the wakeup is after `until`, or if the caller must first see what the node has done.
     fn skippable_wakeup(&self, node: usize, until: u64) -> Option<u64> {
         let host = &self.nodes[node];
+        // Do not let the log of a node that never waits pile up.
+        let is_busy_logging = host.pipes.has_output() && !host.ready.is_empty();
         let needs_caller = host.pipes.has_timed_output()
+            || is_busy_logging
             || !host.socket_commands().is_empty()
             || host.exit.is_some()
             || host.opened_watched_file
@@ -298,6 +302,7 @@ impl Tracer {
                 }
                 WaitStatus::Tick => {
                     self.handle_watchdog_tick(id, &mut observation, keep_running);
+                    self.request_interrupt(id, &observation);
                     Flow::Running
                 }
                 WaitStatus::NoChildren => {
@@ -334,26 +339,27 @@ impl Tracer {
         self.sync_clock_reads(id);
         let call = (event == StopReason::SyscallEntry).then(|| self.read_call(id));
         if let Some(call) = &call {
+            self.discard_interrupt(call);
             self.intercept_queries(call);
         }
         let handler = call.as_ref().and_then(|call| self.handler(call));
-        if let Some(call) = &call
-            && handler.is_none()
-        {
-            self.observe_ignored(call);
-
-            // This stop has canceled any interrupt from the watchdog, so request it again.
-            if observation.interruption.is_some() {
-                sys::interrupt(call.tid);
-            }
-            self.resume_thread(id, Until::Event, None);
-
+        let ignored_call = call.as_ref().filter(|_| handler.is_none());
+        let was_in_watched_call = std::mem::take(&mut self.threads[id].is_in_watched_call);
+        if ignored_call.is_some() || (was_in_watched_call && event == StopReason::SyscallExit) {
             // Check for a tick here too. A tick interrupts the tracer's wait only if no stop is
             // pending, so a loop of calls without handlers would hide most ticks, and on a busy
             // machine nearly all.
             if self.watchdog.take_tick() {
                 self.handle_watchdog_tick(id, observation, keep_running);
             }
+            if let Some(call) = ignored_call {
+                self.observe_ignored(call);
+                observation.observe_ignored(call);
+            }
+
+            // This stop has canceled any interrupt from the watchdog, so request it again.
+            self.request_interrupt(id, observation);
+            self.resume_watched(id);
             return ControlFlow::Continue(Flow::Running);
         }
 
@@ -376,6 +382,12 @@ impl Tracer {
                 Decision::Deschedule(None) => ControlFlow::Continue(Flow::Descheduled),
                 Decision::Deschedule(Some(halt)) => ControlFlow::Break(halt),
             };
+        }
+
+        // An interrupt may have ended the call early.
+        if event == StopReason::SyscallExit && observation.interruption.is_some() {
+            let call = self.threads[id].call.as_ref().map(Call::name);
+            self.record_nondeterminism(Nondeterminism::BlockedInRealTime { call });
         }
 
         // The thread has stopped on its own, so the watchdog starts over.
@@ -415,8 +427,17 @@ impl Tracer {
 
     /// Waits until all exiting threads of a node have exited.
     pub(crate) fn reap_exiting(&mut self, node: usize) {
-        while self.threads.of_node(node).any(Thread::is_exiting) {
-            match sys::wait() {
+        loop {
+            // Collect the exits in a fixed order, because parents learn of them in that order.
+            // Leaders come last, since the kernel reports them only after their other threads.
+            let exiting = self
+                .threads
+                .of_node(node)
+                .filter(|thread| thread.is_exiting());
+            let Some(next) = exiting.min_by_key(|thread| thread.is_leader()) else {
+                return;
+            };
+            match sys::wait_expecting(next.tid) {
                 WaitStatus::Event(tid, event @ StopReason::Exited(_)) => {
                     self.handle_background_stop(tid, event);
                 }
@@ -517,7 +538,7 @@ impl Tracer {
 
         // If the thread has died, `waitpid` will report its exit.
         self.update_breakpoint(id);
-        self.resume_thread(id, Until::Event, None);
+        self.resume_watched(id);
         Flow::Running
     }
 

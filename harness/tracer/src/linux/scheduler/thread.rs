@@ -87,6 +87,10 @@ pub(crate) struct Thread {
     pub(crate) is_stalled: bool,
     /// `true` if spin loop detection has found no loop since the last ptrace stop.
     pub(crate) is_computing: bool,
+    /// `true` if the thread is in a system call at whose exit it stops only to tell the watchdog.
+    pub(crate) is_in_watched_call: bool,
+    /// `true` if the watchdog has sent an interrupt since the thread last entered a system call.
+    pub(crate) was_interrupted: bool,
 }
 
 impl Thread {
@@ -117,6 +121,8 @@ impl Thread {
             longest_spin: 0,
             is_stalled: false,
             is_computing: false,
+            is_in_watched_call: false,
+            was_interrupted: false,
         }
     }
 
@@ -562,8 +568,6 @@ pub(crate) enum Continuation {
     WaitForChild,
     /// Retries later if the file lock is held.
     RetryLock,
-    /// Halts the node if the write produced output.
-    HaltAfterOutput,
     /// Does nothing but restore the arguments.
     RestoreArguments,
     /// Writes the time remaining until this deadline to the call's timeout argument.

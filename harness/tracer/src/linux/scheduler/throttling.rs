@@ -47,8 +47,8 @@ impl ProcessState {
 
 fn file_position(call: &Call, fd: i32) -> Option<u64> {
     let offset = call.fd_position(fd);
-    // Do not count the unread bytes of a pipe to which the node writes, because the tracer drains
-    // the node's output at moments that depend on real time.
+    // Do not count the unread bytes of a pipe to which the node writes. Endless output is not
+    // progress.
     if offset.is_some() || call.fd_has_flag(fd, libc::O_WRONLY) {
         return offset;
     }

@@ -4,10 +4,23 @@
 //! A timer interrupts the tracer's `waitpid` every 10 ms of real time. The tracer then inspects the
 //! thread through procfs, and stops it with `PTRACE_INTERRUPT` if it has to act.
 //!
+//! # A tick only observes
+//! A tick comes at an arbitrary moment, so it must not change anything that a node can see. It only
+//! updates the watchdog's measurements, and may ask for an [`Interruption`]. Each interruption must
+//! then do one of three things:
+//!
+//! - Have a result that does not depend on the moment. The search for a spin loop either parks the
+//!   thread at a fixed point of its loop, or lets the thread continue.
+//! - Record [`Nondeterminism`], as a preemption and a halt do.
+//! - End the run because the caller has asked for that.
+//!
+//! Tests check this rule by repeating runs with a much shorter [period](sys::tick_period).
+//!
 //! All real times and CPU times here are those of a machine without a [`slowdown`].
 
-use crate::system::calls::call::ThreadId;
-use crate::system::kernel::sys::{StopReason, Tid};
+use crate::system::calls::call::{Call, ThreadId};
+use crate::system::kernel::inject::Injector;
+use crate::system::kernel::sys::{StopReason, Tid, Until};
 use crate::system::kernel::{proc, slowdown, sys};
 use crate::system::scheduler::explore::Explorer;
 use crate::system::scheduler::spin_loop::{
@@ -18,8 +31,8 @@ use crate::system::time::clock::{Clock, MILLISECOND, NEVER, SECOND};
 use crate::system::{Tracer, arch};
 use crate::{Halt, Nondeterminism};
 
-/// The number of ticks without a ptrace stop after which a thread is inspected.
-const INSPECT_AFTER_TICKS: u32 = 3;
+/// The real time in nanoseconds without a ptrace stop after which a thread is inspected.
+const INSPECT_AFTER: u64 = 30 * MILLISECOND;
 /// The CPU time in nanoseconds after which a thread is preempted. Exceeds typical startup times.
 const CPU_TIME_SLICE: u64 = SECOND;
 /// A thread is considered to be in an infinite loop once its own consecutive preemptions reach the
@@ -34,7 +47,7 @@ const MAX_BUSY_WAITS: u32 = 5;
 /// doing real work.
 const MAX_RELEASE_TIME: u64 = CPU_TIME_SLICE / 100;
 /// Number of waits inside the kernel that a run tolerates. Each takes up to
-/// [`INSPECT_AFTER_TICKS`].
+/// [`INSPECT_AFTER`].
 const MAX_NATIVE_WAITS: u32 = 200;
 /// CPU time in nanoseconds that nodes may use after their startup without progress: without output
 /// on stdout, and without virtual time advancing by [`MIN_PROGRESS`].
@@ -90,6 +103,15 @@ pub(super) struct Observation {
 }
 
 impl Observation {
+    /// Calls off the search for a spin loop if such a loop cannot contain `call`, which has no
+    /// handler. The interrupt for the search would arrive during the call.
+    pub(super) fn observe_ignored(&mut self, call: &Call) {
+        let is_searching = matches!(self.interruption, Some(Interruption::MaybeSpinning { .. }));
+        if is_searching && !call.row().is_query() {
+            self.interruption = None;
+        }
+    }
+
     /// Forgets the time that has passed. An interruption that is under way remains in effect.
     pub(super) fn restart(&mut self) {
         *self = Observation {
@@ -120,13 +142,13 @@ impl Stagnation {
             self.since = now;
             self.cpu_time = 0;
         } else if clock.has_started() {
-            self.cpu_time += cpu_time.min(sys::TICK_PERIOD);
+            self.cpu_time += cpu_time.min(sys::tick_period());
         }
     }
 }
 
 impl Tracer {
-    /// Inspects the running thread, and interrupts it if necessary.
+    /// Inspects the running thread, and notes in `observation` whether it must be interrupted.
     pub(super) fn handle_watchdog_tick(
         &mut self,
         id: ThreadId,
@@ -138,7 +160,7 @@ impl Tracer {
         }
 
         let is_asleep = self.observe_thread(id, observation);
-        let is_overdue = observation.ticks >= INSPECT_AFTER_TICKS;
+        let is_overdue = u64::from(observation.ticks) * sys::tick_period() >= INSPECT_AFTER;
         let has_spun_before = self.threads[id].longest_spin > 0;
 
         let should_continue = self.ask_caller(keep_running);
@@ -157,28 +179,48 @@ impl Tracer {
             // A thread that has spun before is likely to spin again, so it is inspected early.
             observation.interruption = self.inspect_computation(id, observation);
         }
+    }
 
+    /// Interrupts the running thread if its `observation` asks for that.
+    pub(super) fn request_interrupt(&mut self, id: ThreadId, observation: &Observation) {
         if observation.interruption.is_some() {
+            self.threads[id].was_interrupted = true;
             sys::interrupt(self.threads[id].tid);
         }
     }
 
-    /// Services the node's pipes, and adds one tick to the `observation` of the running thread.
-    /// Returns `true` if the thread is asleep in the kernel.
-    fn observe_thread(&mut self, id: ThreadId, observation: &mut Observation) -> bool {
-        let Thread { tid, node, .. } = self.threads[id];
-
-        // Moving data may unblock a thread that waits for a pipe, so the observation starts over.
-        let pipes = &mut self.nodes[node].pipes;
-        let has_transferred = pipes.drain() || pipes.flush_stdin();
-        pipes.invalidate();
-        if has_transferred {
-            *observation = Observation::default();
+    /// Keeps an interrupt from affecting a `call` that the thread was just entering. The kernel
+    /// treats the interrupt like a pending signal until the thread has passed through user mode.
+    pub(super) fn discard_interrupt(&mut self, call: &Call) {
+        if std::mem::take(&mut self.threads[call.thread].was_interrupted) {
+            let mut injector = Injector::new(call);
+            _ = injector.syscall(libc::SYS_getpid, &[]);
+            injector.return_to_entry();
         }
+    }
+
+    /// Lets a thread run until its next ptrace event.
+    ///
+    /// A thread that has spun before also stops at the exit of its current system call. The next
+    /// tick may start a search for a spin loop, and must know whether the call is over.
+    pub(super) fn resume_watched(&mut self, id: ThreadId) {
+        let thread = &mut self.threads[id];
+        thread.is_in_watched_call = thread.longest_spin > 0 && sys::is_at_syscall_entry(thread.tid);
+        let until = if thread.is_in_watched_call {
+            Until::SyscallExit
+        } else {
+            Until::Event
+        };
+        self.resume_thread(id, until, None);
+    }
+
+    /// Adds one tick to the `observation` of the running thread. Returns `true` if the thread is
+    /// asleep in the kernel.
+    fn observe_thread(&mut self, id: ThreadId, observation: &mut Observation) -> bool {
         observation.ticks += 1;
 
         // File I/O may take arbitrarily long, so it does not count as sleep.
-        let is_asleep = !has_transferred && proc::is_asleep(tid);
+        let is_asleep = proc::is_asleep(self.threads[id].tid);
         if is_asleep && !observation.has_slept {
             observation.has_slept = true;
             self.native_waits += 1;
@@ -227,11 +269,15 @@ impl Tracer {
             0
         };
 
+        // Do not search during a system call, which the interrupt could cut short or restart.
+        let is_in_call = thread.is_in_watched_call || thread.continuation.is_some();
+        let may_spin = !is_in_call && !thread.is_computing && self.has_concurrency(thread.node);
+
         if proc::resident_bytes(thread.tid) > MEMORY_LIMIT {
             Some(Interruption::MemoryLimit)
         } else if computed > CPU_TIME_SLICE {
             Some(Interruption::TimeSliceExpired)
-        } else if max_len > 0 && !thread.is_computing && self.has_concurrency(thread.node) {
+        } else if max_len > 0 && may_spin {
             Some(Interruption::MaybeSpinning { max_len })
         } else {
             None
@@ -298,7 +344,6 @@ impl Tracer {
             Err(StopReason::Interrupted) => return Decision::Continue,
             Err(event) => return Decision::Handle(event),
         };
-        self.sync_clock_reads(id);
 
         // Count the loop toward the thread's allowance. That limit exists because a runtime may
         // interrupt and resume the loop again and again, and each detection takes wall time. Do not
@@ -323,15 +368,15 @@ impl Tracer {
     /// nondeterminism, because the result depends on how long the loop has run.
     ///
     /// # Errors
-    /// Returns the stop reason if the thread reaches a ptrace stop, and `Interrupted` if it reaches
-    /// the explorer's breakpoint.
+    /// Returns the stop reason if the thread reaches a ptrace stop, and `Interrupted` if the search
+    /// [has to end](Tracer::step_in_search).
     fn find_spin_loop(
         &mut self,
         id: ThreadId,
         max_len: u32,
     ) -> Result<Option<SpinLoop>, StopReason> {
         let tid = self.threads[id].tid;
-        let Some(spin_loop) = SpinLoop::detect(tid, max_len, &mut || self.step_to_breakpoint(id))?
+        let Some(spin_loop) = SpinLoop::detect(tid, max_len, &mut || self.step_in_search(id))?
         else {
             return Ok(None);
         };
@@ -348,14 +393,27 @@ impl Tracer {
 
     /// Like [`Tracer::step_in_loop`], but returns `Interrupted` at the explorer's breakpoint. The
     /// explorer counts its hits, and would miss one during a step.
-    fn step_to_breakpoint(&mut self, id: ThreadId) -> Result<(), StopReason> {
+    ///
+    /// Also returns `Interrupted` if the step reads the clock. Each read advances the clock, so
+    /// such a loop may end by itself, even though its iterations look the same.
+    fn step_in_search(&mut self, id: ThreadId) -> Result<(), StopReason> {
         let Thread {
-            tid, breakpoint, ..
+            tid,
+            node,
+            breakpoint,
+            ..
         } = self.threads[id];
         if breakpoint.is_some_and(|address| address == sys::registers(tid).instruction_pointer()) {
             return Err(StopReason::Interrupted);
         }
-        self.step_in_loop(id)
+
+        let reads = self.nodes[node].clock.reads;
+        self.step_in_loop(id)?;
+        self.sync_clock_reads(id);
+        if self.nodes[node].clock.reads != reads {
+            return Err(StopReason::Interrupted);
+        }
+        Ok(())
     }
 
     /// Preempts a thread that has used up its [`CPU_TIME_SLICE`], and advances virtual time.
@@ -363,6 +421,9 @@ impl Tracer {
     /// Returns a halt once the loop appears to be endless, or the run has had too many
     /// busy-waits.
     fn preempt(&mut self, id: ThreadId) -> Option<Halt> {
+        // The point of a preemption depends on real time.
+        self.record_nondeterminism(Nondeterminism::LongComputation);
+
         // The thread may be waiting for a sleeping thread, so virtual time must pass.
         let thread = &mut self.threads[id];
         self.nodes[thread.node]
@@ -393,8 +454,7 @@ impl Tracer {
             is_endless.then_some(Halt::InfiniteLoop)
         };
 
-        // Clear the counts, so that these preemptions are not also reported as nondeterminism. The
-        // run ends with a report of the loop itself.
+        // Start counting again, because the nodes may still run to print their stacks or to exit.
         if halt.is_some() {
             self.threads.update_all(|thread| thread.preemptions = 0);
         }
@@ -417,9 +477,6 @@ impl Tracer {
         if computed <= MAX_RELEASE_TIME {
             self.busy_waits += preemptions;
         }
-
-        // The point of a preemption depends on real time.
-        self.record_nondeterminism(Nondeterminism::LongComputation);
     }
 
     /// Returns `true` if a thread has been preempted too often to expect its loop to end.
@@ -461,12 +518,7 @@ impl Tracer {
             arch::restart_interrupted_call(tid, argument);
         }
 
-        // A wait in the kernel depends on real time. Writes are exempt: blocking on a full pipe is
-        // deterministic, and programs expect short writes.
-        let is_write = matches!(number, Some(libc::SYS_write | libc::SYS_writev));
-        if !is_write {
-            self.record_nondeterminism(Nondeterminism::BlockedInRealTime { call });
-        }
+        self.record_nondeterminism(Nondeterminism::BlockedInRealTime { call });
         self.suspend(id, Resume::Run, RETRY_INTERVAL);
 
         // The interruption truncated a transfer, which would not happen in a live run.

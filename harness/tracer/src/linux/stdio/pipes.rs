@@ -1,4 +1,11 @@
 //! The tracer's ends of a node's stdin, stdout and stderr.
+//!
+//! Most output never enters its pipe, because the tracer copies each write from the node's memory.
+//! A write of any size therefore completes at once. The pipes carry the output of other calls, such
+//! as `splice`.
+//!
+//! A node can see how full its pipes are, so they must never be filled or drained while one of its
+//! threads is running.
 
 use std::cell::OnceCell;
 use std::collections::VecDeque;
@@ -7,15 +14,18 @@ use std::io::{self, Read as _, Write as _};
 use std::os::fd::OwnedFd;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::pipe::fcntl_setpipe_size;
 use swelkie_protocol::DiskCall;
 
 use crate::system::disk::Inode;
 use crate::system::kernel::fence;
-use crate::system::stdio::output_order::{OutputOrder, Sizes};
 use crate::{ClosedStreams, OrderedDiskCall, OutputChunk, Stream};
 
-/// The default capacity of a pipe in bytes.
-const PIPE_CAPACITY: usize = 1 << 16;
+/// The capacity of stdin in bytes, which is Linux's default.
+const INPUT_CAPACITY: usize = 64 << 10;
+/// The capacity of stdout and of stderr in bytes. It is small because all pipes of an ordinary user
+/// share a quota, which is 64 MiB by default. Sixteen runs of 25 nodes take 37.5 MiB of that.
+const OUTPUT_CAPACITY: usize = 16 << 10;
 
 /// One of the three pipes of a node.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,23 +39,33 @@ pub(crate) struct Pipes {
     inodes: Vec<(Inode, StandardPipe)>,
     /// `None` once the tracer has closed it.
     stdin: Option<File>,
-    stdout: OutputPipe,
-    stderr: OutputPipe,
+    /// `true` if the tracer closes stdin as soon as `stdin_queue` is empty.
+    has_input_ended: bool,
     /// The bytes that have yet to be written to stdin.
     stdin_queue: VecDeque<u8>,
     /// `true` if the stdin pipe holds unread bytes. Unset if that is unknown.
     has_input: OnceCell<bool>,
     /// `true` if the node may write to its own stdin, which it can open through procfs.
     pub(crate) may_write_stdin: bool,
-    order: OutputOrder,
-    /// The number of bytes that the node has written since its pipes were last drained.
-    undrained_bytes: u64,
-    closed: ClosedStreams,
+
+    /// The read ends of stdout and stderr, or `None` once the node is dead.
+    outputs: Option<[File; 2]>,
+    /// `true` if `outputs` have been emptied, and the node has not run since.
+    is_drained: bool,
+    /// The output that has not been taken, in the order in which it was written.
+    chunks: Vec<OutputChunk>,
+    /// The disk calls between the `chunks`.
+    disk_calls: Vec<OrderedDiskCall>,
+    /// The run time that new output gets.
+    time: u64,
     /// The texts to look for in stderr.
     watched_texts: &'static [&'static str],
-    /// `true` if the data from stderr contains one of `watched_texts`.
-    has_watched_text: bool,
-    read_buffer: Vec<u8>,
+    /// The last bytes of stderr, which may be the start of one of `watched_texts`.
+    stderr_tail: Vec<u8>,
+    /// `true` if `chunks` contain output on stdout, or one of `watched_texts`.
+    has_timed_output: bool,
+
+    closed: ClosedStreams,
 }
 
 impl Pipes {
@@ -55,13 +75,11 @@ impl Pipes {
         stderr: OwnedFd,
         watched_texts: &'static [&'static str],
     ) -> Pipes {
-        let stdin = File::from(stdin);
-        let stdout = OutputPipe::new(stdout);
-        let stderr = OutputPipe::new(stderr);
+        let [stdin, stdout, stderr] = [stdin, stdout, stderr].map(File::from);
         let inodes = [
             (&stdin, StandardPipe::Input),
-            (&stdout.file, StandardPipe::Output(Stream::Stdout)),
-            (&stderr.file, StandardPipe::Output(Stream::Stderr)),
+            (&stdout, StandardPipe::Output(Stream::Stdout)),
+            (&stderr, StandardPipe::Output(Stream::Stderr)),
         ]
         .into_iter()
         .filter_map(|(file, pipe)| Some((Inode::of(&file.metadata().ok()?), pipe)))
@@ -70,18 +88,43 @@ impl Pipes {
         Pipes {
             inodes,
             stdin: Some(stdin),
-            stdout,
-            stderr,
+            has_input_ended: false,
             stdin_queue: VecDeque::new(),
             has_input: OnceCell::new(),
             may_write_stdin: false,
-            order: OutputOrder::default(),
-            undrained_bytes: 0,
-            closed: ClosedStreams::default(),
+            outputs: Some([stdout, stderr]),
+            is_drained: false,
+            chunks: Vec::new(),
+            disk_calls: Vec::new(),
+            time: 0,
             watched_texts,
-            has_watched_text: false,
-            read_buffer: vec![0; PIPE_CAPACITY],
+            stderr_tail: Vec::new(),
+            has_timed_output: false,
+            closed: ClosedStreams::default(),
         }
+    }
+
+    /// Gives the pipes the capacities that they have in every run.
+    ///
+    /// # Errors
+    /// Returns an error if a pipe stays smaller, because the user's quota is used up.
+    pub(crate) fn set_capacities(&self) -> io::Result<()> {
+        for output in self.outputs.iter().flatten() {
+            fcntl_setpipe_size(output, OUTPUT_CAPACITY)?;
+        }
+        if let Some(stdin) = &self.stdin {
+            fcntl_setpipe_size(stdin, INPUT_CAPACITY)?;
+        }
+        Ok(())
+    }
+
+    /// Closes the pipes of a dead node, which would otherwise count toward the user's quota. The
+    /// node's output can still be taken.
+    pub(crate) fn release(&mut self) {
+        self.drain();
+        self.outputs = None;
+        self.stdin = None;
+        self.stdin_queue = VecDeque::new();
     }
 
     pub(crate) fn closed(&self) -> ClosedStreams {
@@ -104,8 +147,7 @@ impl Pipes {
         if self.has_input.get() == Some(&true) || self.may_write_stdin {
             self.has_input.take();
         }
-        self.stdout.is_known_empty = false;
-        self.stderr.is_known_empty = false;
+        self.is_drained = false;
     }
 
     /// Returns `true` until the tracer closes stdin.
@@ -134,13 +176,15 @@ impl Pipes {
     pub(crate) fn wait_for_copies(&self) {
         // Making the fence wait for the tracer's ends also makes it wait for the program's ends,
         // which were opened together with them and have neighboring numbers.
-        let outputs = [&self.stdout.file, &self.stderr.file];
+        let outputs = self.outputs.iter().flatten();
         self.stdin.iter().chain(outputs).for_each(fence::cover);
         fence::wait_for_spawns();
     }
 
     pub(crate) fn queue_stdin(&mut self, bytes: &[u8]) {
-        self.stdin_queue.extend(bytes);
+        if !self.has_input_ended {
+            self.stdin_queue.extend(bytes);
+        }
     }
 
     /// Returns the number of bytes of input that the node has yet to read, or `None` once either
@@ -171,162 +215,134 @@ impl Pipes {
                 Err(_full) => break,
             }
         }
+
+        if self.has_input_ended
+            && self.stdin_queue.is_empty()
+            && let Some(writer) = self.stdin.take()
+        {
+            fence::close(writer.into());
+        }
         self.stdin_queue.len() < queued
     }
 
-    /// Closes stdin, after writing as much of the queued input as fits.
+    /// Closes stdin as soon as all queued input has been written to it.
     pub(crate) fn close_stdin(&mut self) {
+        self.has_input_ended = true;
         self.flush_stdin();
-        if let Some(writer) = self.stdin.take() {
-            fence::close(writer.into());
-        }
+    }
+
+    /// Records a write that the tracer has performed in place of the kernel.
+    pub(crate) fn record_write(&mut self, stream: Stream, bytes: Vec<u8>) {
+        self.drain();
+        self.push_output(stream, bytes);
     }
 
     /// Records a disk call that follows the output so far.
     pub(crate) fn record_disk_call(&mut self, call: DiskCall) {
-        self.order.record_disk_call(self.written(), call);
+        self.drain();
+        self.disk_calls.push(OrderedDiskCall {
+            time: self.time,
+            chunks_before: self.chunks.len(),
+            call,
+        });
     }
 
     pub(crate) fn take_disk_calls(&mut self) -> Vec<OrderedDiskCall> {
-        std::mem::take(&mut self.order.disk_calls)
+        std::mem::take(&mut self.disk_calls)
     }
 
     /// Sets the time of the output that the node writes from now on.
     pub(crate) fn set_time(&mut self, time: u64) {
-        self.order.set_time(self.written(), time);
-    }
-
-    /// Returns the amount of output that has not been taken, including what is still in the pipes.
-    ///
-    /// This only measures the pipes. Draining them would affect when the tracer returns to its
-    /// caller.
-    fn written(&self) -> Sizes {
-        Sizes {
-            stdout: self.stdout.written(),
-            stderr: self.stderr.written(),
-        }
-    }
-
-    /// Makes room for a write of `bytes` bytes, so that it blocks only if it exceeds the capacity.
-    pub(crate) fn prepare_for_write(&mut self, stream: Stream, bytes: u64) {
-        const DRAIN_THRESHOLD: u64 = PIPE_CAPACITY as u64 / 2;
-
-        self.order.start_write(stream, |measured| match measured {
-            Stream::Stdout => self.stdout.written(),
-            Stream::Stderr => self.stderr.written(),
-        });
-
-        if self.undrained_bytes > 0 && self.undrained_bytes + bytes > DRAIN_THRESHOLD {
-            self.drain();
-        }
-        self.undrained_bytes += bytes;
-    }
-
-    /// Reads all data from the stdout and stderr pipes. Returns `true` if there was any.
-    pub(crate) fn drain(&mut self) -> bool {
-        let before = self.untaken_bytes();
-        self.poll_pipes();
-        self.stdout.read_available(&mut self.read_buffer);
-        self.read_stderr();
-        self.undrained_bytes = 0;
-        self.untaken_bytes() > before
-    }
-
-    /// Drains the pipes. Returns `true` if there is output that the caller has not taken.
-    pub(crate) fn has_output(&mut self) -> bool {
         self.drain();
-        self.untaken_bytes() > 0
+        self.time = time;
     }
 
-    /// Returns `true` if there may be output whose time the tracer's caller needs to know.
+    /// Reads all data from the stdout and stderr pipes, and notes whether stdout is closed.
+    pub(crate) fn drain(&mut self) {
+        let Some(outputs) = &self.outputs else {
+            return;
+        };
+        if std::mem::replace(&mut self.is_drained, true) {
+            return;
+        }
+
+        // Both pipes are usually empty, which a single `poll` can tell. Ignore its errors, because
+        // a signal interrupts the call only if neither pipe has an event.
+        let mut polled = outputs
+            .each_ref()
+            .map(|pipe| PollFd::new(pipe, PollFlags::IN));
+        _ = poll(&mut polled, Some(&Timespec::default()));
+        let [stdout_events, stderr_events] = polled.map(|pipe| pipe.revents());
+        self.closed.stdout |= stdout_events.contains(PollFlags::HUP);
+
+        if (stdout_events | stderr_events).contains(PollFlags::IN) {
+            let [stdout, stderr] = outputs.each_ref().map(read_available);
+            self.push_output(Stream::Stderr, stderr);
+            self.push_output(Stream::Stdout, stdout);
+        }
+    }
+
+    /// Returns `true` if there is output that the tracer's caller has not taken.
+    pub(crate) fn has_output(&self) -> bool {
+        !self.chunks.is_empty()
+    }
+
+    /// Returns `true` if there is output that the tracer's caller must see before time advances.
     pub(crate) fn has_timed_output(&self) -> bool {
-        self.undrained_bytes > 0 || !self.stdout.data.is_empty() || self.has_watched_text
+        self.has_timed_output
     }
 
     /// Takes the output in the order in which it was written. The pipes must have been drained.
     pub(crate) fn take_output(&mut self) -> Vec<OutputChunk> {
-        self.has_watched_text = false;
-        let stdout = std::mem::take(&mut self.stdout.data);
-        let stderr = std::mem::take(&mut self.stderr.data);
-        self.order.take_chunks(&stdout, &stderr)
+        self.has_timed_output = false;
+        self.disk_calls.clear();
+        std::mem::take(&mut self.chunks)
     }
 
-    /// Returns what has been read from stderr and not yet taken.
-    pub(crate) fn stderr_data(&self) -> &[u8] {
-        &self.stderr.data
-    }
-
-    fn untaken_bytes(&self) -> usize {
-        self.stdout.data.len() + self.stderr.data.len()
-    }
-
-    /// Finds out which pipes are empty, and whether stdout is closed. Reading would take up to
-    /// three system calls to tell the same.
-    fn poll_pipes(&mut self) {
-        if self.stdout.is_known_empty && self.stderr.is_known_empty {
+    fn push_output(&mut self, stream: Stream, mut bytes: Vec<u8>) {
+        if bytes.is_empty() {
             return;
         }
+        self.has_timed_output |= stream == Stream::Stdout || self.search_stderr(&bytes);
 
-        let mut polled = [
-            PollFd::new(&self.stdout.file, PollFlags::IN),
-            PollFd::new(&self.stderr.file, PollFlags::IN),
-        ];
-        // Ignore errors. A signal interrupts the call only if neither pipe has an event.
-        _ = poll(&mut polled, Some(&Timespec::default()));
-        let [stdout_events, stderr_events] = polled.map(|pipe| pipe.revents());
-
-        self.stdout.is_known_empty = !stdout_events.contains(PollFlags::IN);
-        self.stderr.is_known_empty = !stderr_events.contains(PollFlags::IN);
-        self.closed.stdout |= stdout_events.contains(PollFlags::HUP);
+        let time = self.time;
+        let follows_call = self
+            .disk_calls
+            .last()
+            .is_some_and(|call| call.chunks_before == self.chunks.len());
+        match self.chunks.last_mut() {
+            Some(last) if last.stream == stream && last.time == time && !follows_call => {
+                last.bytes.append(&mut bytes);
+            }
+            _ => self.chunks.push(OutputChunk {
+                stream,
+                time,
+                bytes,
+            }),
+        }
     }
 
-    fn read_stderr(&mut self) {
-        let searched = self.stderr.data.len();
-        self.stderr.read_available(&mut self.read_buffer);
-
+    /// Returns `true` if the next `bytes` of stderr contain or complete a watched text.
+    fn search_stderr(&mut self, bytes: &[u8]) -> bool {
+        let recent = [&self.stderr_tail, bytes].concat();
+        let mut is_found = false;
+        let mut longest = 0;
         for text in self.watched_texts {
-            // The text may straddle two reads.
-            let unsearched = &self.stderr.data[searched.saturating_sub(text.len())..];
-            self.has_watched_text |= String::from_utf8_lossy(unsearched).contains(text);
+            let start = self.stderr_tail.len().saturating_sub(text.len());
+            is_found |= String::from_utf8_lossy(&recent[start..]).contains(text);
+            longest = longest.max(text.len());
         }
+        self.stderr_tail = recent[recent.len().saturating_sub(longest)..].to_vec();
+        is_found
     }
 }
 
-/// The read end of stdout or stderr.
-struct OutputPipe {
-    file: File,
-    /// The bytes that have been read and not yet taken.
-    data: Vec<u8>,
-    /// `true` if the pipe was found empty, and the node has not run since.
-    is_known_empty: bool,
-}
-
-impl OutputPipe {
-    fn new(fd: OwnedFd) -> OutputPipe {
-        OutputPipe {
-            file: fd.into(),
-            data: Vec::new(),
-            is_known_empty: false,
-        }
-    }
-
-    /// Returns the number of bytes that have not been taken, including those in the pipe.
-    fn written(&self) -> usize {
-        if self.is_known_empty {
-            return self.data.len();
-        }
-        self.data.len() + unread_bytes(&self.file)
-    }
-
-    /// Moves the contents of the pipe to `data`, through `buffer`.
-    fn read_available(&mut self, buffer: &mut [u8]) {
-        while !self.is_known_empty {
-            // Reading fails only if it would block.
-            let length = self.file.read(buffer).unwrap_or(0);
-            self.data.extend_from_slice(&buffer[..length]);
-            self.is_known_empty = length < buffer.len();
-        }
-    }
+/// Empties a nonblocking pipe, and returns its contents.
+fn read_available(mut pipe: &File) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    // Reading fails only when it would block.
+    _ = pipe.read_to_end(&mut bytes);
+    bytes
 }
 
 /// Returns the number of bytes in a pipe, given either of its ends.
@@ -337,6 +353,7 @@ fn unread_bytes(pipe: &File) -> usize {
 #[cfg(test)]
 mod tests {
     use std::io::{PipeReader, PipeWriter};
+    use std::os::fd::AsFd as _;
 
     use super::*;
 
@@ -351,11 +368,18 @@ mod tests {
         let (stdin, stdin_writer) = io::pipe().unwrap();
         let (stdout_reader, stdout) = io::pipe().unwrap();
         let (stderr_reader, stderr) = io::pipe().unwrap();
+        for end in [
+            stdin_writer.as_fd(),
+            stdout_reader.as_fd(),
+            stderr_reader.as_fd(),
+        ] {
+            rustix::io::ioctl_fionbio(end, true).unwrap();
+        }
         let pipes = Pipes::new(
             stdin_writer.into(),
             stdout_reader.into(),
             stderr_reader.into(),
-            &[],
+            &["ALARM"],
         );
         (
             pipes,
@@ -383,20 +407,42 @@ mod tests {
     }
 
     #[test]
-    fn output_keeps_its_order_with_writes_to_duplicates() {
+    fn stdin_closes_only_after_its_whole_backlog() {
         let (mut pipes, mut node) = connect();
-        pipes.prepare_for_write(Stream::Stdout, 1);
+        pipes.queue_stdin(&vec![0; 3 * INPUT_CAPACITY]);
+        pipes.close_stdin();
+        pipes.queue_stdin(b"too late");
+
+        let mut total = 0;
+        while let length @ 1.. = node.stdin.read(&mut [0; 4096]).unwrap() {
+            total += length;
+            pipes.flush_stdin();
+        }
+        assert_eq!(total, 3 * INPUT_CAPACITY);
+    }
+
+    #[test]
+    fn watched_text_may_span_several_writes() {
+        let (mut pipes, _node) = connect();
+        for part in ["this is an AL", "A", "RM"] {
+            assert!(!pipes.has_timed_output());
+            pipes.record_write(Stream::Stderr, part.into());
+        }
+        assert!(pipes.has_timed_output());
+    }
+
+    #[test]
+    fn copied_and_piped_output_keep_their_order() {
+        let (mut pipes, mut node) = connect();
         node.stdout.write_all(b"a").unwrap();
-        pipes.prepare_for_write(Stream::Stdout, 1);
-        node.stdout.write_all(b"b").unwrap();
-        // A write that the tracer does not see.
+        pipes.record_write(Stream::Stdout, b"b".into());
+        pipes.invalidate();
         node.stderr.write_all(b"c").unwrap();
-        pipes.prepare_for_write(Stream::Stdout, 1);
-        node.stdout.write_all(b"d").unwrap();
-        pipes.prepare_for_write(Stream::Stderr, 1);
+        pipes.record_write(Stream::Stdout, b"d".into());
+        pipes.invalidate();
         node.stderr.write_all(b"e").unwrap();
 
-        assert!(pipes.drain());
+        pipes.release();
         let chunks = pipes.take_output();
         let texts: Vec<&[u8]> = chunks.iter().map(|chunk| &chunk.bytes[..]).collect();
         assert_eq!(texts, [&b"ab"[..], b"c", b"d", b"e"]);

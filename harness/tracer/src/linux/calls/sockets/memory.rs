@@ -117,7 +117,7 @@ pub(crate) struct Buffers(Vec<Buffer>);
 
 impl Buffers {
     /// The number of bytes above which Linux shortens a transfer (`MAX_RW_COUNT`).
-    const MAX_LEN: u64 = 0x7fff_f000;
+    pub(crate) const MAX_LEN: u64 = 0x7fff_f000;
 
     pub(crate) fn single(address: u64, len: u64) -> Buffers {
         let len = len.min(Buffers::MAX_LEN) as usize;
