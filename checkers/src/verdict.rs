@@ -11,6 +11,7 @@ use crate::excuses::{CircumstanceKind, Class, Scope};
 use crate::history::{History, Nanos, Operation};
 use crate::kinds::AnomalyKind;
 use crate::metrics::Metrics;
+use crate::set::Whereabouts;
 use crate::value_table::ValueId;
 use crate::violation_kind::ViolationKind;
 
@@ -324,6 +325,10 @@ pub struct Verdict {
     #[serde(skip)]
     #[doc(hidden)]
     pub missing: Vec<MissingValue>,
+    /// The state of each value on each node, if the history is that of a set.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub whereabouts: Whereabouts,
     /// The measurements taken during the check.
     pub metrics: Metrics,
     /// The read that determined each metric of stable latency, by the name of the metric.
@@ -359,6 +364,7 @@ impl Verdict {
             excused: Vec::new(),
             warnings: Vec::new(),
             missing: Vec::new(),
+            whereabouts: Whereabouts::default(),
             metrics: Metrics::default(),
             stale_reads: BTreeMap::new(),
             examples: Vec::new(),
@@ -473,6 +479,9 @@ impl Verdict {
         self.excused.extend(other.excused);
         self.warnings.extend(other.warnings);
         self.missing.extend(other.missing);
+        if self.whereabouts.is_empty() {
+            self.whereabouts = other.whereabouts;
+        }
         self.metrics.0.extend(other.metrics.0);
         self.stale_reads.extend(other.stale_reads);
         self.examples.extend(other.examples);
@@ -494,6 +503,7 @@ impl Verdict {
         if self.anomalies.is_empty() {
             return Verdict {
                 validity: Validity::Unknown,
+                whereabouts: self.whereabouts,
                 ..Verdict::valid()
             };
         }
@@ -505,6 +515,7 @@ impl Verdict {
         Verdict {
             validity: Validity::Invalid,
             anomalies: self.anomalies,
+            whereabouts: self.whereabouts,
             metrics: self.metrics,
             remark: self.remark,
             counted_kinds: self.counted_kinds,

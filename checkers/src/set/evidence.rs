@@ -169,6 +169,7 @@ impl EvidenceWriter<'_> {
         };
 
         let mut verdict = Verdict::valid();
+        verdict.whereabouts = found.whereabouts;
         if let Some(count) = found.acknowledged_lost {
             let name = format!("{}.{ACKNOWLEDGED_LOST}", self.rules.prefix);
             verdict.metrics.count(name, count);

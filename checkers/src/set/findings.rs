@@ -11,6 +11,7 @@ use super::audience::Audiences;
 use super::ledger::{Ledger, Read, Reads};
 use super::rules::{Duplicates, Rules};
 use super::scan::{Monotonicity, ReadScan, Vanished};
+use super::whereabouts::{NodeValues, Presence, Whereabouts};
 use crate::history::History;
 use crate::index::Index;
 use crate::kinds::AnomalyKind;
@@ -45,6 +46,7 @@ pub(super) struct SetFindings {
     pub duplicate: Findings<Sighting>,
     /// The first read of a value on each node outside its audience.
     pub leaked: Findings<Sighting>,
+    pub whereabouts: Whereabouts,
 }
 
 /// The number of successful final reads of each checked node.
@@ -88,8 +90,15 @@ impl FinalReadTally {
         }
     }
 
-    /// Counts the final `read` that `scan` has just applied.
-    fn add(&mut self, history: &History, ledger: &Ledger, read: &Read, scan: &ReadScan) {
+    /// Counts the final `read` that `scan` has just applied, and marks its omissions in `states`.
+    fn add(
+        &mut self,
+        history: &History,
+        ledger: &Ledger,
+        read: &Read,
+        scan: &ReadScan,
+        states: &mut [Presence],
+    ) {
         self.counts.add(read.operation.node);
 
         // Listing the missing values scans all values, so skip it if there are none.
@@ -99,6 +108,7 @@ impl FinalReadTally {
                 let add = entry.acked.or(entry.sent);
                 if !add.is_some_and(|add| history.may_miss(read.index.get(), add.get())) {
                     self.omissions[value as usize] += 1;
+                    states[value as usize] = Presence::Missing;
                 }
             }
         }
@@ -116,6 +126,8 @@ impl SetFindings {
         let mut found = SetFindings::default();
         let mut finals = FinalReadTally::new(history, ledger);
         for node in 0..history.nodes.len() {
+            let checked = history.nodes[node].checked;
+            let mut states = vec![Presence::NotChecked; ledger.len()];
             let mut scan = ReadScan::new(ledger, node);
             let mut monotonicity = Monotonicity::new(ledger.len());
             for read in reads.for_node(history, node) {
@@ -124,10 +136,17 @@ impl SetFindings {
                 if rules.duplicates == Duplicates::Forbid {
                     found.add_duplicates(&read);
                 }
-                if read.is_final() && history.nodes[node].checked {
-                    finals.add(history, ledger, &read, &scan);
+                if read.is_final() && checked {
+                    finals.add(history, ledger, &read, &scan, &mut states);
                 }
             }
+
+            if checked {
+                for (value, state) in ledger.values().zip(&mut states) {
+                    *state = scan.presence(value).max(*state);
+                }
+            }
+            found.whereabouts.nodes.push(NodeValues { checked, states });
         }
 
         let completion_ranks = history.completion_ranks();
@@ -151,7 +170,25 @@ impl SetFindings {
         if ledger.audiences.any_restricted() {
             found.leaked = find_leaks(history, ledger.audiences, reads);
         }
+        found.mark_wrong_reads(history);
         found
+    }
+
+    /// Marks the values that some read got wrong, which the last read of its node need not show.
+    fn mark_wrong_reads(&mut self, history: &History) {
+        for vanished in &self.vanished.examples {
+            let node = history.operations[vanished.absent_from.get()].node;
+            self.whereabouts
+                .mark(vanished.value, node, Presence::Lapsed);
+        }
+
+        let failed = self.failed.examples.iter().map(|(sighting, _)| sighting);
+        let others = [&self.unexpected, &self.duplicate, &self.leaked];
+        for sighting in others.iter().flat_map(|kind| &kind.examples).chain(failed) {
+            let node = history.operations[sighting.read.get()].node;
+            self.whereabouts
+                .mark(sighting.value, node, Presence::WronglyPresent);
+        }
     }
 
     fn add_duplicates(&mut self, read: &Read) {

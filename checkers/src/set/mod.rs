@@ -36,12 +36,12 @@
 //!
 //! 1. `ledger` records when each value was sent, acknowledged and first read.
 //! 2. `findings` goes through the reads of each node with the help of `scan`, and finds the values
-//!    that break a rule.
+//!    that break a rule. It records the state of each value on each node in [`Whereabouts`].
 //! 3. `evidence` turns those findings into anomalies, with a description for the user.
 //!
 //! The history stores each read as its difference from the node's previous read. The checker makes
 //! one pass over these differences, so its time is linear in the length of the history, and its
-//! memory is linear in the number of values.
+//! memory is linear in the number of values. [`Whereabouts`] adds one byte per value and node.
 
 mod audience;
 mod evidence;
@@ -51,6 +51,7 @@ mod ledger;
 mod pooled;
 mod rules;
 mod scan;
+mod whereabouts;
 
 use std::collections::BTreeMap;
 
@@ -68,6 +69,7 @@ pub use fresh::check_fresh;
 pub(crate) use ledger::{Ledger, Read, Reads};
 pub use pooled::check_pooled;
 pub use rules::{Duplicates, Rules};
+pub use whereabouts::{NodeValues, Presence, Whereabouts};
 
 /// The metric for the acknowledged values that a final read lacks. It is not set unless every checked
 /// node has a final read.

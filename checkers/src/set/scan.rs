@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::ledger::{Ledger, Read};
+use super::whereabouts::Presence;
 use crate::history::History;
 use crate::index::Index;
 use crate::value_table::ValueId;
@@ -72,6 +73,18 @@ impl<'a> ReadScan<'a> {
     /// Returns `true` if the last read contained every required value. Takes constant time.
     pub(super) fn is_complete(&self) -> bool {
         self.required_present == self.required_total
+    }
+
+    /// Returns what the last read shows about `value`. Only a final read can show that a value is
+    /// missing, which is left to the caller.
+    pub(super) fn presence(&self, value: ValueId) -> Presence {
+        let is_required = self.ledger.is_required_on(value, self.node);
+        match (self.present[value as usize], is_required) {
+            (true, true) => Presence::Present,
+            (true, false) => Presence::WronglyPresent,
+            (false, true) => Presence::NotChecked,
+            (false, false) => Presence::NotRequired,
+        }
     }
 
     /// Returns the required values that the last read omitted.

@@ -48,7 +48,10 @@ impl fmt::Display for Resolution {
         match self.gap {
             Some(gap) => {
                 let gap = short_duration(Duration::from_nanos(gap));
-                write!(f, "reads were too rare or slow to notice less than {gap}")
+                write!(
+                    f,
+                    "the clients' reads cannot detect a delay shorter than {gap}"
+                )
             }
             None => f.write_str("fewer than two reads succeeded under load"),
         }

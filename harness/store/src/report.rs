@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use swelkie_checkers::node_assertions::NodeAssertion;
-use swelkie_checkers::set::ACKNOWLEDGED_LOST;
+use swelkie_checkers::set::{ACKNOWLEDGED_LOST, Whereabouts};
 use swelkie_checkers::{Anomaly, AnomalyKind, Metric, Metrics, Validity};
 use swelkie_engine::{EventCount, FaultRecord, Milestones, ViolationKind};
 use swelkie_faults::FaultKind;
@@ -93,9 +93,17 @@ pub struct Report {
     /// The anomalies, grouped by root cause.
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, or `None` if the journal
-    /// was not analyzed.
+    /// was not analyzed or there is a `route_doubt`.
     #[doc(hidden)]
     pub propagation: Option<ValueSource>,
+    /// The reason why the reads rule out following the values through the messages, if they do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub route_doubt: Option<RouteDoubt>,
+    /// The state of each value on each node, in the workloads that add values to a set.
+    #[serde(default, skip_serializing_if = "Whereabouts::is_empty")]
+    #[doc(hidden)]
+    pub values: Whereabouts,
     /// The assertions that the nodes reported or declared, ordered by kind and name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[doc(hidden)]
@@ -155,6 +163,28 @@ pub struct ValueSource {
     pub exact: bool,
     /// The message type and key path of each field, such as `gossip.messages[]`.
     pub carriers: Vec<String>,
+    /// `true` if the reads have ruled out a field or corrected a time. The analysis can otherwise
+    /// be repeated without them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub corrected: bool,
+}
+
+/// The reason why the messages of a run do not show how its values spread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "kebab-case")]
+pub enum RouteDoubt {
+    /// Values traveled in a form that Swelkie does not recognize.
+    #[error("a node got a value in a way that Swelkie cannot see, such as a range or a file")]
+    Unreadable,
+    /// A field may be a digest, which lists values without delivering them.
+    #[error("several message fields list the values, and too few reads show which delivers them")]
+    TooFewReads,
+    /// The times of the deliveries would only measure how often the clients read.
+    #[error("many values reached a node only while it was answering a read")]
+    OnDemand,
+    /// Something other than the recognized messages decides when a node has a value.
+    #[error("nodes often returned a value only some time after the message that listed it")]
+    Delayed,
 }
 
 /// The times at which gossip last happened, in nanoseconds since the start of the run.
@@ -399,27 +429,23 @@ pub struct RunInfo {
 impl Report {
     /// Returns `true` if Swelkie could tell which messages between nodes carried each of the values
     /// that clients added.
-    ///
-    /// Swelkie has to infer where a program's messages contain values. It trusts the result if the
-    /// messages and the reads agree on the number of values that reached all nodes. A node can also
-    /// receive a value and then drop it. A higher number from the messages is therefore accepted
-    /// too, if their format is known or the run is valid.
     #[must_use]
     #[doc(hidden)]
     pub fn has_followed_values(&self) -> bool {
-        let workload = self.spec.workload();
-        let reached_all = |source| {
-            self.metrics
-                .get(&format!("{workload}.{source}.reached-all"))
-        };
-        match (reached_all("propagation"), reached_all("visibility")) {
-            (Some(by_messages), Some(by_reads)) => {
-                let has_more = by_messages.as_f64() > by_reads.as_f64();
-                let is_exact = self.propagation.as_ref().is_some_and(|source| source.exact);
-                let may_have_more = is_exact || self.validity == Validity::Valid;
-                by_messages == by_reads || (has_more && may_have_more)
-            }
-            _ => false,
+        let name = format!("{}.propagation.reached-all", self.spec.workload());
+        self.metrics.get(&name).is_some()
+    }
+
+    /// Names the nodes that a value has to reach, such as `all nodes`.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn describe_recipients(&self) -> &'static str {
+        if self.spec.sensitivities.iter().flatten().next().is_some() {
+            "all recipients"
+        } else if self.values.nodes.iter().any(|node| !node.checked) {
+            "all checked nodes"
+        } else {
+            "all nodes"
         }
     }
 
@@ -430,9 +456,6 @@ impl Report {
     #[must_use]
     #[doc(hidden)]
     pub fn time_to_all(&self, priority: Option<Priority>, quantile: &str) -> Option<Duration> {
-        if !self.has_followed_values() {
-            return None;
-        }
         let prefix = format!("{}.propagation.time-to-all", self.spec.workload());
         let name = match priority {
             Some(priority) => format!("{prefix}.{}.{quantile}", priority.as_str()),
@@ -479,6 +502,8 @@ impl Report {
             excused: Vec::new(),
             causes: Vec::new(),
             propagation: None,
+            route_doubt: None,
+            values: Whereabouts::default(),
             assertions: Vec::new(),
             violations: Vec::new(),
             warnings: Vec::new(),

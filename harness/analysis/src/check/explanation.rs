@@ -51,6 +51,7 @@ pub(super) fn explain(
     let is_loss_excused =
         assessments.any(|each| each.anomaly.class == Class::Convergence && each.excuse.is_some());
     let mut verdict = Verdict {
+        whereabouts: observed.whereabouts.for_report(&run.history, &built_in),
         validity: ruling.validity,
         anomalies: built_in,
         excused: ruling.excused.iter().map(describe).collect(),

@@ -51,7 +51,8 @@ pub(super) fn check(
         sentences.extend(propagation.and_then(|paths| paths.describe_delay(history, stale)));
     } else if let Some(KeyMetric::TimeToAll(_)) = metric
         && let Some(Metric::Duration(time)) = found.metrics.get(assertion.name())
-        && let Some(value) = propagation.and_then(|paths| paths.value_that_took(time, history))
+        && let Some(value) =
+            propagation.and_then(|paths| paths.value_that_took(time, &found.whereabouts))
     {
         let value = history.values.text(value);
         anomaly.value = Some(value.to_owned());

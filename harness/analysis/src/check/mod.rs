@@ -49,17 +49,17 @@ use std::collections::BTreeMap;
 use swelkie_checkers::assertion::Assertion;
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::coverage::Source;
-use swelkie_checkers::{Validity, Verdict, excuses};
+use swelkie_checkers::{AnomalyKind, Validity, Verdict, excuses};
 use swelkie_engine::{EndReason, FinishedRun, LoggedPanic, UnreadInput};
 use swelkie_store::ExitStatus;
 use swelkie_store::checker::{CheckerEnd, CheckerOutput, ModelOutput};
 use swelkie_store::report::{
-    Cause, LastGossip, LinkReport, ValueSource, ViolationReport, WorkloadVerdict,
+    Cause, LastGossip, LinkReport, RouteDoubt, ValueSource, ViolationReport, WorkloadVerdict,
 };
 use swelkie_store::report::{Warning, WarningKind};
 
 use crate::causes::requests::RequestAnalysis;
-use crate::propagation::Propagation;
+use crate::propagation::{Propagation, is_missing_value};
 use explanation::Explanation;
 use observations::Observations;
 use ruling::Ruling;
@@ -133,6 +133,8 @@ pub struct CheckResult {
     pub causes: Vec<Cause>,
     /// The message fields that the `propagation` metrics are based on, if they were computed.
     pub propagation: Option<ValueSource>,
+    /// The reason why the reads rule out those metrics, if they do.
+    pub route_doubt: Option<RouteDoubt>,
     /// `true` if the metrics of the traffic between nodes are only lower bounds.
     pub still_sending: bool,
     /// The times of the last gossip before the progress phase, which checks at the end of a run
@@ -188,9 +190,10 @@ pub fn check_run(
     warnings.extend(damage::warnings(run));
     warnings.extend(circulation::warning(run));
     warnings.extend(circumstances::throttling_warning(run, &verdict));
-    warnings.extend(analysis_warnings(&observed.journal));
+    warnings.extend(analysis_warnings(&observed.journal, &verdict));
 
     let propagation = observed.journal.propagation.as_ref();
+    let route_doubt = propagation.and_then(Propagation::doubt);
     let propagation = propagation.filter(|propagation| !propagation.is_skipped());
     CheckResult {
         workload_verdict,
@@ -200,6 +203,7 @@ pub fn check_run(
         warnings,
         causes,
         propagation: propagation.map(Propagation::source),
+        route_doubt,
         still_sending: metrics::is_still_sending(run),
         last_gossip: LastGossip {
             sent: run.traffic.last_server_send.map(|time| time.0),
@@ -210,9 +214,16 @@ pub fn check_run(
 }
 
 /// Returns the warnings about the analysis of the journal.
-fn analysis_warnings(analysis: &JournalAnalysis) -> Vec<Warning> {
+fn analysis_warnings(analysis: &JournalAnalysis, verdict: &Verdict) -> Vec<Warning> {
     let mut warnings = Vec::new();
-    if let Some(propagation) = &analysis.propagation {
+    // Correct nodes can cause a doubt about the routes. Warn of it only if the routes could have
+    // explained an anomaly, or decided a limit.
+    let mut anomalies = verdict.anomalies.iter();
+    let needs_routes =
+        anomalies.any(|each| is_missing_value(each) || each.kind == AnomalyKind::Assertion);
+    if let Some(propagation) = &analysis.propagation
+        && (needs_routes || propagation.doubt().is_none())
+    {
         for text in propagation.warnings() {
             warnings.push(Warning::new(WarningKind::Propagation, text));
         }

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use swelkie_checkers::excuses::Circumstance;
 use swelkie_checkers::node_assertions::EVALUATED;
+use swelkie_checkers::set::Whereabouts;
 use swelkie_checkers::{
     Anomaly, AnomalyKind, Class, Metrics, MissingValue, Verdict, ViolationKind, Warning,
 };
@@ -27,6 +28,7 @@ pub(super) struct Observations {
     pub metrics: Metrics,
     /// The values that are absent from final reads.
     pub missing: Vec<MissingValue>,
+    pub whereabouts: Whereabouts,
     /// The warnings of the checkers.
     pub warnings: Vec<Warning>,
     /// The requests that never got a reply, although nothing could have lost them.
@@ -91,7 +93,7 @@ impl Observations {
         if is_measured {
             if let Some(propagation) = &journal.propagation {
                 propagation.set_metrics(
-                    &run.history,
+                    &found.whereabouts,
                     run.workload.audiences(),
                     run.workload.name(),
                     &mut found.metrics,
@@ -132,6 +134,7 @@ impl Observations {
             },
             metrics: found.metrics,
             missing: found.missing,
+            whereabouts: found.whereabouts,
             warnings: found.warnings,
             ignored,
             quoted_violations,

@@ -2,93 +2,171 @@
 
 use std::io::{self, Read as _};
 
-use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, Value};
+use swelkie_checkers::set::Whereabouts;
+use swelkie_checkers::{History, NodeRecord, Operation, Outcome, Phase, ReadTracker, Value};
 use swelkie_engine::services;
-use swelkie_store::archive::{Archive, Completion, Operations};
+use swelkie_store::archive::{Archive, Completion, Operations, StoredOperation};
 
-use super::{Propagation, Query, Selection};
+use super::{AddedValues, Propagation, Query, Selection, reader};
 
-impl Propagation {
-    /// Analyzes a stored run, reading at most `limit` bytes of its journal.
+/// The values of a stored run, and what the checker decided about them.
+pub struct StoredValues<'a> {
+    pub(crate) archive: &'a Archive,
+    operations: &'a Operations,
+    /// The nodes and the adds. It must not be passed to a checker, because it is incomplete.
+    pub history: History,
+    /// The state of each value of `history` on each node.
+    pub whereabouts: Whereabouts,
+    has_reads: bool,
+}
+
+impl<'a> StoredValues<'a> {
+    /// Collects the values. The reads are large, so they are parsed only when they are needed.
+    #[must_use]
+    pub fn new(archive: &'a Archive, operations: &'a Operations) -> StoredValues<'a> {
+        let mut whereabouts = archive.report.values.clone();
+        let names = archive.report.nodes();
+        let mut history = History::default();
+        for (node, name) in names.iter().enumerate() {
+            history.nodes.push(NodeRecord {
+                name: name.clone(),
+                checked: whereabouts.nodes.get(node).is_some_and(|row| row.checked),
+                last_served: 0,
+            });
+        }
+
+        for add in checked_operations(operations) {
+            // An input that is not a valid value cannot be traced.
+            if matches!(&*add.f, "broadcast" | "add")
+                && let Some(mut operation) = restore(add, "add", names)
+                && let Ok(value) = history.values.intern(operations.input(add))
+            {
+                operation.input = Value::Interned(value);
+                history.operations.push(operation);
+            }
+        }
+        for text in &whereabouts.others {
+            _ = history.values.intern(text);
+        }
+
+        // Discard the states if the files are damaged, because they would refer to other values.
+        let rows = &whereabouts.nodes;
+        if rows.len() != names.len()
+            || rows
+                .iter()
+                .any(|row| row.states.len() != history.values.len())
+        {
+            whereabouts = Whereabouts::default();
+        }
+        StoredValues {
+            archive,
+            operations,
+            history,
+            whereabouts,
+            has_reads: false,
+        }
+    }
+
+    /// Adds the successful reads to the history.
+    pub fn load_reads(&mut self) {
+        if std::mem::replace(&mut self.has_reads, true) {
+            return;
+        }
+        let mut reads: Vec<&StoredOperation> = checked_operations(self.operations)
+            .filter(|read| read.f == "read" && read.completion == Completion::Ok)
+            .collect();
+        reads.sort_by_key(|read| read.completed);
+
+        let added = AddedValues::from_history(&self.history);
+        let mut tracker = ReadTracker::default();
+        let mut values = Vec::new();
+        for read in reads {
+            values.clear();
+            let output = self.operations.output(read);
+            // Skip the result `null`, which also stands for one that was too large to record.
+            if output.starts_with('[')
+                && added.find_all(output, &mut values)
+                && let Some(mut operation) = restore(read, "read", self.archive.report.nodes())
+            {
+                operation.output = Value::ReadDiff(tracker.observe(operation.node, &values));
+                self.history.completions.push(self.history.operations.len());
+                self.history.operations.push(operation);
+            }
+        }
+    }
+
+    /// Repeats the run's analysis for the values in `selection`, unless the journal has more than
+    /// `limit` bytes.
     ///
     /// # Errors
     /// Returns an error if the journal is missing or cannot be read.
-    pub fn from_archive(
-        archive: &Archive,
-        operations: &Operations,
-        selection: Selection,
-        limit: u64,
-    ) -> io::Result<Propagation> {
-        let history = added_history(archive, operations);
+    pub fn trace(&mut self, selection: Selection, limit: u64) -> io::Result<Propagation> {
+        let archive = self.archive;
+        let report = &archive.report;
+        let is_journal_usable =
+            (1..=limit).contains(&archive.directory.join("messages.jsonl").metadata()?.len());
+        let needs_reads = report
+            .propagation
+            .as_ref()
+            .is_none_or(|source| source.corrected);
+        if is_journal_usable && needs_reads && report.route_doubt.is_none() {
+            self.load_reads();
+        }
+
         let services = services::all();
         let services: Vec<&str> = services.iter().map(|service| service.name()).collect();
         let query = Query {
-            history: &history,
+            history: &self.history,
             services: &services,
-            builtin: archive.report.spec.builtin.is_some() && !archive.report.run.custom_node,
+            builtin: report.spec.builtin.is_some() && !report.run.custom_node,
             selection,
             limit,
         };
+        if let Some(doubt) = report.route_doubt {
+            return Ok(reader::doubted(&query, doubt));
+        }
 
         // Stop reading before the progress phase, which follows the final reads. Its messages may
         // deliver a value that a final read lacks.
-        let size = archive.report.milestones.journal_size_before_probes();
+        let size = report.milestones.journal_size_before_probes();
         Propagation::read(&query, &|| Ok(Box::new(archive.journal()?.take(size))))
     }
 }
 
-/// Returns the part of a stored run's history that [`Propagation`] needs: the nodes and the adds.
-///
-/// The result must not be passed to a checker: it lacks the reads, and has placeholders in the
-/// fields that the analysis ignores.
-#[must_use]
-pub fn added_history(archive: &Archive, operations: &Operations) -> History {
-    let names = archive.report.nodes();
-    let mut history = History::default();
-    for name in names {
-        history.nodes.push(NodeRecord {
-            name: name.clone(),
-            checked: true,
-            last_served: 0,
-        });
-    }
-
+/// Returns the operations before the progress phase. Those that test `--availability majority` are
+/// marked like that phase, but come before the final reads, and are included.
+fn checked_operations(operations: &Operations) -> impl Iterator<Item = &StoredOperation> {
     let mut has_final_reads_begun = false;
-    for add in &operations.all {
-        // Skip the adds of the progress phase, whose values need not spread. The adds that test
-        // `--availability majority` have the same marker, but come before the final reads, and are
-        // kept.
-        let is_late = add.progress && has_final_reads_begun;
-        has_final_reads_begun |= add.recovery;
-        if is_late || !matches!(&*add.f, "broadcast" | "add") {
-            continue;
-        }
-        // An input that is not a valid value cannot be traced.
-        let Ok(value) = history.values.intern(operations.input(add)) else {
-            continue;
-        };
+    operations.all.iter().filter(move |operation| {
+        has_final_reads_begun |= operation.recovery;
+        !(operation.progress && has_final_reads_begun)
+    })
+}
 
-        // The analysis ignores the client and the node of an add, so 0 can replace an unknown one.
-        history.operations.push(Operation {
-            process: add.process,
-            client: add.client.trim_start_matches('c').parse().unwrap_or(0),
-            node: names.iter().position(|name| *name == add.node).unwrap_or(0),
-            incarnation: 0,
-            phase: Phase::Main,
-            f: "add",
-            input: Value::Interned(value),
-            invoked: add.invoked,
-            prior_completions: 0,
-            completed: add.completed,
-            outcome: match add.completion {
-                Completion::Pending => Outcome::Pending,
-                Completion::Ok => Outcome::Ok,
-                Completion::Fail => Outcome::Fail,
-                Completion::Info => Outcome::Info,
-            },
-            output: Value::Nothing,
-            cause: None,
-        });
-    }
-    history
+/// Converts an operation, without its values, and with 0 in the fields that the analysis ignores.
+fn restore(stored: &StoredOperation, f: &'static str, nodes: &[String]) -> Option<Operation> {
+    Some(Operation {
+        process: stored.process,
+        client: 0,
+        node: nodes.iter().position(|name| *name == stored.node)?,
+        incarnation: 0,
+        phase: if stored.recovery {
+            Phase::Final
+        } else {
+            Phase::Main
+        },
+        f,
+        input: Value::Nothing,
+        invoked: stored.invoked,
+        prior_completions: 0,
+        completed: stored.completed,
+        outcome: match stored.completion {
+            Completion::Pending => Outcome::Pending,
+            Completion::Ok => Outcome::Ok,
+            Completion::Fail => Outcome::Fail,
+            Completion::Info => Outcome::Info,
+        },
+        output: Value::Nothing,
+        cause: None,
+    })
 }

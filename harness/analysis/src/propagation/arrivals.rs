@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use swelkie_checkers::set::Audiences;
-use swelkie_checkers::{History, Metric, Metrics, Nanos, ValueId};
+use swelkie_checkers::set::{Audiences, Presence, Whereabouts};
+use swelkie_checkers::{Metric, Metrics, Nanos, ValueId};
+use swelkie_store::report::RouteDoubt;
 
 use super::endpoints::Endpoints;
+use super::reads::Appearances;
 use super::values::AddedValues;
 
 const HOP_BITS: u32 = 12;
@@ -14,6 +16,11 @@ const MAX_HOPS: u64 = (1 << HOP_BITS) - 1;
 
 /// The maximum size of the matrix: 1 GiB of cells.
 pub(super) const MAX_CELLS: usize = 1 << 27;
+
+/// The shares of the arrivals that may happen during the read that returns them, and before a read
+/// that still lacks them. A few of each are normal if a node handles messages in several threads.
+const MAX_ON_DEMAND_SHARE: f64 = 0.1;
+const MAX_DELAYED_SHARE: f64 = 0.05;
 
 /// The delivery of a message to a node or service.
 pub(super) struct Delivery {
@@ -36,6 +43,8 @@ pub(super) struct MessageCounts {
 }
 
 /// A matrix of first arrivals, by value and endpoint (nodes, then services).
+///
+/// If a read shows that a node did not keep a value, the delivery that brought it back counts.
 pub(super) struct Arrivals {
     nodes: usize,
     endpoints: usize,
@@ -47,6 +56,13 @@ pub(super) struct Arrivals {
     /// For each value, the deliveries from nodes and services to a node that already had it. Empty
     /// if the journal is incomplete.
     redundant: Vec<u32>,
+    pub reads: Appearances,
+    /// For each endpoint, the times at which its latest read request was sent and delivered.
+    latest_reads: Vec<Option<(Nanos, Nanos)>>,
+    /// The number of values that were sent to a node while it handled the read that returned them.
+    on_demand: u32,
+    /// `true` if a read has changed the time of an arrival.
+    pub is_corrected: bool,
 }
 
 /// The samples that the metrics summarize. Times count from the invocation of the add.
@@ -99,7 +115,7 @@ impl Samples {
 }
 
 impl Arrivals {
-    pub(super) fn new(endpoints: &Endpoints, values: usize) -> Arrivals {
+    pub(super) fn new(endpoints: &Endpoints, values: usize, reads: Appearances) -> Arrivals {
         let cells = endpoints.names.len() * values;
         Arrivals {
             nodes: endpoints.nodes,
@@ -107,6 +123,10 @@ impl Arrivals {
             cells: vec![0; cells],
             in_flight_micros: vec![0; cells],
             redundant: vec![0; values],
+            reads,
+            latest_reads: vec![None; endpoints.names.len()],
+            on_demand: 0,
+            is_corrected: false,
         }
     }
 
@@ -114,14 +134,31 @@ impl Arrivals {
         value as usize * self.endpoints + endpoint
     }
 
-    /// Records the delivery of a value. Returns `true` if it is the first arrival at the recipient.
+    /// Records the delivery of a client's request to read `node`.
+    pub(super) fn record_read(&mut self, node: u32, sent: Nanos, delivered: Nanos) {
+        self.latest_reads[node as usize] = Some((sent, delivered));
+    }
+
+    /// Records the delivery of a value. Returns `true` if it is new to the recipient.
     pub(super) fn record(&mut self, delivery: &Delivery, value: ValueId) -> bool {
         let dest = delivery.dest as usize;
         let cell = self.cell(value, dest);
-        if self.cells[cell] != 0 {
-            let is_between_nodes = delivery.src.is_some() && dest < self.nodes;
-            self.redundant[value as usize] += u32::from(is_between_nodes);
-            return false;
+        let read = self.reads.get(value, dest);
+        if let Some(earlier) = self.first_arrival(value, dest) {
+            let brings_it_back = read.is_some_and(|read| {
+                earlier < read.lacked && (read.lacked..=read.returned).contains(&delivery.delivered)
+            });
+            if !brings_it_back {
+                let is_between_nodes = delivery.src.is_some() && dest < self.nodes;
+                self.redundant[value as usize] += u32::from(is_between_nodes);
+                return false;
+            }
+            self.is_corrected = true;
+        }
+
+        // Compare with the delivery of the read request, which a pause or a latency can hold up.
+        if let (Some(read), Some((asked, began))) = (read, self.latest_reads[dest]) {
+            self.on_demand += u32::from(read.asked <= asked && began <= delivery.sent);
         }
 
         // A sender that never received the value (it invented it) counts as its origin.
@@ -135,6 +172,53 @@ impl Arrivals {
         let last_hop = u32::try_from(last_hop).unwrap_or(u32::MAX);
         self.in_flight_micros[cell] = earlier_hops.saturating_add(last_hop);
         true
+    }
+
+    /// Compares all arrivals with the reads, and returns the reason not to trust them, if any.
+    pub(super) fn audit(&mut self, added: &AddedValues) -> Option<RouteDoubt> {
+        let mut total = 0.0;
+        let mut delayed = 0.0;
+        for value in 0..added.id_bound() as ValueId {
+            for node in 0..self.nodes {
+                let (Some(add), Some(read)) = (added.add_times(value), self.reads.get(value, node))
+                else {
+                    continue;
+                };
+                match self.first_arrival(value, node) {
+                    // The node has invented the value, which says nothing about its messages.
+                    _ if read.returned < add.invoked => continue,
+                    None => return Some(RouteDoubt::Unreadable),
+                    Some(time) if time > read.returned => return Some(RouteDoubt::Unreadable),
+                    Some(time) if time < read.lacked => delayed += 1.0,
+                    Some(_) => {}
+                }
+                total += 1.0;
+            }
+        }
+
+        self.is_corrected |= delayed > 0.0;
+        if f64::from(self.on_demand) > MAX_ON_DEMAND_SHARE * total {
+            Some(RouteDoubt::OnDemand)
+        } else if delayed > MAX_DELAYED_SHARE * total {
+            Some(RouteDoubt::Delayed)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the time from which `node` had `value`, if the checker found it present there. That
+    /// time never precedes a read that lacked the value.
+    pub(super) fn held_since(
+        &self,
+        value: ValueId,
+        node: usize,
+        whereabouts: &Whereabouts,
+    ) -> Option<Nanos> {
+        if whereabouts.get(value, node) != Presence::Present {
+            return None;
+        }
+        let lacked = self.reads.get(value, node).map_or(0, |read| read.lacked);
+        Some(self.first_arrival(value, node)?.max(lacked))
     }
 
     /// Discards the redundant-delivery counts, for when the journal omits some deliveries.
@@ -165,13 +249,13 @@ impl Arrivals {
     /// Sets the `<workload>.propagation.*` metrics.
     pub(super) fn set_metrics(
         &self,
-        history: &History,
+        whereabouts: &Whereabouts,
         added: &AddedValues,
         audiences: Option<&Audiences>,
         workload: &str,
         metrics: &mut Metrics,
     ) {
-        let samples = self.samples(history, added, audiences);
+        let samples = self.samples(whereabouts, added, audiences);
         let prefix = format!("{workload}.propagation");
         metrics.count(format!("{prefix}.reached-all"), samples.time_to_all.len());
         for (name, times) in [
@@ -202,32 +286,25 @@ impl Arrivals {
         metrics.set(format!("{prefix}.hops.max"), Metric::Count(max));
     }
 
-    /// Collects the arrivals at checked nodes of the values whose add did not definitely fail.
+    /// Collects the arrivals of the values that the checker found present.
     fn samples(
         &self,
-        history: &History,
+        whereabouts: &Whereabouts,
         added: &AddedValues,
         audiences: Option<&Audiences>,
     ) -> Samples {
-        let checked: Vec<usize> = (0..self.nodes)
-            .filter(|&node| history.nodes[node].checked)
-            .collect();
-
         let mut samples = Samples::default();
-        let mut times = Vec::with_capacity(checked.len());
+        let mut times = Vec::with_capacity(self.nodes);
         for value in 0..added.id_bound() as ValueId {
-            let Some(add) = added.add_times(value).filter(|add| !add.failed) else {
+            let Some(add) = added.add_times(value) else {
                 continue;
             };
 
             times.clear();
             let mut node_count = 0;
-            for &node in &checked {
-                if audiences.is_some_and(|audiences| !audiences.includes(value, node)) {
-                    continue;
-                }
+            for node in whereabouts.recipients(value) {
                 node_count += 1;
-                if let Some(time) = self.first_arrival(value, node) {
+                if let Some(time) = self.held_since(value, node, whereabouts) {
                     times.push(time.saturating_sub(add.invoked));
                     samples.hops.push(self.hops(value, node));
                 }

@@ -27,6 +27,8 @@ pub(super) enum RequestKind<'a> {
     Init,
     /// `topology`, with its map from nodes to neighbors.
     Topology(&'a RawValue),
+    /// `read`.
+    Read,
     /// Any other request, which may contain a value.
     Other,
 }
@@ -64,6 +66,7 @@ pub(super) fn parse_request<'a>(
     let body = ValueFields::parse(body)?;
     let value = match &*body.kind {
         "init" => return Some(RequestKind::Init),
+        "read" => return Some(RequestKind::Read),
         "topology" => return body.topology.map(RequestKind::Topology),
         "broadcast" => body.message,
         "add" => body.element,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use swelkie_checkers::set::Whereabouts;
 use swelkie_checkers::{History, Metrics, Nanos, StaleRead, ValueId};
 use swelkie_protocol::text::{counted, list};
 
@@ -68,17 +69,14 @@ impl Propagation {
         Some(self.with_caveat(text))
     }
 
-    /// Returns a value that took exactly `time` from its add to the last of the checked nodes.
-    pub(crate) fn value_that_took(&self, time: Nanos, history: &History) -> Option<ValueId> {
-        let time_to_all = |value| {
-            let add = self.added.add_times(value).filter(|add| !add.failed)?;
-            let mut last = add.invoked;
-            for node in (0..history.nodes.len()).filter(|&node| history.nodes[node].checked) {
-                last = last.max(self.first_arrival(value, node)?);
-            }
-            Some(last - add.invoked)
-        };
-        (0..self.added.id_bound() as ValueId).find(|&value| time_to_all(value) == Some(time))
+    /// Returns a value that took exactly `time` to reach all of its recipients.
+    pub(crate) fn value_that_took(
+        &self,
+        time: Nanos,
+        whereabouts: &Whereabouts,
+    ) -> Option<ValueId> {
+        (0..self.added.id_bound() as ValueId)
+            .find(|&value| self.time_to_all(value, whereabouts) == Some(time))
     }
 
     fn with_caveat(&self, text: String) -> String {

@@ -15,8 +15,10 @@
 //! result is marked as inexact. A message is attributed to its actual sender, regardless of its
 //! `src` field.
 //!
-//! A node that is killed may lose the values that it received. The metrics count only the first
-//! arrival at a node across all of its incarnations, but a [`Path`] distinguishes incarnations.
+//! Messages contribute only routes and times. The checker decides which nodes have a value, and the
+//! reads overrule the messages. If a node lost a value and got it again, the metrics count the
+//! later delivery, and a [`Path`] shows one for each incarnation. If the reads do not fit the
+//! messages, the result has a [`RouteDoubt`], and neither metrics nor paths.
 
 mod archive;
 mod arrivals;
@@ -27,6 +29,7 @@ mod inference;
 mod manifest;
 mod path;
 mod reader;
+mod reads;
 #[cfg(test)]
 mod tests;
 mod trace;
@@ -34,16 +37,16 @@ mod values;
 
 use std::io::{self, BufRead};
 
-use swelkie_checkers::set::Audiences;
+use swelkie_checkers::set::{Audiences, Whereabouts};
 use swelkie_checkers::{Anomaly, AnomalyKind, History, Metrics, Nanos, ValueId, Verdict};
 use swelkie_protocol::NodeId;
-use swelkie_store::report::ValueSource;
+use swelkie_store::report::{RouteDoubt, ValueSource};
 
 use arrivals::{Arrivals, MessageCounts};
 use endpoints::Endpoints;
 use trace::Traces;
 
-pub use archive::added_history;
+pub use archive::StoredValues;
 pub use manifest::Manifest;
 pub use path::{Arrival, EndpointState, Path};
 pub use trace::{Attempts, DropGroup, Loss};
@@ -52,7 +55,7 @@ pub use values::{AddTimes, AddedValues};
 /// The parameters of a propagation analysis.
 #[derive(Clone, Copy, Debug)]
 pub struct Query<'a> {
-    /// The client history, which provides the nodes and the added values.
+    /// The client history, which provides the nodes, the added values and the reads.
     pub history: &'a History,
     /// The names of the services that were available to nodes.
     pub services: &'a [&'a str],
@@ -94,6 +97,7 @@ pub struct Propagation {
     carriers: Vec<String>,
     warnings: Vec<String>,
     skipped: bool,
+    doubt: Option<RouteDoubt>,
     added: AddedValues,
     arrivals: Arrivals,
     message_counts: MessageCounts,
@@ -124,6 +128,7 @@ impl Propagation {
         ValueSource {
             exact: self.exact,
             carriers: self.carriers.clone(),
+            corrected: self.arrivals.is_corrected,
         }
     }
 
@@ -138,6 +143,26 @@ impl Propagation {
     #[must_use]
     pub fn is_ambiguous(&self) -> bool {
         self.ambiguous
+    }
+
+    /// Returns the reason why the reads rule out the analysis, which then counts as skipped.
+    #[must_use]
+    pub fn doubt(&self) -> Option<RouteDoubt> {
+        self.doubt
+    }
+
+    /// Returns the time from the invocation of its add until all recipients had `value`. Returns
+    /// `None` unless the checker found it present on all of them.
+    #[must_use]
+    pub fn time_to_all(&self, value: ValueId, whereabouts: &Whereabouts) -> Option<Nanos> {
+        if self.skipped {
+            return None;
+        }
+        let mut last = None;
+        for node in whereabouts.recipients(value) {
+            last = last.max(Some(self.arrivals.held_since(value, node, whereabouts)?));
+        }
+        Some(last?.saturating_sub(self.added.add_times(value)?.invoked))
     }
 
     /// Returns caveats about the analysis.
@@ -155,18 +180,17 @@ impl Propagation {
     ///   had it.
     /// - `hops` is the length of the path to a node, which is 0 if a client sent the value there.
     ///
-    /// Values whose add definitely failed are excluded, and so are the nodes that are not checked
-    /// or not in the audience of a value.
+    /// A value has reached a node only if it is present there according to `whereabouts`.
     pub(crate) fn set_metrics(
         &self,
-        history: &History,
+        whereabouts: &Whereabouts,
         audiences: Option<&Audiences>,
         prefix: &str,
         metrics: &mut Metrics,
     ) {
         if !self.skipped {
             self.arrivals
-                .set_metrics(history, &self.added, audiences, prefix, metrics);
+                .set_metrics(whereabouts, &self.added, audiences, prefix, metrics);
         }
     }
 

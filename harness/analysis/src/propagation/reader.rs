@@ -2,16 +2,18 @@
 
 use std::io::{self, BufRead, Read as _};
 
-use swelkie_checkers::{Nanos, Value, ValueId};
+use swelkie_checkers::{Nanos, ValueId};
 use swelkie_engine::{DropReason, Omitted};
 use swelkie_protocol::text::counted;
 use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
+use swelkie_store::report::RouteDoubt;
 
 use super::arrivals::{Arrivals, Delivery, MAX_CELLS, MessageCounts};
 use super::bodies::{self, RequestKind};
 use super::endpoints::Endpoints;
 use super::inference::{self, Carriers};
 use super::manifest::Manifest;
+use super::reads::Appearances;
 use super::trace::{Leg, Loss, Traces};
 use super::values::AddedValues;
 use super::{Propagation, Query, Selection, is_missing_value};
@@ -29,6 +31,8 @@ const BUILTIN_CARRIERS: [&str; 2] = ["broadcast.message", "gossip.messages[]"];
 enum PendingMessage {
     /// An `init` request, which starts an incarnation of the node `dest`.
     Init { dest: u32 },
+    /// A client's request to read the node `dest`.
+    Read { dest: u32, sent: Nanos },
     /// A message that contains values.
     Values(ValueMessage),
 }
@@ -73,10 +77,29 @@ pub(super) fn read<'a>(
     let mut reader = PropagationReader::new(query, added, endpoints);
     read_journal(&mut reader, query, open)?;
 
-    Ok(match reader.reason_to_skip() {
-        Some(reason) => skipped(query, reader.added, reader.endpoints, &reason),
+    if let Some(reason) = reader.reason_to_skip() {
+        return Ok(skipped(query, reader.added, reader.endpoints, &reason));
+    }
+
+    let mut doubt = reader.arrivals.audit(&reader.added);
+    if let Some(carriers) = &reader.carriers {
+        reader.arrivals.is_corrected |= carriers.has_digests;
+        doubt = doubt.or(carriers.is_undecided.then_some(RouteDoubt::TooFewReads));
+    }
+    Ok(match doubt {
+        Some(doubt) => doubted(query, doubt),
         None => reader.finish(),
     })
+}
+
+/// Returns an empty result, with a warning that describes `doubt`.
+pub(super) fn doubted(query: &Query, doubt: RouteDoubt) -> Propagation {
+    let added = AddedValues::from_history(query.history);
+    let endpoints = Endpoints::new(query.history, query.services);
+    Propagation {
+        doubt: Some(doubt),
+        ..skipped(query, added, endpoints, &doubt.to_string())
+    }
 }
 
 /// Feeds the journal to `reader`, and records the journal's defects there.
@@ -87,8 +110,13 @@ fn read_journal<'a>(
 ) -> io::Result<()> {
     // Unless the nodes are built in, a first pass must find the message fields that contain values.
     if !query.builtin {
-        let inferred =
-            inference::infer_carriers(open()?, query.limit, &reader.added, &reader.endpoints)?;
+        let inferred = inference::infer_carriers(
+            open()?,
+            query.limit,
+            &reader.added,
+            &reader.endpoints,
+            &reader.arrivals.reads,
+        )?;
         let Some(carriers) = inferred else {
             // Inference gives up only on a journal that exceeds the limit.
             reader.defects.too_long = true;
@@ -111,8 +139,9 @@ fn skipped(query: &Query, added: AddedValues, endpoints: Endpoints, reason: &str
         carriers: carrier_labels(query, None),
         warnings: vec![format!("skipped the propagation analysis: {reason}")],
         skipped: true,
+        doubt: None,
         added,
-        arrivals: Arrivals::new(&endpoints, 0),
+        arrivals: Arrivals::new(&endpoints, 0, Appearances::default()),
         message_counts: MessageCounts::default(),
         traces: Traces::default(),
         endpoints,
@@ -181,7 +210,11 @@ impl<'a> PropagationReader<'a> {
         let is_detailed = matches!(query.selection, Selection::Detailed(_));
         PropagationReader {
             query: *query,
-            arrivals: Arrivals::new(&endpoints, added.id_bound()),
+            arrivals: Arrivals::new(
+                &endpoints,
+                added.id_bound(),
+                Appearances::new(query.history),
+            ),
             message_counts: MessageCounts::default(),
             traces: Traces::new(&selected, &query.history.values, endpoint_count),
             endpoints,
@@ -311,25 +344,15 @@ impl<'a> PropagationReader<'a> {
             self.message_counts = MessageCounts::default();
         }
 
-        let mut ambiguous = self.carriers.as_ref().is_some_and(Carriers::is_ambiguous);
-        if self.explains_verdict() {
-            let discarded = self.discard_contradicted_traces();
-            if discarded > 0 {
-                ambiguous |= !self.query.builtin;
-                warnings.push(format!(
-                    "cannot trace {}: a node returned what no message to it appears to contain",
-                    counted(discarded, "missing value", "missing values")
-                ));
-            }
-        }
         warnings.extend(self.defects.warnings());
 
         Propagation {
             exact: self.query.builtin,
-            ambiguous,
+            ambiguous: self.carriers.as_ref().is_some_and(Carriers::is_ambiguous),
             carriers: carrier_labels(&self.query, self.carriers.as_ref()),
             warnings,
             skipped: false,
+            doubt: None,
             added: self.added,
             arrivals: self.arrivals,
             message_counts: self.message_counts,
@@ -339,35 +362,12 @@ impl<'a> PropagationReader<'a> {
             all_losses: self.losses <= MAX_LOSSES,
         }
     }
-
-    /// Discards the trace of each value that a node returned although the trace never reaches that
-    /// node. Such a value must have traveled in a form that we did not recognize, so its trace is
-    /// incomplete and proves nothing. Returns the number of discarded traces.
-    fn discard_contradicted_traces(&mut self) -> u64 {
-        if self.traces.is_empty() {
-            return 0;
-        }
-        let mut discarded = 0;
-        for read in &self.query.history.operations {
-            let Value::ReadDiff(diff) = &read.output else {
-                continue;
-            };
-            for &value in &diff.added {
-                let trace = self.traces.get(value);
-                if trace.is_some_and(|trace| trace.latest[read.node].is_none()) {
-                    self.traces.discard(value);
-                    discarded += 1;
-                }
-            }
-        }
-        discarded
-    }
 }
 
 impl Observer for PropagationReader<'_> {
     type Message = PendingMessage;
 
-    /// Extracts the values of a message, and tracks the message if it has any or is an `init`.
+    /// Extracts the values of a message, and tracks the message if it matters to the analysis.
     fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<PendingMessage> {
         if message.is_segment {
             self.defects.has_segments = true;
@@ -389,6 +389,12 @@ impl Observer for PropagationReader<'_> {
             self.last_builtin_body.clear();
             match bodies::parse_request(body, &self.added, &mut self.parsed_values) {
                 Some(RequestKind::Init) => return Some(PendingMessage::Init { dest }),
+                Some(RequestKind::Read) => {
+                    return Some(PendingMessage::Read {
+                        dest,
+                        sent: at.time,
+                    });
+                }
                 Some(RequestKind::Topology(topology)) => self.endpoints.record_topology(topology),
                 Some(RequestKind::Other) => {}
                 None => self.defects.malformed_bodies += 1,
@@ -422,10 +428,14 @@ impl Observer for PropagationReader<'_> {
         }
     }
 
-    /// Records the start of an incarnation for an `init`, and otherwise the arrival of the values.
+    /// Records the start of an incarnation or of a read, or else the arrival of the values.
     fn on_deliver(&mut self, at: Stamp, message: &mut PendingMessage) {
         let message = match message {
             PendingMessage::Values(message) => message,
+            PendingMessage::Read { dest, sent } => {
+                self.arrivals.record_read(*dest, *sent, at.time);
+                return;
+            }
             PendingMessage::Init { dest } => {
                 self.endpoints.incarnations[*dest as usize].push(at.time);
                 return;

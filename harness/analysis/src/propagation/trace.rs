@@ -278,15 +278,8 @@ impl Traces {
             .expect("only traced values should have legs")
     }
 
-    /// Forgets the trace of a value.
-    pub(super) fn discard(&mut self, value: ValueId) {
-        self.indices[value as usize] = None;
-    }
-
     /// Returns the traces in the order in which their values were selected.
     pub(super) fn iter(&self) -> impl Iterator<Item = &ValueTrace> {
-        self.traces
-            .iter()
-            .filter(|trace| self.index(trace.value).is_some())
+        self.traces.iter()
     }
 }

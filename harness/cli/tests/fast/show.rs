@@ -400,7 +400,7 @@ fn distinguishes_running_from_killed() {
         summary.contains("Swelkie was killed") && summary.contains("\nmessages "),
         "{summary}"
     );
-    assert!(stdout(directory, &["show", "--follow-value", "0"]).contains("reached"));
+    assert!(stdout(directory, &["show", "--follow-value", "0"]).contains("not checked"));
     insta::assert_snapshot!(usage_error(directory, &["show", "--metrics"]));
 }
 

@@ -42,4 +42,5 @@ mod timeline;
 mod transactions;
 mod unmodeled;
 mod unresponsive;
+mod values;
 mod virtual_time;

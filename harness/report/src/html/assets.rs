@@ -54,7 +54,6 @@ const SCRIPTS: &[(&str, &str)] = assets![
     "path-panel.js",
     "path.js",
     "propagation.js",
-    "reach.js",
     "search.js",
     "tabs.js",
     "text.js",

@@ -237,7 +237,13 @@ impl<'a> Records<'a> {
         self.events.add(&mut columns, &mut endpoints);
         let propagation = self.paths.as_ref().map(|paths| {
             let rows = RowIndex::new(&self.messages.rows);
-            paths.add(&mut columns, &self.operations, &rows, &endpoints, omissions)
+            paths.add(
+                &mut columns,
+                &self.archive.report,
+                &rows,
+                &endpoints,
+                omissions,
+            )
         });
 
         let legend = Legend {

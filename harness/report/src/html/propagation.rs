@@ -8,20 +8,22 @@ use std::ops::Range;
 
 use serde::Serialize;
 use swelkie_analysis::propagation::{
-    AddedValues, Manifest, Path, Propagation, Selection, added_history,
+    AddedValues, Manifest, Path, Propagation, Selection, StoredValues,
 };
+use swelkie_checkers::set::Whereabouts;
 use swelkie_checkers::{History, ValueId};
 use swelkie_engine::services;
-use swelkie_store::archive::{Archive, Completion, Operations};
+use swelkie_protocol::text::grouped;
+use swelkie_store::archive::{Archive, Operations};
+use swelkie_store::report::Report;
 
 use super::columns::{Columns, encode_optional};
 use super::index::{Endpoints, RowIndex};
 use super::operations::truncate;
+use crate::summary::format_metric;
 
 /// Maximum number of (value, node or service) pairs to track. Each takes about 100 bytes.
 const MAX_CELLS: usize = 1 << 21;
-/// Maximum total number of values in all final reads.
-const MAX_FINAL_READ_VALUES: usize = 8_000_000;
 /// Size budget for the JSON text of all values.
 const TEXT_BUDGET_BYTES: usize = 8 << 20;
 /// The minimum and maximum share of `TEXT_BUDGET_BYTES` that one value gets.
@@ -32,6 +34,7 @@ const MAX_TEXT_BYTES: usize = 4096;
 pub(crate) struct ValuePaths {
     history: History,
     added: AddedValues,
+    whereabouts: Whereabouts,
     /// Number of values whose paths were tracked.
     tracked: usize,
     propagation: io::Result<Propagation>,
@@ -48,13 +51,30 @@ pub(crate) struct PropagationHeader {
     drops_complete: bool,
     /// `true` if the report has the *manifest*: the columns that list the values in each message.
     has_manifest: bool,
-    /// `true` if the final read columns have at least one read.
-    has_final_reads: bool,
+    /// The nodes that a value has to reach, such as `all nodes`.
+    recipients: &'static str,
+    /// The figures of the run's summary, or `None` if it has no times from messages.
+    timing: Option<String>,
+    /// The reason why the reads rule out routes and times, if they do.
+    doubt: Option<String>,
+}
+
+/// Formats the run's metrics, as in `52 reached all nodes (median 90.0 ms, slowest 250 ms)`.
+fn describe_timing(report: &Report) -> Option<String> {
+    let prefix = format!("{}.propagation", report.spec.workload());
+    let metrics = &report.metrics;
+    Some(format!(
+        "{} reached {} (median {}, slowest {})",
+        grouped(metrics.count_of(&format!("{prefix}.reached-all"))),
+        report.describe_recipients(),
+        format_metric(metrics.get(&format!("{prefix}.time-to-all.p50"))?),
+        format_metric(metrics.get(&format!("{prefix}.time-to-all.max"))?),
+    ))
 }
 
 /// Returns the JSON text of the first `count` values. If that leaves some values out, the values
 /// that anomalies mention are put in front, so that they are always included.
-fn select_values<'a>(archive: &'a Archive, history: &'a History, count: usize) -> Vec<&'a str> {
+fn select_values(archive: &Archive, history: &History, count: usize) -> Vec<String> {
     let mut selected: Vec<&str> = Vec::new();
     if count < history.values.len() {
         let anomalies = &archive.report.anomalies;
@@ -65,7 +85,7 @@ fn select_values<'a>(archive: &'a Archive, history: &'a History, count: usize) -
         );
     }
     selected.extend((0..count as ValueId).map(|value| history.values.text(value)));
-    selected
+    selected.into_iter().map(str::to_owned).collect()
 }
 
 impl ValuePaths {
@@ -76,24 +96,22 @@ impl ValuePaths {
         operations: &Operations,
         max_journal_bytes: u64,
     ) -> ValuePaths {
-        let history = added_history(archive, operations);
-        let added = AddedValues::from_history(&history);
+        let mut stored = StoredValues::new(archive, operations);
+        let history = &stored.history;
+        let added = AddedValues::from_history(history);
         let endpoint_count = history.nodes.len() + services::all().len();
         let max_values = MAX_CELLS / endpoint_count.max(1);
         let tracked = history.values.len().min(max_values);
 
-        let selected = select_values(archive, &history, tracked);
-        let propagation = Propagation::from_archive(
-            archive,
-            operations,
-            Selection::Detailed(&selected),
-            max_journal_bytes,
-        );
+        let texts = select_values(archive, history, tracked);
+        let selected: Vec<&str> = texts.iter().map(String::as_str).collect();
+        let propagation = stored.trace(Selection::Detailed(&selected), max_journal_bytes);
         ValuePaths {
             tracked,
             propagation,
             added,
-            history,
+            history: stored.history,
+            whereabouts: stored.whereabouts,
         }
     }
 
@@ -106,26 +124,32 @@ impl ValuePaths {
     pub(super) fn add(
         &self,
         columns: &mut Columns,
-        operations: &Operations,
+        report: &Report,
         rows: &RowIndex,
         endpoints: &Endpoints,
         omissions: &mut Vec<String>,
     ) -> PropagationHeader {
         self.add_values(columns);
-        let has_final_reads = self.add_final_reads(columns, operations, omissions);
 
-        let propagation = self.propagation_if_analyzed(omissions);
+        let propagation = match report.route_doubt {
+            // A doubt is no omission. The page states it next to the values.
+            Some(_) => None,
+            None => self.propagation_if_analyzed(omissions),
+        };
         self.add_paths(columns, propagation, rows, endpoints);
+        self.add_states(columns, propagation);
+        let without_paths = PropagationHeader {
+            exact: false,
+            ambiguous: false,
+            carriers: Vec::new(),
+            drops_complete: true,
+            has_manifest: false,
+            recipients: report.describe_recipients(),
+            timing: None,
+            doubt: report.route_doubt.map(|doubt| doubt.to_string()),
+        };
         let Some(propagation) = propagation else {
-            // Without an analysis there are no paths, so no list of drops was cut short.
-            return PropagationHeader {
-                exact: false,
-                ambiguous: false,
-                carriers: Vec::new(),
-                drops_complete: true,
-                has_manifest: false,
-                has_final_reads,
-            };
+            return without_paths;
         };
 
         // An incomplete manifest is left out, because its missing messages would appear to be
@@ -144,7 +168,8 @@ impl ValuePaths {
             carriers: source.carriers,
             drops_complete: propagation.has_all_losses(),
             has_manifest: manifest.is_some(),
-            has_final_reads,
+            timing: describe_timing(report),
+            ..without_paths
         };
         self.note_omissions(&header, omissions);
         header
@@ -243,59 +268,19 @@ impl ValuePaths {
         paths.add_to(columns);
     }
 
-    /// Adds the values in the last final read of each node. Returns `true` if any read was added.
-    fn add_final_reads(
-        &self,
-        columns: &mut Columns,
-        operations: &Operations,
-        omissions: &mut Vec<String>,
-    ) -> bool {
-        let final_reads = self.final_reads(operations);
-        let total: usize = final_reads.iter().flatten().map(Vec::len).sum();
-        if total > MAX_FINAL_READ_VALUES {
-            omissions.push(format!(
-                "The matrix of nodes and values omits the final reads, because they returned {total} \
-                 values in total."
-            ));
-            return false;
-        }
-
-        let counts = final_reads
-            .iter()
-            .map(|read| Some(read.as_ref()?.len() as u64));
-        columns.add_optional("final_read.count", counts);
-        let values = final_reads.iter().flatten().flatten();
-        columns.add_deltas("final_read.value", values.map(|&value| u64::from(value)));
-        final_reads.iter().any(Option::is_some)
-    }
-
-    /// Returns the sorted values in the last well-formed final read of each node, if it has one.
-    fn final_reads(&self, operations: &Operations) -> Vec<Option<Vec<ValueId>>> {
-        let nodes = &self.history.nodes;
-        let mut final_reads = vec![None; nodes.len()];
-
-        let latest_first = operations.all.iter().rev().filter(|operation| {
-            operation.recovery && operation.f == "read" && operation.completion == Completion::Ok
+    /// Adds the state of each value on each node, and the time that it took to reach them all.
+    fn add_states(&self, columns: &mut Columns, propagation: Option<&Propagation>) {
+        let whereabouts = &self.whereabouts;
+        let states = (0..self.history.nodes.len()).flat_map(|node| {
+            self.value_ids()
+                .map(move |value| whereabouts.get(value, node) as u64)
         });
-        for read in latest_first {
-            if let Some(node) = nodes.iter().position(|node| node.name == read.node)
-                && final_reads[node].is_none()
-            {
-                final_reads[node] = self.parse_values(operations.output(read));
-            }
-        }
-        final_reads
-    }
+        columns.add_plain("value.presence", states);
 
-    /// Returns the sorted, distinct values in a JSON array, or `None` if `json` is anything else.
-    fn parse_values(&self, json: &str) -> Option<Vec<ValueId>> {
-        let mut values = Vec::new();
-        if !json.starts_with('[') || !self.added.find_all(json, &mut values) {
-            return None;
-        }
-        values.sort_unstable();
-        values.dedup();
-        Some(values)
+        let times = self
+            .value_ids()
+            .map(|value| propagation?.time_to_all(value, whereabouts));
+        columns.add_optional("value.timeToAll", times);
     }
 }
 

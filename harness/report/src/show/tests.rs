@@ -8,6 +8,7 @@
 
 use std::fs;
 
+use swelkie_checkers::set::{NodeValues, Presence};
 use swelkie_engine::FaultRecord;
 use swelkie_faults::{FaultKind, Scope};
 use swelkie_protocol::Time;
@@ -81,6 +82,15 @@ fn store_run(finished: bool, messages: &str) -> (tempfile::TempDir, Archive) {
     let mut report = Report::in_progress(spec, RunInfo::default());
     if finished {
         report.in_progress = false;
+        let nodes = [
+            (true, Presence::Present),
+            (true, Presence::Missing),
+            (false, Presence::NotChecked),
+        ];
+        for (checked, state) in nodes {
+            let states = vec![state];
+            report.values.nodes.push(NodeValues { checked, states });
+        }
         report.milestones.end = Time(5_000_000_000);
         report.faults = vec![
             fault(
@@ -155,14 +165,12 @@ acknowledged  1.010 s, after 10.0 ms
 c1 → n0        1.000 s            message 2
 └─ n0 → n1     1.100 s   +100 ms  message 3  incarnation 1 of 2
 
-reached       2 of 3 nodes
+present on    n0
+missing on    n1
+not checked   n2
 redundant     1 delivery to nodes that already had the value: n0 1
 to n2         2 messages dropped: partition by partition-1, the first from n0,
               1.100 s to 1.500 s
-
-last successful read of each node
-present on    n0 at 4.010 s
-missing on    n1 at 4.010 s
 
 n1 received value 7 at 1.100 s, was killed by kill-1 at 1.800 s, and restarted
 at 2.000 s without it.
@@ -181,8 +189,9 @@ fn trace_can_be_restricted_to_one_node() {
 invoked       1.000 s by c1 on n0 (operation 0)
 acknowledged  1.010 s, after 10.0 ms
 
-The value never reached n2.
+No message delivered the value to n2.
 
+not checked   n2
 to n2         2 messages dropped: partition by partition-1, the first from n0,
               1.100 s to 1.500 s
 ",
@@ -204,9 +213,9 @@ fn trace_without_journal_shows_requests_and_reads() {
 invoked       1.000 s by c1 on n0 (operation 0)
 acknowledged  1.010 s, after 10.0 ms
 
-last successful read of each node
-present on    n0 at 4.010 s
-missing on    n1 at 4.010 s
+present on    n0
+missing on    n1
+not checked   n2
 
 the propagation path is unknown: the run recorded no messages
 ",
@@ -245,10 +254,9 @@ fn color_and_ascii_modes_preserve_the_text() {
 }
 
 #[test]
-fn only_a_final_read_shows_what_survived_a_restart() {
-    let (directory, archive) = store_run(true, MESSAGES);
-    let earlier_reads = &HISTORY[..HISTORY.find(r#"{"time":4000000000"#).unwrap()];
-    fs::write(directory.path().join("history.jsonl"), earlier_reads).unwrap();
+fn only_what_the_checker_found_missing_is_explained() {
+    let (_directory, mut archive) = store_run(true, MESSAGES);
+    archive.report.values.nodes[1].states = vec![Presence::NotChecked];
     let trace = ValueTrace::read(&archive, "7", Some("n1")).expect("the value exists");
     assert_eq!(trace.explanation, [""; 0]);
 }
@@ -262,6 +270,6 @@ fn path_that_contradicts_a_read_is_withheld() {
     let (_directory, archive) = store_run(true, &messages);
     let trace = ValueTrace::read(&archive, "7", None).expect("the value exists");
     let text = follow::render(&trace, &TERMINAL, Detail::Abridged);
-    assert!(text.contains("path is unknown: n0 returned"), "{text}");
+    assert!(text.contains("a node got a value in a way"), "{text}");
     assert!(!text.contains("without it"), "{text}");
 }

@@ -1,7 +1,5 @@
 //! Resolves a command-line argument to a value of the run.
 
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use swelkie_checkers::{History, ValueId};
 use swelkie_protocol::text::excerpt;
@@ -68,36 +66,10 @@ fn find_exact(json: &str, history: &History) -> Option<ValueId> {
 /// Finds the only object value whose `id` field is `wanted`.
 fn find_by_id_field(wanted: &Value, history: &History) -> Option<ValueId> {
     let mut matching = (0..).zip(value_texts(history)).filter(|(_, json)| {
-        parse_object::<Value>(json).is_some_and(|object| object.get("id") == Some(wanted))
+        serde_json::from_str::<Value>(json).is_ok_and(|object| object.get("id") == Some(wanted))
     });
     let (id, _) = matching.next()?;
     matching.next().is_none().then_some(id)
-}
-
-/// Parses `json` if it is an object. Serde would also accept an array as a struct.
-fn parse_object<T: DeserializeOwned>(json: &str) -> Option<T> {
-    if !json.starts_with('{') {
-        return None;
-    }
-    serde_json::from_str(json).ok()
-}
-
-/// The `audience` field of a labeled value.
-#[derive(Deserialize)]
-struct Labeled {
-    audience: Vec<String>,
-}
-
-/// Returns the indices of the nodes that must receive `value`: its `audience` field if it has one,
-/// and otherwise all nodes.
-pub(super) fn audience(value: &str, nodes: &[String]) -> Vec<usize> {
-    let all = 0..nodes.len();
-    match parse_object::<Labeled>(value) {
-        Some(labeled) => all
-            .filter(|&node| labeled.audience.contains(&nodes[node]))
-            .collect(),
-        None => all.collect(),
-    }
 }
 
 /// Returns the values most similar to `wanted`, by numeric distance if it is a number and by edit

@@ -73,6 +73,9 @@ pub(crate) fn facts(report: &Report) -> Vec<SummaryLine> {
     add_errors(&mut facts, metrics);
     add_network(&mut facts, report);
     add_spreading(&mut facts, report, &describe_paths(report));
+    if let Some(doubt) = report.route_doubt {
+        facts.push(("routes", format!("not shown, because {doubt}")));
+    }
     add_recovery(&mut facts, report);
     add_lateness(&mut facts, report);
     add_exits(&mut facts, metrics);
@@ -91,7 +94,8 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<SummaryLine> {
         facts.extend(messages_per_operation(report).map(|text| ("network", text)));
 
         let mut convergence = Vec::new();
-        add_spreading(&mut convergence, report, " to reach all nodes");
+        let suffix = format!(" to reach {}", report.describe_recipients());
+        add_spreading(&mut convergence, report, &suffix);
         if convergence.is_empty() {
             add_recovery(&mut convergence, report);
         }

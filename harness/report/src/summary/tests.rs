@@ -55,6 +55,8 @@ pub(crate) fn valid() -> Report {
         exit_status: ExitStatus::Success,
         workload_verdict: None,
         still_sending: false,
+        route_doubt: None,
+        values: swelkie_checkers::set::Whereabouts::default(),
         last_gossip: swelkie_store::report::LastGossip::default(),
         spec: RunSpec {
             nodes: Some((0..5).map(|node| format!("n{node}")).collect()),
@@ -227,9 +229,12 @@ fn stable_latency_is_shown_only_if_the_values_could_not_be_followed() {
         (20, "stable after  81.0 ms (median)"),
         (
             100,
-            "stable after  402 ms (max); no median, because reads were",
+            "stable after  402 ms (max); no median, because the clients' reads",
         ),
-        (500, "stable after  not measured, because reads were"),
+        (
+            500,
+            "stable after  not measured, because the clients' reads",
+        ),
     ] {
         let mut report = valid();
         report
@@ -243,7 +248,8 @@ fn stable_latency_is_shown_only_if_the_values_could_not_be_followed() {
         // The messages do not explain how one of the values got to all nodes.
         report
             .metrics
-            .count("broadcast.propagation.reached-all", 51);
+            .0
+            .retain(|name, _| !name.contains("propagation"));
         for text in [brief(&report), summary(&report, false)] {
             assert!(text.contains(expected), "{text}");
             assert!(!text.contains("propagation"), "{text}");

@@ -120,7 +120,7 @@ test("lost values are missing from final reads", async () => {
   for (const { index, value, node } of lost) {
     const found = run.anomalyValue(index);
     assert.equal(found, run.propagation.indexOf(value));
-    assert.equal(run.propagation.finalReads.status(found, run.endpointIndex(node)), 0);
+    assert.equal(run.propagation.values.presence(found, run.endpointIndex(node)), "missing");
   }
 });
 

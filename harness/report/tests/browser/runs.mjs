@@ -28,6 +28,10 @@ export const RUNS = {
   lost: { status: 1, args: [...flood, "--time-limit", "10", "--nemesis", "partition", "--nemesis-interval", "3", "--seed", "1"] },
   // Values are lost because nodes keep them only in memory and are killed.
   killed: { status: 1, args: ["-w", "broadcast", "--builtin", "broken-forgets-on-kill", "--sim", "--run-to-end", "--latency", "50", "--time-limit", "10", "--nemesis", "kill", "--nemesis-interval", "2", "--seed", "1"] },
+  // Each value is meant only for one team.
+  confidential: { status: 0, args: ["-w", "broadcast", "--builtin", "leader", "--sim", "--node-count", "9", "--latency", "100", "--time-limit", "2", "--sensitivities", "team", "--seed", "1"] },
+  // The nodes send ranges of values, which Swelkie cannot follow.
+  ranges: { status: 0, args: ["-w", "broadcast", "--bin", join(NODES, "designs.py"), "--sim", "--node-count", "2", "--rate", "50", "--time-limit", "2", "--seed", "1"], node: ["sync", "ranges"] },
   // Values take longer to cross 25 nodes than a limit allows.
   slow: { status: 1, args: [...flood, "--node-count", "25", "--rate", "20", "--time-limit", "1", "--assert", "broadcast.propagation.time-to-all.max < 550ms", "--seed", "1"] },
   // The nodes miss two limits, of which the first is on their messages.

@@ -51,6 +51,18 @@ for (const [kind, answer] of Object.entries(ANSWERS)) {
   });
 }
 
+for (const [kind, expected] of [["confidential", /reached all recipients.*not required/s], ["ranges", /routes of the values are not shown/]]) {
+  test(`valid run shows no value as missing (${kind})`, async () => {
+    await withPage(reportPath(kind), {}, async (page) => {
+      await ready(page);
+      const text = await textOf(page, "#values");
+      assert.match(text, expected);
+      assert.match(text, /no value is missing/);
+      assert.doesNotMatch(text, /MISSING|missing on|never/);
+    });
+  });
+}
+
 test("missed limit opens on the path of the slowest value", async () => {
   const { report } = await load(reportPath("slow"));
   await withPage(reportPath("slow"), {}, async (page) => {

@@ -199,6 +199,8 @@ fn record_verdict(report: &mut Report, resolved: &Resolved, checked: CheckResult
     report.last_gossip = checked.last_gossip;
     report.causes = checked.causes;
     report.propagation = checked.propagation;
+    report.route_doubt = checked.route_doubt;
+    report.values = checked.verdict.whereabouts;
     report.violations = checked.violations;
     report.warnings = [resolved.warnings.clone(), checked.warnings].concat();
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::FaultKind;
-use swelkie_analysis::propagation::{Propagation, Selection};
+use swelkie_analysis::propagation::{Selection, StoredValues};
 use swelkie_checkers::excuses::Scope;
 use swelkie_protocol::Time;
 use swelkie_store::archive::*;
@@ -136,7 +136,7 @@ fn operations_and_propagation_are_read_back() {
         .rfind(|operation| operation.f == "read");
     let read = read.expect("no final read");
     assert!(operations.output(read).starts_with('[') && operations.input(read) == "null");
-    let propagation = Propagation::from_archive(&archive, &operations, Selection::All, 1 << 30);
+    let propagation = StoredValues::new(&archive, &operations).trace(Selection::All, 1 << 30);
     let propagation = propagation.unwrap();
     let path = propagation.path(0).expect("the value has no path");
     assert!(path.endpoints[4].latest.is_some() && path.exact);

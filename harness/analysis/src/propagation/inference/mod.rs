@@ -24,13 +24,14 @@
 //! 3. It does not hold only the oldest values, as a slow counter would. With the `k` values so far
 //!    ranked by arrival, the mean rank in the field is at least `k / 4`. This is measured once
 //!    `k` reaches 8.
+//! 4. The reads of its recipients do not expose it as a digest (see `digests`).
 //!
-//! Only the first rule can prove that a field is no carrier. The inference is *ambiguous* if it has
-//! relied on the others.
+//! Rules 2 and 3 are heuristics. The inference is *ambiguous* if it has relied on them.
 //!
 //! The inference has two limits. An acknowledgment that repeats values counts as a carrier, and
 //! values embedded in longer strings are not found.
 
+mod digests;
 mod fields;
 mod scanner;
 
@@ -42,7 +43,9 @@ use swelkie_store::journal::{self, Observer, SentMessage, Stamp};
 
 use super::bodies;
 use super::endpoints::{EndpointKind, Endpoints};
+use super::reads::Appearances;
 use super::values::AddedValues;
+use digests::{Direction, Mentions};
 use fields::{Field, Fields};
 use scanner::{Candidates, Scalar, scan};
 
@@ -60,19 +63,27 @@ pub(super) fn infer_carriers(
     limit: u64,
     added: &AddedValues,
     endpoints: &Endpoints,
+    reads: &Appearances,
 ) -> io::Result<Option<Carriers>> {
     let mut pass = InferencePass {
         added,
         endpoints,
         learner: Learner::new(endpoints.names.len(), added.id_bound()),
+        mentions: Mentions::new(endpoints.names.len(), added.id_bound()),
         fields: Fields::new(&endpoints.names),
         candidates: Candidates::default(),
     };
     if journal::read(journal.take(limit.saturating_add(1)), &mut pass)?.bytes > limit {
         return Ok(None);
     }
+
+    let plausible = pass.learner.carriers();
+    let digests = pass.mentions.digests(&plausible, reads);
+    let carriers = &plausible - &digests;
     Ok(Some(Carriers {
-        carriers: pass.learner.carriers(),
+        has_digests: !digests.is_empty(),
+        is_undecided: pass.mentions.is_undecided(&carriers, reads),
+        carriers,
         is_ambiguous: pass.learner.is_ambiguous(),
         fields: pass.fields,
         candidates: pass.candidates,
@@ -85,6 +96,7 @@ struct InferencePass<'a> {
     added: &'a AddedValues,
     endpoints: &'a Endpoints,
     learner: Learner,
+    mentions: Mentions,
     fields: Fields,
     /// The scalars of the last message. The buffer is reused.
     candidates: Candidates,
@@ -99,16 +111,21 @@ enum PendingMessage {
 impl Observer for InferencePass<'_> {
     type Message = PendingMessage;
 
-    fn on_deliver(&mut self, _: Stamp, message: &mut PendingMessage) {
+    fn on_deliver(&mut self, at: Stamp, message: &mut PendingMessage) {
         match message {
-            PendingMessage::Request { dest, values } => self.learner.on_request(*dest, values),
+            PendingMessage::Request { dest, values } => {
+                self.learner.on_request(*dest, values);
+                self.mentions.on_request(*dest, values);
+            }
             PendingMessage::FromPeer { dest, candidates } => {
                 self.learner.on_deliver(*dest, candidates);
+                self.mentions
+                    .record(*dest, Direction::Received, at.time, candidates);
             }
         }
     }
 
-    fn on_send(&mut self, _: Stamp, message: &SentMessage) -> Option<PendingMessage> {
+    fn on_send(&mut self, at: Stamp, message: &SentMessage) -> Option<PendingMessage> {
         let dest = self.endpoints.index_of(&message.dest)?;
         let body = message.body?;
 
@@ -133,6 +150,8 @@ impl Observer for InferencePass<'_> {
 
         self.learner.on_send(src, &self.candidates);
         let candidates = self.candidates.distinct_values()?;
+        self.mentions
+            .record(src, Direction::Sent, at.time, &candidates);
         Some(PendingMessage::FromPeer { dest, candidates })
     }
 }
@@ -282,6 +301,10 @@ fn values_of(scalars: &[Scalar]) -> impl Iterator<Item = ValueId> {
 /// The fields that were inferred to contain values.
 pub(super) struct Carriers {
     carriers: BTreeSet<Field>,
+    /// `true` if the reads have ruled out a field.
+    pub has_digests: bool,
+    /// `true` if a carrier may be a digest, and the time of an arrival depends on that.
+    pub is_undecided: bool,
     is_ambiguous: bool,
     fields: Fields,
     /// The scalars of the last message. The buffer is reused.

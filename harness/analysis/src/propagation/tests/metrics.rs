@@ -32,7 +32,7 @@ fn flood() -> Run {
 fn metrics(run: &Run) -> Metrics {
     let mut metrics = Metrics::default();
     run.analyze()
-        .set_metrics(&run.history, None, "broadcast", &mut metrics);
+        .set_metrics(&run.all_present(), None, "broadcast", &mut metrics);
     metrics
 }
 

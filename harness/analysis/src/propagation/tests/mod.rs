@@ -11,9 +11,11 @@
 mod inference;
 mod metrics;
 mod paths;
+mod reads;
 
 use std::io::BufRead;
 
+use swelkie_checkers::set::{NodeValues, Presence, Whereabouts};
 use swelkie_checkers::{
     Anomaly, AnomalyKind, History, MissingValue, Nanos, NodeRecord, Operation, Outcome, Phase,
     Value, ValueId, Verdict,
@@ -105,6 +107,18 @@ impl Run {
 
     pub(super) fn analyze(&self) -> Propagation {
         self.analyze_for(&[])
+    }
+
+    /// Returns the decision of a checker that found every value on every node.
+    pub(super) fn all_present(&self) -> Whereabouts {
+        let nodes = self.history.nodes.iter().map(|node| NodeValues {
+            checked: node.checked,
+            states: vec![Presence::Present; self.history.values.len()],
+        });
+        Whereabouts {
+            nodes: nodes.collect(),
+            others: Vec::new(),
+        }
     }
 
     /// Returns the id of a value.

@@ -418,6 +418,7 @@ fn value_that_travels_unrecognized_is_not_explained() {
     read.input = swelkie_checkers::Value::Nothing;
     let diff = swelkie_checkers::ReadTracker::default().observe(1, &[run.value("17")]);
     read.output = swelkie_checkers::Value::ReadDiff(diff);
+    run.history.completions.push(run.history.operations.len());
     run.history.operations.push(read);
     assert_eq!(run.explain("17", 2, &[]), "");
 }

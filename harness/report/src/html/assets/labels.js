@@ -11,8 +11,17 @@ export const messageType = (run, row) => escapeText(run.kinds[run.messages.kind[
 /** Returns the drop reason of a message, such as `partition` or `loss`, or "" if it has none. */
 export const dropReason = (run, row) => run.reasons[run.messages.reason[row]] ?? "";
 
-/** Returns the escaped JSON text of a value. */
-export const valueText = (run, value) => escapeText(run.propagation.values.text(value), 40);
+/** Returns the escaped label of a value. */
+export const valueText = (run, value) => escapeText(run.propagation.values.label(value), 40);
+
+/** Describes the request that added a value, and its outcome. */
+export function describeRequest(run, value) {
+  const { invoked, acked, failed } = run.propagation.values;
+  if (Number.isNaN(invoked[value])) return "No client submitted the value before the final reads.";
+  const invocation = `A client submitted the value at ${formatTime(invoked[value])}`;
+  if (!Number.isNaN(acked[value])) return `${invocation}. It was acknowledged at ${formatTime(acked[value])}.`;
+  return failed[value] ? `${invocation}. The operation failed.` : `${invocation}. It was never acknowledged.`;
+}
 
 /** Describes why a message was dropped, such as `blocked by partition-1` or `n4 was down`. */
 export function describeDrop(run, row) {

@@ -25,7 +25,7 @@ import { formatHash, parseHash, view } from "./view.js";
 /** The plots, as `[id, hasData(run), mount(run, container)]`. `template.rs` places them in tabs. */
 const PLOTS = [
   ["diagram", () => true, mountDiagram],
-  ["propagation", hasPaths, mountPropagation],
+  ["propagation", (run) => hasPaths(run) && run.propagation.timing !== null, mountPropagation],
   ["matrix", (run) => run.propagation?.values.count > 0, mountMatrix],
   ["clients", (run) => run.operations.count > 0, mountOperations],
   ["latency", (run) => run.operations.count > 0, mountLatency],
@@ -87,7 +87,7 @@ function showAnswer(run) {
 
   showFirstOperations(run);
   if (tabIds().includes("flame")) view.setTab("flame");
-  else if (hasPaths(run)) view.setTab("values");
+  else if (run.propagation?.values.count > 0) view.setTab("values");
   else view.setTab(run.operations.count > 0 ? "operations" : "timeline");
 }
 

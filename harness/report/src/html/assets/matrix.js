@@ -1,56 +1,56 @@
-// A matrix of which nodes had which values at the end of the run. Missing values have the highest
-// rank, so merging columns never hides them.
+// A matrix of the checker's decision for each value on each node. Wrong states have the highest
+// ranks, so merging columns never hides them.
 
-import { quantile, upperBound } from "./bins.js";
 import { legend } from "./canvas.js";
 import { buildFigure } from "./chart.js";
 import { followValue } from "./navigation.js";
 import { cellGrid, drawCell } from "./grid.js";
-import { computeReach } from "./reach.js";
-import { pluralize, formatDuration, formatTime } from "./text.js";
+import { build } from "./dom.js";
+import { firstDelivery, hasPaths } from "./path.js";
+import { pluralize, formatDuration } from "./text.js";
 import { view } from "./view.js";
-import { valueText, endpointName } from "./labels.js";
+import { describeRequest, valueText, endpointName } from "./labels.js";
 
 /** The states of a cell. When cells are merged, the one with the highest rank is shown. */
 export const CELLS = {
-  present: { rank: 0, text: "present in the final read" },
-  noRead: { rank: 1, marker: "slash", text: "this node has no final read" },
-  unseen: { rank: 2, marker: "dot", text: "no delivery was recorded" },
-  allowed: { rank: 3, marker: "cross", text: "missing, which is allowed because its operation failed or is indeterminate" },
-  missing: { rank: 4, marker: "cross", shade: "--bad", text: "MISSING from the final read" },
+  notRequired: { rank: 0, text: "not required on this node" },
+  present: { rank: 1, shade: 1, text: "present in the node's last read" },
+  notChecked: { rank: 2, marker: "slash", text: "not checked" },
+  lapsed: { rank: 3, marker: "slash", shade: "--bad", text: "MISSING from a read during the run" },
+  wronglyPresent: { rank: 4, marker: "dot", shade: "--bad", text: "returned WRONGLY or more than once" },
+  missing: { rank: 5, marker: "cross", shade: "--bad", text: "MISSING from the final read" },
 };
 
 /** Returns the entry of `CELLS` for a node and a value. */
-export function cellState(run, node, value) {
-  const { finalReads, values } = run.propagation;
-  const { nodes, delays } = computeReach(run);
-  if (!finalReads) return Number.isNaN(delays[value * nodes + node]) ? CELLS.unseen : CELLS.present;
-  const state = finalReads.status(value, node);
-  if (state > 0) return state === 1 ? CELLS.present : CELLS.noRead;
-  return Number.isNaN(values.acked[value]) || values.failed[value] ? CELLS.allowed : CELLS.missing;
-}
+export const cellState = (run, node, value) => CELLS[run.propagation.values.presence(value, node)];
 
 /** Appends the matrix to `container`. */
 export function mountMatrix(run, container) {
-  const { values, finalReads } = run.propagation;
-  const { nodes, delays } = computeReach(run);
-  const times = delays.filter((time) => !Number.isNaN(time)).sort();
-  // Shade the values that are present by the quintile of their arrival time.
-  const bounds = [0.2, 0.4, 0.6, 0.8].map((q) => quantile(times, q));
-  const cells = Array.from({ length: nodes }, (_, node) => Array.from({ length: values.count }, (_unused, value) => cellState(run, node, value)));
-  const missing = Array.from(values.acked, (_, value) => value).filter((value) => cells.some((row) => row[value] === CELLS.missing));
-  // Shade only if no value is missing, because dark shades would distract from the missing values.
-  const isShaded = times.length > 0 && missing.length === 0;
-  const shaded = (cell, delay) => (cell === CELLS.present ? { rank: 0, shade: isShaded && delay > 0 ? upperBound(bounds, delay - 1) : 0 } : { ...cell, text: "" });
-  const sample = (cell, delay) => (context) => drawCell(context, shaded(cell, delay), { x: 8, y: 0, width: 14, height: 14 });
-  const occurs = Object.values(CELLS).filter((cell) => cell.rank > 0 && cells.some((row) => row.includes(cell)));
-  const entries = occurs.map((cell) => [cell.text, sample(cell)]);
-  if (!isShaded) entries.unshift([CELLS.present.text, sample(CELLS.present, 0)]);
-  else entries.unshift([bounds[0] > 0 ? `arrived within ${formatDuration(bounds[0])}` : "arrived immediately", sample(CELLS.present, 0)], [`later than ${formatDuration(bounds[3])}`, sample(CELLS.present, Infinity)]);
-  const { figure, note } = buildFigure("Values on each node", "select a cell to follow its value", legend(entries));
+  const { values, doubt } = run.propagation;
+  const nodes = run.uptimes.length;
+  const states = new Set();
+  const missing = new Set();
+  for (let node = 0; node < nodes; node += 1) {
+    for (let value = 0; value < values.count; value += 1) {
+      const state = cellState(run, node, value);
+      states.add(state);
+      if (state === CELLS.missing) missing.add(value);
+    }
+  }
+
+  const occurring = Object.values(CELLS).filter((cell) => states.has(cell));
+  const sample = (cell) => (context) => drawCell(context, { ...cell, text: "" }, { x: 8, y: 0, width: 14, height: 14 });
+  const hint = hasPaths(run) ? "select a cell to follow its value" : "according to the reads";
+  const { figure, note } = buildFigure("Values on each node", hint, legend(occurring.map((cell) => [cell.text, sample(cell)])));
   container.append(figure);
-  note.textContent = finalReads ? (missing.length > 0 ? `${pluralize(missing.length, "acknowledged value")} missing` : "no acknowledged value is missing") : "no final reads: derived from messages only";
-  note.classList.toggle("bad", missing.length > 0);
+  if (doubt) container.append(build("p", { class: "note" }, `The routes of the values are not shown, because ${doubt}.`));
+
+  const isWrong = occurring.some((cell) => cell.shade === "--bad");
+  if (missing.size > 0) note.textContent = `${pluralize(missing.size, "value")} missing`;
+  else if (isWrong) note.textContent = "some reads were wrong";
+  else note.textContent = states.has(CELLS.notChecked) ? "no value is known to be missing" : "no value is missing";
+  note.classList.toggle("bad", isWrong);
+
   const names = Array.from({ length: nodes }, (_, node) => endpointName(run, node));
   const pick = (node, value) => followValue(run, value, node);
   const grid = cellGrid(figure, "Values on each node", () => ({
@@ -58,16 +58,14 @@ export function mountMatrix(run, container) {
     columns: values.count,
     name: (value) => valueText(run, value),
     maxCellWidth: 44,
-    cell: (node, value) => shaded(cells[node][value], delays[value * nodes + node]),
+    cell: (node, value) => ({ ...cellState(run, node, value), text: "" }),
     lines(node, value) {
-      const delay = delays[value * nodes + node];
-      const acked = values.acked[value];
-      const completion = Number.isNaN(acked) ? "never acknowledged" : `acknowledged at ${formatTime(acked)}`;
+      const delay = firstDelivery(run, value, node) - values.invoked[value];
       return [
-        `${valueText(run, value)} at ${names[node]}: ${cells[node][value].text}`,
-        Number.isNaN(delay) ? "no delivery was recorded" : `arrived ${formatDuration(delay)} after the invocation`,
-        `invoked at ${formatTime(values.invoked[value])}, ${values.failed[value] ? "and the operation failed" : completion}`,
-      ];
+        `${valueText(run, value)} at ${names[node]}: ${cellState(run, node, value).text}`,
+        Number.isNaN(delay) ? null : `first delivered ${formatDuration(delay)} after the invocation`,
+        describeRequest(run, value),
+      ].filter(Boolean);
     },
     pick,
   }));

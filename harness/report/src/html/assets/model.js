@@ -191,12 +191,15 @@ function readOperations(file, header) {
 }
 
 function readPropagation(file, header) {
-  const { exact, ambiguous, carriers, drops_complete: complete, has_manifest: hasManifest, has_final_reads: hasFinalReads } = header.propagation;
+  const { exact, ambiguous, carriers, drops_complete: complete, has_manifest: hasManifest, recipients, timing, doubt } = header.propagation;
   return {
     exact,
     ambiguous,
     carriers,
-    ...readValues(file),
+    recipients,
+    timing,
+    doubt,
+    ...readValues(file, header),
     arrivals: readArrivals(file, endpointArrayType(header)),
     drops: {
       offset: prefixSums(file.numbers("drop.count", Uint32Array)),
@@ -210,25 +213,35 @@ function readPropagation(file, header) {
           value: file.numbers("manifest.value", Uint32Array),
         }
       : null,
-    finalReads: hasFinalReads ? readFinalReads(file) : null,
   };
 }
 
-function readValues(file) {
+/** The variants of the checker's `Presence`, in the order of their numbers. */
+const PRESENCES = ["notChecked", "notRequired", "present", "lapsed", "wronglyPresent", "missing"];
+
+function readValues(file, header) {
   const invoked = file.numbers("value.invoked", Float64Array);
   const text = file.strings("value.text");
+  const states = file.numbers("value.presence", Uint8Array);
+  // The values that no client added come last.
+  invoked.fill(NaN, invoked.length - (header.report.values?.others?.length ?? 0));
+  // A value with a priority or an audience is a long object, so it goes by its id.
+  const label = (value) => /^\{.*"id":(\d+)[,}]/.exec(text(value))?.[1] ?? text(value);
   let index = null;
   return {
     values: {
       count: invoked.length,
       text,
+      label,
+      presence: (value, node) => PRESENCES[states[node * invoked.length + value]],
+      timeToAll: file.numbers("value.timeToAll", Float64Array).map((time) => (time === 0 ? NaN : time - 1)),
       invoked,
       acked: decodeEndTimes(invoked, file.numbers("value.acked", Float64Array)),
       failed: file.numbers("value.failed", Uint8Array),
     },
-    /** Returns the id of the value with this JSON text, or -1. */
+    /** Returns the id of the value with this label, or -1. */
     indexOf(wanted) {
-      index ??= new Map(Array.from(invoked, (_, value) => [text(value), value]));
+      index ??= new Map(Array.from(invoked, (_, value) => [label(value), value]));
       return index.get(wanted) ?? -1;
     },
   };
@@ -250,28 +263,6 @@ function readArrivals(file, EndpointArray) {
     row: file.numbers("arrival.row", Int32Array, -1),
     time: file.numbers("arrival.time", Float64Array),
     parent,
-  };
-}
-
-// Reads the final read of each node. `status(value, node)` returns 1 if the read contains the
-// value, 0 if it does not, and 2 if the node has no final read.
-function readFinalReads(file) {
-  const counts = file.numbers("final_read.count", Uint32Array);
-  const values = file.numbers("final_read.value", Uint32Array);
-  const sets = [];
-  let position = 0;
-  for (const count of counts) {
-    const end = position + Math.max(0, count - 1);
-    sets.push(count === 0 ? null : new Set(values.subarray(position, end)));
-    position = end;
-  }
-  return {
-    node: sets.map((_, node) => node),
-    status(value, node) {
-      const set = sets[node];
-      if (set === null) return 2;
-      return set.has(value) ? 1 : 0;
-    },
   };
 }
 

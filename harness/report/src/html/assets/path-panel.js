@@ -4,9 +4,9 @@ import { messageArrow, drawHighlighted } from "./arrows.js";
 import { canvasFont, color, drawText, strokeLine } from "./canvas.js";
 import { build, button } from "./dom.js";
 import { selectMessage } from "./navigation.js";
-import { computeReach } from "./reach.js";
+import { nodesWith } from "./path.js";
 import { pluralize, formatDuration, formatTime, escapeText } from "./text.js";
-import { valueText, endpointName, messageType, describeDrop } from "./labels.js";
+import { valueText, endpointName, messageType, describeDrop, describeRequest } from "./labels.js";
 
 /** Maximum number of dropped messages to draw, and of items in a list. */
 const MAX_DRAWN_DROPS = 1000;
@@ -22,7 +22,7 @@ export function drawPath(context, frame, layout, { value, steps, drops, unreache
   for (const { row } of steps) if (row >= 0) drawHighlighted(context, run, messageArrow(frame, layout, row));
   if (selectedRow >= 0) drawHighlighted(context, run, messageArrow(frame, layout, selectedRow), { width: 4 });
   const unreachedLabels = unreached.map((endpoint) => labelTrack(context, frame, layout, endpoint, `∅ ${text} never arrived`));
-  const missingLabels = missing.map(({ endpoint }) => labelTrack(context, frame, layout, endpoint, `∅ ${text} arrived but is missing from the final read`));
+  const missingLabels = missing.map(({ endpoint }) => labelTrack(context, frame, layout, endpoint, `∅ ${text} is missing from the final read`));
   labelDrops(context, frame, dropArrows.filter(Boolean), [...unreachedLabels, ...missingLabels]);
   steps.forEach((step, i) => drawStepNumber(context, frame, layout, step, i + 1));
 }
@@ -90,20 +90,26 @@ function labelTrack(context, frame, { tracks, trackIndex }, endpoint, text) {
 export function pathPanel(run, path) {
   const { value, steps, drops, unreached, missing } = path;
   const text = valueText(run, value);
-  const nodes = run.endpoints.filter((endpoint) => endpoint.role === "node").length;
+  const time = run.propagation.values.timeToAll[value];
+  const holders = nodesWith(run, value, "present").length;
+  const share = `${holders === run.uptimes.length ? "all" : `${holders} of`} ${pluralize(run.uptimes.length, "node")}`;
   const names = (endpoints) => endpoints.map((endpoint) => endpointName(run, endpoint)).join(", ");
+  const sentence = (start, nodes, style) => (nodes.length > 0 ? build("p", { class: style }, `${start} ${names(nodes)}.`) : null);
   // Omit the duration if the run missed a limit on stable latency. The report then already shows a
   // duration, which was measured differently, by reads.
   const hasFigure = run.latencyLimits.some((limit) => limit.from_acknowledgment);
-  const duration = hasFigure ? "" : ` after ${formatDuration(computeReach(run).timeToAll[value])}`;
+  const duration = hasFigure || !run.propagation.timing ? "" : ` after ${formatDuration(time)}`;
   return build(
     "section",
     { class: "path", "aria-label": `Path of value ${text}` },
     build("h3", { tabindex: -1 }, `Path of value ${text}`),
-    unreached.length > 0
-      ? build("p", { class: "bad" }, `∅ The value never reached ${names(unreached)}.`)
-      : build("p", {}, `The value reached all ${pluralize(nodes, "node")}${duration}.`),
-    missing.length > 0 ? build("p", { class: "bad" }, `∅ The value is missing from the final read of ${names(missing.map(({ endpoint }) => endpoint))}.`) : null,
+    Number.isNaN(time) ? null : build("p", {}, `The value reached ${share}${duration}.`),
+    sentence("∅ The value never reached", unreached, "bad"),
+    sentence("∅ The value is missing from the final read of", missing.map(({ endpoint }) => endpoint), "bad"),
+    sentence("During the run, the value was missing from a read of", nodesWith(run, value, "lapsed"), "bad"),
+    sentence("The value was returned wrongly or more than once by", nodesWith(run, value, "wronglyPresent"), "bad"),
+    sentence("It is not required on", nodesWith(run, value, "notRequired"), "note"),
+    sentence("It was not checked on", nodesWith(run, value, "notChecked"), "note"),
     build("p", {}, describeRequest(run, value)),
     build("ol", {}, ...truncateList(steps.map((step) => stepLine(run, step)))),
     drops.length > 0 ? build("h4", {}, "Dropped messages") : null,
@@ -116,13 +122,6 @@ export function pathPanel(run, path) {
 function truncateList(lines) {
   const more = lines.length - MAX_LIST_ITEMS;
   return more > 0 ? [...lines.slice(0, MAX_LIST_ITEMS), build("li", {}, `and ${pluralize(more, "more line")}`)] : lines;
-}
-
-function describeRequest(run, value) {
-  const { invoked, acked, failed } = run.propagation.values;
-  const invocation = Number.isNaN(invoked[value]) ? "No known operation added the value" : `A client submitted the value at ${formatTime(invoked[value])}`;
-  if (!Number.isNaN(acked[value])) return `${invocation}. It was acknowledged at ${formatTime(acked[value])}.`;
-  return failed[value] ? `${invocation}. The operation failed.` : `${invocation}. It was never acknowledged.`;
 }
 
 function stepLine(run, { row, endpoint, time, source, isRepeat }) {

@@ -11,9 +11,21 @@ import { faultModel } from "./faults.js";
  */
 const MAX_RESPONSE_NS = 50e6;
 
-/** Returns false if the messages were not analyzed, which would make every value look undelivered. */
+/** Returns false if the messages were not analyzed, or the reads do not fit them. */
 export function hasPaths(run) {
   return run.propagation?.arrivals.time.length > 0;
+}
+
+/** Returns the nodes on which the checker found a value in the state `presence`. */
+export function nodesWith(run, value, presence) {
+  return [...run.uptimes.keys()].filter((node) => run.propagation.values.presence(value, node) === presence);
+}
+
+/** Returns the time at which a message first delivered a value to a node, or NaN. */
+export function firstDelivery({ propagation: { arrivals } }, value, node) {
+  const start = arrivals.offset[value];
+  const index = arrivals.endpoint.subarray(start, arrivals.offset[value + 1]).indexOf(node);
+  return index < 0 ? NaN : arrivals.time[start + index];
 }
 
 /**
@@ -23,14 +35,14 @@ export function hasPaths(run) {
  * - `drops`: the rows of the dropped messages that contained it.
  * - `firstDrops`: the first of them to each destination. A node that retries forever would
  *   otherwise extend the path to the end of the run.
- * - `unreached`: the nodes that it never reached.
- * - `missing`: the nodes that received it but lack it in their final read, as
+ * - `unreached`: the nodes on which the checker found it missing, and to which no message brought it.
+ * - `missing`: the other nodes on which the checker found it missing, as
  *   `{ endpoint, since, down }`. `down` is the node's first downtime after the arrival, or null.
  * - `deadlines`: the latency limits that the run missed, as `{ condition, time }` for this value.
  * - `from`, `to`: the time span in which it propagated.
  */
 export function valuePath(run, value) {
-  const { arrivals, drops, finalReads } = run.propagation;
+  const { arrivals, drops } = run.propagation;
   const order = indexRange(arrivals, value).sort((a, b) => arrivals.time[a] - arrivals.time[b] || a - b);
   const seen = new Set();
   const steps = order.map((i) => {
@@ -42,15 +54,16 @@ export function valuePath(run, value) {
   });
   const dropRows = indexRange(drops, value).map((i) => drops.row[i]).filter((row) => row >= 0).sort((a, b) => a - b);
   const firstDrops = firstPerDestination(run, dropRows);
-  const nodes = run.endpoints.map((_, endpoint) => endpoint).filter((endpoint) => run.endpoints[endpoint].role === "node");
-  const isMissing = (endpoint) => seen.has(endpoint) && finalReads?.status(value, endpoint) === 0;
+  const lacking = nodesWith(run, value, "missing");
+  // A value without any step may be one of those that a large report has no room to track.
+  const isUnreached = (endpoint) => steps.length > 0 && !seen.has(endpoint);
   return {
     value,
     steps,
     drops: dropRows,
     firstDrops,
-    unreached: nodes.filter((endpoint) => !seen.has(endpoint)),
-    missing: nodes.filter(isMissing).map((endpoint) => describeLoss(run, endpoint, steps)),
+    unreached: lacking.filter(isUnreached),
+    missing: lacking.filter((endpoint) => !isUnreached(endpoint)).map((endpoint) => describeLoss(run, endpoint, steps)),
     deadlines: deadlines(run, value),
     ...propagationSpan(run, value, steps, firstDrops),
   };
@@ -107,7 +120,7 @@ export function pathMask(run, { value, steps, drops }) {
 }
 
 function describeLoss(run, endpoint, steps) {
-  const since = steps.findLast((step) => step.endpoint === endpoint).time;
+  const since = steps.findLast((step) => step.endpoint === endpoint)?.time;
   const isAfter = (state) => state.endpoint === endpoint && state.kind === "down" && state.from >= since;
   return { endpoint, since, down: faultModel(run).states.find(isAfter) ?? null };
 }

@@ -8,7 +8,7 @@ import { build, button, buildSvg, drawLazily } from "./dom.js";
 import { faultsAt, isPartitioned, statesAt } from "./faults.js";
 import { linksWithin } from "./links.js";
 import { forEachInWindow } from "./messages.js";
-import { computeReach } from "./reach.js";
+import { firstDelivery } from "./path.js";
 import { pluralize, formatTime, escapeText } from "./text.js";
 import { view } from "./view.js";
 import { valueText, endpointName } from "./labels.js";
@@ -131,9 +131,7 @@ function drawEdges(run, positions, edges) {
 function holdersAt(run, time) {
   const { value } = view.selection;
   if (value < 0) return null;
-  const { nodes, delays } = computeReach(run);
-  const since = time - run.propagation.values.invoked[value];
-  return new Set(Array.from({ length: nodes }, (_, node) => node).filter((node) => delays[value * nodes + node] <= since));
+  return new Set([...run.uptimes.keys()].filter((node) => firstDelivery(run, value, node) <= time));
 }
 
 function drawNode(run, [x, y], node, time, holders) {
@@ -142,7 +140,7 @@ function drawNode(run, [x, y], node, time, holders) {
   const state = states.find(({ kind }) => kind === "down") ?? states.find(({ kind }) => kind === "paused");
   const name = endpointName(run, node);
   const holds = holders?.has(node);
-  const description = `${name}: ${state?.label ?? "up"}${holders ? (holds ? ", has the value" : ", does not have the value") : ""}`;
+  const description = `${name}: ${state?.label ?? "up"}${holders ? (holds ? ", has received the value" : ", has not received the value") : ""}`;
   const marker = { down: "✕", paused: "‖" }[state?.kind] ?? (holds ? "✓" : "");
   const selected = view.selection.node === node ? "selected" : "";
   const pick = () => view.select({ node });

@@ -17,7 +17,8 @@ use std::io;
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use swelkie_analysis::causes::explain_stored_value;
-use swelkie_analysis::propagation::{EndpointState, Path, Propagation, Selection, added_history};
+use swelkie_analysis::propagation::{Path, Selection, StoredValues};
+use swelkie_checkers::set::Presence;
 use swelkie_checkers::{History, Nanos, ValueId, ValueTable};
 use swelkie_protocol::text::excerpt;
 use swelkie_store::archive::{Archive, Completion, Operations, StoredOperation};
@@ -41,10 +42,8 @@ pub struct ValueTrace {
     pub first_read: Option<FirstRead>,
     /// The propagation path, or `None` if it cannot be derived from the recorded messages.
     pub path: Option<Path>,
-    /// The nodes that must receive the value.
-    pub audience: Vec<String>,
-    /// The last successful read of each node that has one.
-    pub last_reads: Vec<LastRead>,
+    /// The checker's decision for each node, or nothing if the results do not list the value.
+    pub nodes: Vec<NodeState>,
     /// The node that the output is restricted to, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
@@ -92,15 +91,13 @@ pub struct FirstRead {
     pub at_ns: Nanos,
 }
 
-/// The last successful read of one node.
+/// The state of the value on one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct LastRead {
-    /// The node that was read.
+pub struct NodeState {
+    /// The name of the node.
     pub node: String,
-    /// The completion time of the read.
-    pub at_ns: Nanos,
-    /// `true` if the read returned the value, or `None` if its result was not recorded.
-    pub contains_value: Option<bool>,
+    /// The checker's decision.
+    pub presence: Presence,
 }
 
 /// An error from [`ValueTrace::read`]. Values and names are already escaped.
@@ -140,11 +137,15 @@ impl ValueTrace {
     /// Returns an error if the run has no such value or node, or if its files cannot be read.
     pub fn read(archive: &Archive, text: &str, node: Option<&str>) -> Result<ValueTrace, Error> {
         let operations = archive.operations()?;
-        let mut history = added_history(archive, &operations);
-        let traced_values = history.values.len();
+        let mut stored = StoredValues::new(archive, &operations);
+        let mut history = stored.history.clone();
+        let traced_values = history
+            .values
+            .len()
+            .saturating_sub(stored.whereabouts.others.len());
         // Search the results of reads only if the workload reads sets of values. The reads of other
         // workloads may return lists too, but their elements are not values that can be followed.
-        let reads_sets = traced_values > 0 || archive.report.propagation.is_some();
+        let reads_sets = traced_values > 0 || !archive.report.values.is_empty();
         let value_id = match value::find(text, &history) {
             Err(error) if reads_sets => {
                 intern_all_values(&operations, &mut history.values);
@@ -156,21 +157,26 @@ impl ValueTrace {
         let node_index = node.map(|node| find_node(node, nodes)).transpose()?;
 
         let json = history.values.text(value_id);
-        let mut audience = value::audience(json, nodes);
         let mut trace = ValueTrace {
             requests: add_requests(&operations, &history, value_id),
             first_read: None,
             path: None,
-            audience: audience.iter().map(|&index| nodes[index].clone()).collect(),
-            last_reads: nodes
+            nodes: nodes
                 .iter()
-                .filter_map(|reader| find_last_read(&operations, reader, json))
+                .enumerate()
+                .map(|(index, name)| NodeState {
+                    node: name.clone(),
+                    presence: stored.whereabouts.get(value_id, index),
+                })
                 .collect(),
             node: node.map(str::to_owned),
             explanation: Vec::new(),
             notes: Vec::new(),
             value: json.to_owned(),
         };
+        if value_id as usize >= stored.history.values.len() {
+            trace.nodes.clear();
+        }
 
         let journal = archive.directory.join("messages.jsonl");
         if trace.requests.is_empty() {
@@ -182,33 +188,21 @@ impl ValueTrace {
             let values = [json];
             let selection = Selection::Values(&values);
             // `u64::MAX` lifts the limit above which a journal is not analyzed.
-            let propagation = Propagation::from_archive(archive, &operations, selection, u64::MAX)?;
-            trace.add_path(&propagation, value_id);
-            if trace.path.is_some() && !trace.has_failed() {
-                audience.retain(|&index| node_index.is_none_or(|selected| selected == index));
-                trace.explanation =
-                    explain_stored_value(archive, &operations, &propagation, value_id, &audience);
+            let propagation = stored.trace(selection, u64::MAX)?;
+            trace.path = propagation.path(value_id);
+            trace.notes.extend_from_slice(propagation.warnings());
+            if trace.path.is_some() {
+                let selected = match node_index {
+                    Some(index) => vec![index],
+                    None => (0..nodes.len()).collect(),
+                };
+                trace.explanation = explain_stored_value(stored, &propagation, value_id, selected);
             }
         } else {
             let note = "the propagation path is unknown: the run recorded no messages";
             trace.notes.push(note.to_owned());
         }
         Ok(trace)
-    }
-
-    /// Sets the path of the value, unless a read shows that the path is incomplete.
-    fn add_path(&mut self, propagation: &Propagation, value: ValueId) {
-        if let Some(path) = propagation.path(value) {
-            if let Some(reader) = self.untraced_reader(&path) {
-                self.notes.push(format!(
-                    "the propagation path is unknown: {reader} returned the value, but no message \
-                     to it appears to contain the value"
-                ));
-            } else {
-                self.path = Some(path);
-            }
-        }
-        self.notes.extend_from_slice(propagation.warnings());
     }
 
     /// Returns `true` if there were requests to add the value, and all of them failed.
@@ -220,28 +214,6 @@ impl ValueTrace {
     /// Returns `true` if the output includes `node`.
     fn is_selected(&self, node: &str) -> bool {
         self.node.as_ref().is_none_or(|selected| selected == node)
-    }
-
-    /// Returns `true` if `endpoint` must receive the value.
-    fn is_in_audience(&self, endpoint: &EndpointState) -> bool {
-        self.audience
-            .iter()
-            .any(|node| node == endpoint.name.as_str())
-    }
-
-    /// Returns a node that returned the value although the path never reaches it.
-    fn untraced_reader(&self, path: &Path) -> Option<&str> {
-        path.endpoints
-            .iter()
-            .filter(|endpoint| endpoint.latest.is_none())
-            .filter_map(|endpoint| self.last_read(endpoint.name.as_str()))
-            .find(|read| read.contains_value == Some(true))
-            .map(|read| read.node.as_str())
-    }
-
-    /// Returns the last successful read of `node`.
-    fn last_read(&self, node: &str) -> Option<&LastRead> {
-        self.last_reads.iter().find(|read| read.node == node)
     }
 }
 
@@ -314,19 +286,6 @@ fn find_first_read(operations: &Operations, value: &str, node: Option<&str>) -> 
         op: read.op,
         node: read.node.clone(),
         at_ns: read.completed.unwrap_or(read.invoked),
-    })
-}
-
-/// Finds the last successful read of `node`, and checks whether it returned `value`.
-fn find_last_read(operations: &Operations, node: &str, value: &str) -> Option<LastRead> {
-    let read = operations
-        .all
-        .iter()
-        .rfind(|operation| is_successful_read(operation) && operation.node == node)?;
-    Some(LastRead {
-        node: node.to_owned(),
-        at_ns: read.completed.unwrap_or(read.invoked),
-        contains_value: contains(operations.output(read), value),
     })
 }
 

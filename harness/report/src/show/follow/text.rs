@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use anstyle::Style;
 use swelkie_analysis::propagation::{EndpointState, Path};
+use swelkie_checkers::set::Presence;
 use swelkie_protocol::text::{counted, excerpt};
 use swelkie_protocol::units::short_duration;
 use swelkie_store::archive::Completion;
 
 use super::format::{describe_drops, format_time};
-use super::{AddRequest, LastRead, ValueTrace, tree};
+use super::{AddRequest, ValueTrace, tree};
 use crate::show::Terminal;
 use crate::show::glyphs::TreeGlyphs;
 use crate::summary::{BAD, Detail, FAINT, GOOD, SummaryWriter, TITLE, safe};
@@ -51,14 +51,19 @@ pub fn render(trace: &ValueTrace, terminal: &Terminal, detail: Detail) -> String
             TreeGlyphs::UNICODE
         };
         tree::write(&mut out, trace, path, glyphs, detail);
-        out.blank_line();
-        if trace.node.is_none() {
-            write_reached(&mut out, trace, path);
+        if !path.exact {
+            out.line(&out.paint("(inferred from message bodies)", FAINT));
         }
+    }
+
+    if !trace.nodes.is_empty() {
+        out.blank_line();
+        write_states(&mut out, trace);
+    }
+    if let Some(path) = &trace.path {
         write_redundant(&mut out, trace, path);
         write_undelivered(&mut out, trace, path);
     }
-    write_last_reads(&mut out, trace);
     write_explanation(&mut out, trace, detail);
 
     if !trace.notes.is_empty() {
@@ -116,21 +121,6 @@ fn describe_error(kind: &str, description: &str) -> String {
 /// Iterates over the endpoints of `path` that are not services.
 fn nodes(path: &Path) -> impl Iterator<Item = &EndpointState> {
     path.endpoints.iter().filter(|endpoint| !endpoint.service)
-}
-
-/// Writes how many nodes the value reached, out of those that must receive it.
-fn write_reached(out: &mut SummaryWriter, trace: &ValueTrace, path: &Path) {
-    let reached = nodes(path)
-        .filter(|node| trace.is_in_audience(node) && node.latest.is_some())
-        .count();
-    let total = trace.audience.len();
-
-    let style = if reached == total { GOOD } else { BAD };
-    let mut text = out.paint(&format!("{reached} of {total} nodes"), style);
-    if !path.exact {
-        text.push_str(" (inferred from message bodies)");
-    }
-    out.fact("reached", &text);
 }
 
 /// Writes the number of deliveries to nodes that already had the value, if there were any.
@@ -197,50 +187,34 @@ fn write_explanation(out: &mut SummaryWriter, trace: &ValueTrace, detail: Detail
     }
 }
 
-/// Writes which nodes returned the value in their last read.
-fn write_last_reads(out: &mut SummaryWriter, trace: &ValueTrace) {
-    let reads: Vec<&LastRead> = trace
-        .last_reads
-        .iter()
-        .filter(|read| trace.is_selected(&read.node))
-        .collect();
-    if reads.is_empty() {
-        return;
+/// Lists the nodes by the state in which the checker found the value there.
+fn write_states(out: &mut SummaryWriter, trace: &ValueTrace) {
+    for (presence, label, style, remark) in [
+        (Presence::Present, "present on", GOOD, ""),
+        (Presence::Missing, "missing on", BAD, ""),
+        (
+            Presence::Lapsed,
+            "missing on",
+            BAD,
+            " in a read during the run",
+        ),
+        (
+            Presence::WronglyPresent,
+            "returned by",
+            BAD,
+            ", wrongly or more than once",
+        ),
+        (Presence::NotRequired, "not required", FAINT, ""),
+        (Presence::NotChecked, "not checked", FAINT, ""),
+    ] {
+        let names: Vec<String> = trace
+            .nodes
+            .iter()
+            .filter(|state| state.presence == presence && trace.is_selected(&state.node))
+            .map(|state| safe(&state.node))
+            .collect();
+        if !names.is_empty() {
+            out.fact(label, &(out.paint(&names.join(", "), style) + remark));
+        }
     }
-
-    out.blank_line();
-    out.line(&out.paint("last successful read of each node", FAINT));
-    // No node should have a value that no client added.
-    let (present, absent_label, absent) = if trace.requests.is_empty() {
-        (BAD, "absent on", GOOD)
-    } else {
-        (GOOD, "missing on", BAD)
-    };
-    let groups = [
-        (Some(true), "present on", present),
-        (Some(false), absent_label, absent),
-        (None, "not recorded", FAINT),
-    ];
-    for (contains_value, label, style) in groups {
-        let mut group = reads.clone();
-        group.retain(|read| read.contains_value == contains_value);
-        write_reads(out, label, style, &group);
-    }
-}
-
-/// Writes the nodes and the time span of `reads`, if there are any.
-fn write_reads(out: &mut SummaryWriter, label: &str, style: Style, reads: &[&LastRead]) {
-    let times = reads.iter().map(|read| read.at_ns);
-    let (Some(first), Some(last)) = (times.clone().min(), times.max()) else {
-        return;
-    };
-    let when = if first == last {
-        format!("at {}", format_time(last))
-    } else {
-        format!("between {} and {}", format_time(first), format_time(last))
-    };
-
-    let names: Vec<String> = reads.iter().map(|read| safe(&read.node)).collect();
-    let painted = out.paint(&names.join(", "), style);
-    out.fact(label, &format!("{painted} {when}"));
 }

@@ -119,8 +119,11 @@ pub(super) fn write(
     let rows = rows(path, &selected_arrivals(trace, path), glyphs);
     if rows.is_empty() {
         match &trace.node {
-            Some(node) => out.line(&format!("The value never reached {}.", safe(node))),
-            None => out.line("The value reached no node."),
+            Some(node) => out.line(&format!(
+                "No message delivered the value to {}.",
+                safe(node)
+            )),
+            None => out.line("No message delivered the value."),
         }
         return;
     }

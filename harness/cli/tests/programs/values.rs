@@ -1,0 +1,176 @@
+//! What the reports show about values agrees with the verdict and with the reads, for any design.
+
+use std::time::Duration;
+
+use swelkie_analysis::propagation::{DEFAULT_LIMIT, Selection, StoredValues};
+use swelkie_checkers::set::Presence;
+use swelkie_checkers::{Metrics, Validity, ValueId};
+use swelkie_engine::Rate;
+use swelkie_protocol::{Seed, Sensitivity};
+use swelkie_store::archive::{Archive, Completion};
+use swelkie_store::report::Report;
+
+use crate::common::{Run, fault_kinds};
+
+const FAULTS: [&[&str]; 3] = [&[], &["partition"], &["kill"]];
+
+/// Simulates `run`, and checks the data from which its page and `--follow-value` are drawn.
+fn audit(run: Run, faults: &[&str]) -> Report {
+    let run = run.with(|options| {
+        options.sim = Some(true);
+        options.seed = Some(Seed(1));
+        if options.run_to_end() {
+            options.time_limit = Some(Duration::from_secs(3));
+        }
+        options.recovery = Some(Duration::from_secs(4));
+        options.rate = Some(Rate::PerSecond(30.0));
+        options.latency = Some(Duration::from_millis(100));
+        if !faults.is_empty() {
+            options.nemesis = Some(fault_kinds(faults));
+            options.nemesis_interval = Some(Duration::from_secs(1));
+        }
+    });
+    let report = run.report_unchecked();
+    let command = report.command();
+
+    let archive = Archive::open(report.directory().unwrap()).unwrap();
+    let operations = archive.operations().unwrap();
+    let mut stored = StoredValues::new(&archive, &operations);
+    let propagation = stored.trace(Selection::All, DEFAULT_LIMIT).unwrap();
+    let whereabouts = &stored.whereabouts;
+    let mut table = stored.history.values.clone();
+    let index_of = |name: &String| report.nodes().iter().position(|node| node == name).unwrap();
+    assert!(!whereabouts.is_empty(), "{command}");
+
+    // Only an invalid run has red cells, and each anomaly about a value has one.
+    let mut states = whereabouts.nodes.iter().flat_map(|node| &node.states);
+    assert!(
+        report.validity == Validity::Invalid || !states.any(|state| state.is_wrong()),
+        "{command}"
+    );
+    for anomaly in report.anomalies.iter().filter(|each| !each.inconclusive) {
+        if let (Some(value), Some(node)) = (&anomaly.value, &anomaly.node_name) {
+            let state = whereabouts.get(table.intern(value).unwrap(), index_of(node));
+            assert!(state.is_wrong(), "{command}\n{}", anomaly.text);
+        }
+    }
+
+    let mut reads = Vec::new();
+    for read in &operations.all {
+        if read.f == "read" && read.completion == Completion::Ok && !read.progress {
+            reads.push((read, table.intern_list(operations.output(read)).unwrap()));
+        }
+    }
+
+    // A value has reached its recipients after the last read that lacks it, and by the time that
+    // each of them has returned it for good.
+    let mut times = Vec::new();
+    for add in operations.all.iter().filter(|add| add.f == "broadcast") {
+        let value: ValueId = table.intern(operations.input(add)).unwrap();
+        let Some(time) = propagation.time_to_all(value, whereabouts) else {
+            continue;
+        };
+        times.push(time);
+
+        let mut upper_bound = 0;
+        for node in whereabouts.recipients(value) {
+            let mut returned = None;
+            for (read, values) in reads
+                .iter()
+                .filter(|(read, _)| index_of(&read.node) == node)
+            {
+                if values.contains(&value) {
+                    returned = returned.or(read.completed);
+                } else {
+                    assert!(
+                        read.invoked <= add.invoked + time,
+                        "{command}\n{add:?}\n{read:?}"
+                    );
+                    returned = None;
+                }
+            }
+            upper_bound = upper_bound.max(returned.expect(command));
+        }
+        assert!(add.invoked + time <= upper_bound, "{command}\n{add:?}");
+    }
+
+    // The summary prints the quantiles of those same times.
+    if !report.run.ended_at_violation {
+        let mut expected = Metrics::default();
+        expected.quantiles("broadcast.propagation.time-to-all", times);
+        for quantile in Metrics::QUANTILES {
+            let name = format!("broadcast.propagation.time-to-all.{quantile}");
+            assert_eq!(report.metrics.get(&name), expected.get(&name), "{command}");
+        }
+    }
+    report
+}
+
+fn has_state(report: &Report, state: Presence) -> bool {
+    report
+        .values
+        .nodes
+        .iter()
+        .any(|node| node.states.contains(&state))
+}
+
+#[test]
+fn value_is_not_required_outside_its_audience() {
+    let run = Run::sim("broadcast", "leader")
+        .nodes(9)
+        .with(|options| options.sensitivities = Some(vec![Sensitivity::Team]));
+    let report = audit(run, &[]);
+    report.assert_valid();
+    assert!(has_state(&report, Presence::NotRequired));
+    assert_eq!(report.describe_recipients(), "all recipients");
+}
+
+#[test]
+fn run_that_stops_early_misses_no_value() {
+    let run =
+        Run::sim("broadcast", "broken-duplicate-reads").with(|options| options.run_to_end = None);
+    let report = audit(run, &[]);
+    assert!(report.run.ended_at_violation);
+    assert!(has_state(&report, Presence::WronglyPresent));
+    assert!(!has_state(&report, Presence::Missing));
+}
+
+#[test]
+#[ignore = "slow"]
+fn reports_of_builtin_nodes_agree_with_the_reads() {
+    for entry in swelkie_nodes::registry::builtins() {
+        if !entry.workloads.contains(&"broadcast") || entry.causes_storm || entry.process_only {
+            continue;
+        }
+        for faults in FAULTS {
+            let report = audit(Run::sim("broadcast", entry.name), faults);
+            if !has_state(&report, Presence::Lapsed) {
+                assert_eq!(report.route_doubt, None, "{}", report.command());
+            }
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+#[cfg(has_tracer)]
+fn reports_of_all_designs_and_encodings_agree_with_the_reads() {
+    let designs = ["retry", "backoff", "batch", "hub", "sync", "pull", "hybrid"];
+    let encodings = ["list", "keys", "ranges", "text", "deltas", "bitmap"];
+    for (index, design) in designs.into_iter().enumerate() {
+        for (encoding, faults) in encodings.into_iter().zip(FAULTS.iter().cycle().skip(index)) {
+            let run = Run::script("broadcast", "designs.py", &[design, encoding]).nodes(3);
+            let report = audit(run, faults);
+            if faults.is_empty() {
+                report.assert_valid();
+            }
+
+            // Withholding the routes would satisfy the audit too, so require them where possible.
+            if matches!(encoding, "list" | "keys") {
+                let command = report.command();
+                let source = report.propagation.as_ref().expect(command);
+                assert!(!source.carriers.iter().any(|field| field.contains("have")));
+            }
+        }
+    }
+}
