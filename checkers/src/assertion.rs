@@ -415,7 +415,8 @@ impl Assertion {
         Err((Validity::Invalid, anomaly))
     }
 
-    fn undecided(&self, reason: impl fmt::Display) -> (Validity, Anomaly) {
+    /// Returns the result of an assertion that cannot be evaluated for this `reason`.
+    pub fn undecided(&self, reason: impl fmt::Display) -> (Validity, Anomaly) {
         let text = format!("`{}` cannot be evaluated: {reason}", short(&self.text));
         (
             Validity::Unknown,

@@ -92,6 +92,14 @@ impl Whereabouts {
         self.nodes.is_empty()
     }
 
+    /// Returns `true` if every node is known to have ended up with all values that it must have.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        let mut states = self.nodes.iter().flat_map(|row| &row.states);
+        !self.is_empty()
+            && !states.any(|state| matches!(state, Presence::Missing | Presence::NotChecked))
+    }
+
     /// Returns the state of `value` on `node`. Unknown values and nodes count as not checked.
     #[must_use]
     pub fn get(&self, value: ValueId, node: usize) -> Presence {

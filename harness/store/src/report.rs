@@ -167,6 +167,9 @@ pub struct ValueSource {
     /// be repeated without them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub corrected: bool,
+    /// `true` if values may have arrived earlier, in a field that no read has shown to deliver them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub upper_bounds: bool,
 }
 
 /// The reason why the messages of a run do not show how its values spread.
@@ -434,6 +437,16 @@ impl Report {
     pub fn has_followed_values(&self) -> bool {
         let name = format!("{}.propagation.reached-all", self.spec.workload());
         self.metrics.get(&name).is_some()
+    }
+
+    /// Returns the words that go before a time of the `propagation` metrics: `at most ` or nothing.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn propagation_qualifier(&self) -> &'static str {
+        match &self.propagation {
+            Some(source) if source.upper_bounds => "at most ",
+            _ => "",
+        }
     }
 
     /// Names the nodes that a value has to reach, such as `all nodes`.

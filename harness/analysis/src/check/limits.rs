@@ -38,6 +38,15 @@ pub(super) fn check(
 
     let history = &run.history;
     let propagation = journal.propagation.as_ref();
+    let is_upper_bound = assertion.name().contains(".propagation.")
+        && propagation.is_some_and(|paths| paths.source().upper_bounds);
+    if is_upper_bound {
+        return Err(assertion.undecided(
+            "several message fields list the values, and too few reads show which delivers them; \
+             try a higher --rate or --latency",
+        ));
+    }
+
     let mut sentences = Vec::new();
     if let Some(example) = found
         .examples

@@ -133,7 +133,7 @@ fn explain_link_faults(
         "the nodes sent each other no messages, and their own sockets are not routed in a live run \
          or with --host-network"
     } else if traffic.with_services {
-        "the nodes sent each other no messages, and services are only partitioned by a schedule \
+        "the nodes talked only to services, and those are only partitioned by a schedule \
          that names them"
     } else {
         "the nodes sent each other no messages"

@@ -93,6 +93,7 @@ pub struct Propagation {
     exact: bool,
     /// `true` if the inference may have mistaken a field for a carrier of values, or missed one.
     ambiguous: bool,
+    upper_bounds: bool,
     /// The labels of the message fields that contain values.
     carriers: Vec<String>,
     warnings: Vec<String>,
@@ -129,6 +130,7 @@ impl Propagation {
             exact: self.exact,
             carriers: self.carriers.clone(),
             corrected: self.arrivals.is_corrected,
+            upper_bounds: self.upper_bounds,
         }
     }
 

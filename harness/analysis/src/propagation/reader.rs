@@ -77,13 +77,13 @@ pub(super) fn read<'a>(
     let mut reader = PropagationReader::new(query, added, endpoints);
     read_journal(&mut reader, query, open)?;
 
-    if let Some(reason) = reader.reason_to_skip() {
+    let mut doubt = reader.arrivals.audit(&reader.added);
+    if let Some(reason) = reader.reason_to_skip(doubt) {
         return Ok(skipped(query, reader.added, reader.endpoints, &reason));
     }
 
-    let mut doubt = reader.arrivals.audit(&reader.added);
     if let Some(carriers) = &reader.carriers {
-        reader.arrivals.is_corrected |= carriers.has_digests;
+        reader.arrivals.is_corrected |= carriers.has_digests || carriers.has_suspects;
         doubt = doubt.or(carriers.is_undecided.then_some(RouteDoubt::TooFewReads));
     }
     Ok(match doubt {
@@ -136,6 +136,7 @@ fn skipped(query: &Query, added: AddedValues, endpoints: Endpoints, reason: &str
     Propagation {
         exact: query.builtin,
         ambiguous: false,
+        upper_bounds: false,
         carriers: carrier_labels(query, None),
         warnings: vec![format!("skipped the propagation analysis: {reason}")],
         skipped: true,
@@ -300,7 +301,7 @@ impl<'a> PropagationReader<'a> {
     }
 
     /// Returns the reason to skip the analysis, or `None` if the journal supports a result.
-    fn reason_to_skip(&self) -> Option<String> {
+    fn reason_to_skip(&self, doubt: Option<RouteDoubt>) -> Option<String> {
         if self.defects.too_long {
             let limit = self.query.limit;
             return Some(format!("the journal has more than {limit} bytes"));
@@ -321,10 +322,12 @@ impl<'a> PropagationReader<'a> {
             return Some("the journal exceeded its size limit and omits message bodies".to_owned());
         }
 
+        // If the reads show that values have spread nevertheless, the doubt explains more.
         if let Some(carriers) = &self.carriers
             && carriers.inference_failed()
+            && doubt.is_none()
         {
-            let reason = "no field of the messages between nodes appears to contain values";
+            let reason = "Swelkie cannot tell which fields of the nodes' messages contain values";
             return Some(reason.to_owned());
         }
         None
@@ -349,6 +352,10 @@ impl<'a> PropagationReader<'a> {
         Propagation {
             exact: self.query.builtin,
             ambiguous: self.carriers.as_ref().is_some_and(Carriers::is_ambiguous),
+            upper_bounds: self
+                .carriers
+                .as_ref()
+                .is_some_and(|carriers| carriers.has_suspects),
             carriers: carrier_labels(&self.query, self.carriers.as_ref()),
             warnings,
             skipped: false,

@@ -232,8 +232,15 @@ fn check_agrees_with_run() {
         let report = run.report_unchecked();
         let checked = verdict(workload, &text(&run.bytes("history.jsonl")));
         assert_eq!(checked.validity, report.validity, "{builtin}: {checked:?}");
-        let [found, expected] = [checked.anomalies, report.anomalies]
-            .map(|list| Vec::from_iter(list.into_iter().map(|anomaly| anomaly.kind)));
+
+        // Compare the counts, because a run divides its unlisted anomalies among their causes.
+        let [found, expected] = [checked.anomalies, report.anomalies].map(|anomalies| {
+            let mut counts = std::collections::BTreeMap::new();
+            for anomaly in anomalies {
+                *counts.entry(anomaly.kind.clone()).or_insert(0) += anomaly.count();
+            }
+            counts
+        });
         assert_eq!(found, expected, "{builtin}");
     }
 }

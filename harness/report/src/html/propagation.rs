@@ -63,8 +63,9 @@ pub(crate) struct PropagationHeader {
 fn describe_timing(report: &Report) -> Option<String> {
     let prefix = format!("{}.propagation", report.spec.workload());
     let metrics = &report.metrics;
+    let qualifier = report.propagation_qualifier();
     Some(format!(
-        "{} reached {} (median {}, slowest {})",
+        "{} reached {} (median {qualifier}{}, slowest {qualifier}{})",
         grouped(metrics.count_of(&format!("{prefix}.reached-all"))),
         report.describe_recipients(),
         format_metric(metrics.get(&format!("{prefix}.time-to-all.p50"))?),

@@ -337,12 +337,13 @@ fn add_spreading(facts: &mut Vec<SummaryLine>, report: &Report, suffix: &str) {
     }
 
     let name = format!("{workload}.propagation.time-to-all");
+    let qualifier = report.propagation_qualifier();
     if let Some(overall) = quantiles(metrics, &name) {
-        facts.push(("propagation", overall + suffix));
+        facts.push(("propagation", format!("{qualifier}{overall}{suffix}")));
     }
     for priority in PRIORITIES.map(Priority::as_str) {
         if let Some(text) = quantiles(metrics, &format!("{name}.{priority}")) {
-            facts.push((priority, text));
+            facts.push((priority, format!("{qualifier}{text}")));
         }
     }
 }
@@ -370,18 +371,23 @@ fn add_stable_latency(facts: &mut Vec<SummaryLine>, metrics: &Metrics, workload:
 }
 
 /// Formats the stable latency `name`, without the quantiles that reads were too rare to measure.
+/// It is a lower bound, because a value may be missing for a while after the last read that lacks it.
 fn stable_latency(metrics: &Metrics, name: &str) -> Option<String> {
-    let resolution = Resolution::of(name, metrics)?;
     if is_measured(metrics, &format!("{name}.p50")) {
-        return quantiles(metrics, name);
+        return Some(format!("at least {}", quantiles(metrics, name)?));
     }
 
     let max = format!("{name}.max");
     let longest = format_metric(metrics.get(&max)?);
     if is_measured(metrics, &max) {
-        Some(format!("{longest} (max); no median, because {resolution}"))
+        Some(format!(
+            "at least {longest} (max); the clients' reads cannot measure the median"
+        ))
     } else {
-        Some(format!("not measured, because {resolution}"))
+        Some(format!(
+            "not measured, because {}",
+            Resolution::of(name, metrics)?
+        ))
     }
 }
 
@@ -434,6 +440,8 @@ fn add_recovery(facts: &mut Vec<SummaryLine>, report: &Report) {
         // accepted that some replica still lacked data at the end, so "not within" would wrongly
         // suggest a failure.
         None if report.validity == Validity::Valid => return,
+        // Likewise if no node is behind, and the reads were wrong only in returning too much.
+        None if report.values.is_complete() => return,
         None => format!(
             "not within {} of reads",
             counted(round_count, "round", "rounds")

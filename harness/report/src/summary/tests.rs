@@ -226,10 +226,10 @@ files         store/broadcast/2026-11-22T11-27-32-7
 fn stable_latency_is_shown_only_if_the_values_could_not_be_followed() {
     let brief = |report: &Report| wrapped_summary(report, false, usize::MAX, Detail::Brief);
     for (gap, expected) in [
-        (20, "stable after  81.0 ms (median)"),
+        (20, "stable after  at least 81.0 ms (median)"),
         (
             100,
-            "stable after  402 ms (max); no median, because the clients' reads",
+            "stable after  at least 402 ms (max); the clients' reads",
         ),
         (
             500,

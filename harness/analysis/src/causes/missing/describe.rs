@@ -337,8 +337,12 @@ impl<'a> Group<'a> {
     fn describe_not_stored(&self) -> String {
         let example = self.example();
         let arrival = example.arrival().expect("the value arrived");
+        let received = match self.counts_by_nodes().len() {
+            1 => "received",
+            _ => "each received some of",
+        };
         format!(
-            "{} received {}, but the final reads do not return {}: {} received value {} from {} \
+            "{} {received} {}, but the final reads do not return {}: {} received value {} from {} \
              at {}{}",
             self.list_affected_nodes(),
             self.describe_values(),

@@ -123,15 +123,33 @@ impl Mentions {
         refutations.into_keys().collect()
     }
 
-    /// Returns `true` if the time of an arrival depends on whether one of `fields` is a digest.
-    pub(super) fn is_undecided(&self, fields: &BTreeSet<Field>, reads: &Appearances) -> bool {
-        let cases = self.cases(fields, reads);
+    /// Returns the `fields` that may be digests, and would then make an arrival look too early.
+    /// Without these fields, the time of each arrival is an upper bound.
+    ///
+    /// Returns `None` if no field would be left to explain some arrival.
+    pub(super) fn suspects(
+        &self,
+        fields: &BTreeSet<Field>,
+        reads: &Appearances,
+    ) -> Option<BTreeSet<Field>> {
+        let mut cases = self.cases(fields, reads);
+        cases.retain(|case| !case.received.is_empty());
         let proven = proven_fields(&cases);
-        cases.iter().any(|Case { received, .. }| {
+
+        let mut suspects = BTreeSet::new();
+        for Case { received, .. } in &cases {
             let certain = received.iter().find(|each| proven.contains(&each.field));
-            let latest = certain.or(received.last());
-            latest.is_some_and(|latest| received[0].time < latest.time)
-        })
+            let latest = certain.or(received.last())?;
+            let earlier = received.iter().take_while(|each| each.time < latest.time);
+            suspects.extend(earlier.map(|each| each.field));
+        }
+
+        for Case { received, .. } in &cases {
+            if received.iter().all(|each| suspects.contains(&each.field)) {
+                return None;
+            }
+        }
+        Some(suspects)
     }
 
     /// Returns a case for each value that a node returned, with only the mentions in `fields`.

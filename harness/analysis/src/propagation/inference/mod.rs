@@ -24,7 +24,7 @@
 //! 3. It does not hold only the oldest values, as a slow counter would. With the `k` values so far
 //!    ranked by arrival, the mean rank in the field is at least `k / 4`. This is measured once
 //!    `k` reaches 8.
-//! 4. The reads of its recipients do not expose it as a digest (see `digests`).
+//! 4. The reads of its recipients neither show nor suggest that it is a digest (see `digests`).
 //!
 //! Rules 2 and 3 are heuristics. The inference is *ambiguous* if it has relied on them.
 //!
@@ -79,11 +79,16 @@ pub(super) fn infer_carriers(
 
     let plausible = pass.learner.carriers();
     let digests = pass.mentions.digests(&plausible, reads);
-    let carriers = &plausible - &digests;
+    let unrefuted = &plausible - &digests;
+    let suspects = pass.mentions.suspects(&unrefuted, reads);
+    let is_undecided = suspects.is_none();
+    let suspects = suspects.unwrap_or_default();
+
     Ok(Some(Carriers {
+        carriers: &unrefuted - &suspects,
         has_digests: !digests.is_empty(),
-        is_undecided: pass.mentions.is_undecided(&carriers, reads),
-        carriers,
+        has_suspects: !suspects.is_empty(),
+        is_undecided,
         is_ambiguous: pass.learner.is_ambiguous(),
         fields: pass.fields,
         candidates: pass.candidates,
@@ -303,7 +308,10 @@ pub(super) struct Carriers {
     carriers: BTreeSet<Field>,
     /// `true` if the reads have ruled out a field.
     pub has_digests: bool,
-    /// `true` if a carrier may be a digest, and the time of an arrival depends on that.
+    /// `true` if a field was left out because it may be a digest. If it does deliver, values have
+    /// arrived earlier than the carriers show.
+    pub has_suspects: bool,
+    /// `true` if every field that brought some value may be a digest.
     pub is_undecided: bool,
     is_ambiguous: bool,
     fields: Fields,
@@ -343,7 +351,7 @@ impl Carriers {
 
     /// Returns `true` if a field may have been mistaken for a carrier, or a carrier for another field.
     pub(super) fn is_ambiguous(&self) -> bool {
-        self.is_ambiguous
+        self.is_ambiguous || self.has_suspects
     }
 
     /// Returns `true` if messages contained data, but no field qualified as a carrier.

@@ -55,6 +55,14 @@ fn digest_does_not_deliver() {
 }
 
 #[test]
+fn later_field_counts_if_no_read_tells_which_one_delivers() {
+    let run = run([HAVE, SYNC], &[(50, &[]), (250, &[0])]);
+    assert_eq!(run.first_arrivals("0"), [Some(0), Some(200)]);
+    assert!(run.analyze().source().upper_bounds);
+    assert!(run.explain("1", 1, &[]).starts_with("n1 received value 1"));
+}
+
+#[test]
 fn node_that_drops_a_value_has_still_received_it() {
     let run = run([SYNC, HAVE], &[(150, &[0]), (250, &[0])]);
     assert!(run.explain("1", 1, &[]).starts_with("n1 received value 1"));
@@ -71,8 +79,14 @@ fn forgotten_value_is_timed_by_the_delivery_that_brought_it_back() {
 #[test]
 fn routes_that_do_not_fit_the_reads_are_withheld() {
     let partial = r#"{"type":"sync","values":[0]}"#;
+    let crossed = [
+        r#"{"type":"sync","a":[0],"b":[1]}"#,
+        r#"{"type":"sync","a":[1],"b":[0]}"#,
+    ];
+    let text = r#"{"type":"sync","values":"0-1"}"#;
     for (messages, lacked, asked, doubt) in [
-        ([HAVE, SYNC], 50, 250, RouteDoubt::TooFewReads),
+        (crossed, 50, 250, RouteDoubt::TooFewReads),
+        ([text, text], 50, 150, RouteDoubt::Unreadable),
         ([partial, partial], 50, 150, RouteDoubt::Unreadable),
         ([partial, SYNC], 50, 150, RouteDoubt::Unreadable),
         ([SYNC, SYNC], 50, 95, RouteDoubt::OnDemand),

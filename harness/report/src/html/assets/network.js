@@ -1,6 +1,6 @@
 // Charts of the network over time: message rate, bandwidth, drops by reason and messages in flight.
 
-import { makeBins, upperBound } from "./bins.js";
+import { binIndex, makeBins, upperBound } from "./bins.js";
 import { BIN_PIXELS, chart, rateChart } from "./chart.js";
 import { formatCount, formatDuration } from "./text.js";
 
@@ -29,8 +29,15 @@ export function mountNetwork(run, container) {
     read(frame) {
       const bins = makeBins(frame, (frame.right - frame.left) / BIN_PIXELS);
       endTimes ??= messages.endTime.filter((time) => !Number.isNaN(time)).sort();
-      const inFlight = bins.centers.map((time) => upperBound(sent, time) - upperBound(endTimes, time));
-      return { x: bins.centers, columns: [inFlight], note: `sampled every ${formatDuration(bins.width)}` };
+      const inFlight = (time) => upperBound(sent, time) - upperBound(endTimes, time);
+
+      // Show the peak of each bin. A sample could miss every burst of nodes that gossip on a timer.
+      const peaks = bins.centers.map((center) => inFlight(center - bins.width / 2));
+      for (const time of sent) {
+        const bin = binIndex(bins, time);
+        if (bin >= 0) peaks[bin] = Math.max(peaks[bin], inFlight(time));
+      }
+      return { x: bins.centers, columns: [peaks], note: `the peak in each ${formatDuration(bins.width)}` };
     },
   });
 }

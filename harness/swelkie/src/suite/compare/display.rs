@@ -473,6 +473,13 @@ impl Ranking<'_> {
                 LatencySource::Messages => "latency: the time until messages had taken a value to all nodes; lost values are left out",
             });
         }
+        let mut sources = nodes
+            .iter()
+            .flat_map(reports)
+            .flat_map(|report| &report.propagation);
+        if self.source == LatencySource::Messages && sources.any(|source| source.upper_bounds) {
+            table.notes.push("some latencies may be too high, because too few reads show which message delivers a value");
+        }
         // Explain missing latencies only if they come from reads. Rare reads and short runs are no
         // obstacle to measuring by messages.
         if self.source == LatencySource::Reads {
