@@ -120,7 +120,13 @@ fn create_in(parent: &Path, mode: u32) -> io::Result<Scratch> {
         Some(janitor) => janitor,
         absent => absent.insert(Janitor::start()?),
     };
-    Scratch::create(parent, &prefix(&janitor.id), Permissions::from_mode(mode))
+    Scratch::create(parent, &prefix(&janitor.id), Permissions::from_mode(mode)).map_err(|error| {
+        let text = format!(
+            "cannot create a temporary directory: {error}\n\
+             help: set TMPDIR to a directory in which you can create files"
+        );
+        io::Error::new(error.kind(), text)
+    })
 }
 
 const SHARED_MEMORY: &str = "/dev/shm";

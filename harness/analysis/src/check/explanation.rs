@@ -240,6 +240,7 @@ fn add_context(
             sentences.extend(membership::describe_changes(run, anomaly));
             let faults = missing::describe_faults(run, anomaly, journal.paused_threads);
             sentences.extend(faults.or_else(|| takedowns::describe(run, anomaly)));
+            sentences.extend(missing::describe_late_arrival(&run.history, anomaly));
         }
         for sentence in sentences {
             let _ = write!(anomaly.text, "\n{sentence}");

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{Anomaly, AnomalyKind, MissingValue, Operation, Verdict};
+use swelkie_checkers::{
+    Anomaly, AnomalyKind, History, MissingValue, Operation, Phase, Value, Verdict,
+};
 use swelkie_engine::{FaultRecord, FinishedRun};
 use swelkie_protocol::units::timestamp;
 
@@ -35,6 +37,36 @@ pub(super) fn explain(verdict: &Verdict, records: &Records) -> BTreeMap<usize, S
         .zip(explanations)
         .filter_map(|(index, paragraphs)| Some((index, paragraphs.into_iter().next()?)))
         .collect()
+}
+
+/// Suggests a longer recovery if the reads show that a missing value reached some node between its
+/// last two reads of the recovery. It is used if the value's path explains nothing.
+pub(super) fn describe_late_arrival(history: &History, anomaly: &Anomaly) -> Option<String> {
+    if !matches!(anomaly.kind, AnomalyKind::Lost | AnomalyKind::Partial) {
+        return None;
+    }
+    let value = history.values.find(anomaly.value.as_deref()?)?;
+
+    let mut last_reads = vec![None; history.nodes.len()];
+    for (_, read) in history.completed() {
+        let Value::ReadDiff(diff) = &read.output else {
+            continue;
+        };
+        if read.phase == Phase::Recovery {
+            last_reads[read.node] = Some(read.invoked);
+        } else if read.phase == Phase::Final
+            && let Some(lacked) = last_reads[read.node]
+            && diff.added.contains(&value)
+        {
+            return Some(format!(
+                "{} got the value only after {}, so it may still have been spreading. Pass a \
+                 longer `--recovery` to find out.",
+                history.nodes[read.node].name,
+                timestamp(lacked),
+            ));
+        }
+    }
+    None
 }
 
 /// Returns a sentence that lists the faults of the period in which a value went missing, without

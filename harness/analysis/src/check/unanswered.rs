@@ -313,7 +313,7 @@ struct Rejected<'a> {
 }
 
 /// Returns the types of request that a node kept rejecting and never served, although other nodes
-/// served them and no message was lost.
+/// served them and no message was lost. The node may also have ignored some of these requests.
 fn find_rejected(run: &FinishedRun) -> Vec<Rejected<'_>> {
     // Look only at workloads in which each node has its own copy of the state. In the others, a node
     // may leave a request to a leader, or to the owner of a key.
@@ -327,7 +327,8 @@ fn find_rejected(run: &FinishedRun) -> Vec<Rejected<'_>> {
 
     let mut first_successes: BTreeMap<&str, Time> = BTreeMap::new();
     let mut served = BTreeSet::new();
-    let mut errors: BTreeMap<(usize, &str), Vec<&Operation>> = BTreeMap::new();
+    let mut unserved: BTreeMap<(usize, &str), Vec<&Operation>> = BTreeMap::new();
+    let mut last_errors = BTreeMap::new();
     let operations = run.history.operations.iter().chain(&run.history.probes);
     for (index, operation) in operations.enumerate() {
         let key = (operation.node, operation.f);
@@ -340,25 +341,36 @@ fn find_rejected(run: &FinishedRun) -> Vec<Rejected<'_>> {
         } else if timed_out.is_some_and(|request| request.late_reply.is_some()) {
             // The content of a late reply is not recorded, so assume that it was a success.
             served.insert(key);
-        } else if timed_out.is_none() && error(operation).is_some() {
-            errors.entry(key).or_default().push(operation);
+        } else if let Some(request) = timed_out {
+            if !request.is_undelivered {
+                unserved.entry(key).or_default().push(operation);
+            }
+        } else if let Some(error) = error(operation) {
+            unserved.entry(key).or_default().push(operation);
+            last_errors.insert(
+                key,
+                Rejected {
+                    example: operation,
+                    error,
+                },
+            );
         }
     }
-    errors.retain(|key, _| !served.contains(key));
+    last_errors.retain(|key, _| !served.contains(key));
 
     let mut found = Vec::new();
-    for ((_, kind), operations) in errors {
+    for ((node, kind), rejected) in last_errors {
         // If no node has served this type of request, `never-succeeded` reports that.
         let Some(&first_success) = first_successes.get(kind) else {
             continue;
         };
         // In a short run, the progress phase has kept asking the node until the end of the grace.
-        if operations.len() >= MIN_UNSERVED
-            && let Some(example) = operations.last()
-            && Time(example.end_time()) >= first_success + REJECTION_GRACE
-            && let Some(error) = error(example)
+        let requests = &unserved[&(node, kind)];
+        if requests.len() >= MIN_UNSERVED
+            && let Some(last) = requests.last()
+            && Time(last.invoked) >= first_success + REJECTION_GRACE
         {
-            found.push(Rejected { example, error });
+            found.push(rejected);
         }
     }
     found
@@ -375,7 +387,7 @@ fn describe_rejected(run: &FinishedRun, rejected: &Rejected) -> String {
     let example = rejected.example;
     format!(
         "{} replied to `{}` requests with errors and never served one, although no message was \
-         lost.\nThe last one, which c{} sent at {}, got the error `{}`",
+         lost.\nThe request that c{} sent at {} failed with `{}`",
         run.nodes[example.node],
         short(example.f),
         example.client,

@@ -393,8 +393,8 @@ fn late_convergence(run: &FinishedRun) -> Option<Warning> {
         ),
     };
     let text = format!(
-        "Maelstrom may reject this node, because it waits 10 s and then reads only once: \
-         {observation}; pass --recovery-fixed to read as Maelstrom does"
+        "{observation}. Maelstrom reads only once, after 10 s; to see whether your node passes \
+         that test, run it with --recovery-fixed and without --recovery"
     );
     Some(Warning::new(WarningKind::LateConvergence, text))
 }

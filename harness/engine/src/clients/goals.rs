@@ -209,7 +209,7 @@ impl Goal {
             },
             Goal::MemberBecomesReady(deadline) => Rules {
                 demand: Demand::SuccessOnThisNode,
-                patience: Patience::new(RetryPeriod::Until(deadline), Persistence::UntilTimeout),
+                patience: Patience::new(RetryPeriod::Until(deadline), Persistence::Sweeps(3)),
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::Continue,
                 on_hang: OnHang::KeepTrying,

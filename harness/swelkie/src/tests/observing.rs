@@ -112,6 +112,38 @@ fn pause_does_not_move_the_deadline() {
     assert_eq!(report.validity, Validity::Invalid);
 }
 
+/// A node that gossips once, to n0 only, after some `SECONDS`.
+#[derive(Default)]
+struct OnlyToFirst<const SECONDS: u64>(Replica);
+
+impl<const SECONDS: u64> Node for OnlyToFirst<SECONDS> {
+    fn init(&mut self, _: &[NodeId], cx: &mut Context) {
+        cx.set_timer(Duration::from_secs(SECONDS));
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        self.0.handle(message, cx);
+    }
+
+    fn timeout(&mut self, _: Timer, cx: &mut Context) {
+        let first = cx.members()[0].clone();
+        cx.send(&first, &json!({"type": "gossip", "gossip": self.0.0}));
+    }
+}
+
+#[test]
+fn longer_recovery_is_suggested_only_if_a_value_arrived_late() {
+    for (report, expected) in [
+        (simulate::<OnlyToFirst<3>>(options("")), false),
+        (simulate::<OnlyToFirst<11>>(options("")), true),
+    ] {
+        assert_eq!(report.validity, Validity::Invalid);
+        let mut anomalies = report.anomalies.iter();
+        let has_advice = anomalies.any(|anomaly| anomaly.text.contains("longer `--recovery`"));
+        assert_eq!(has_advice, expected);
+    }
+}
+
 /// A node that gossips once, 4 s into the recovery.
 #[derive(Default)]
 struct Late(Replica);

@@ -329,3 +329,18 @@ fn short_run_waits_for_a_node_that_is_not_ready() {
         }
     }
 }
+
+#[test]
+fn node_that_alternates_between_errors_and_silence_counts_too() {
+    let short = spec("g-counter")
+        .rate(100.0)
+        .time_limit(Duration::from_secs(2));
+    let checked = run(short, Mode::Simulated, |request| {
+        match (request.node, request.kind, request.earlier % 2) {
+            (1, "add", 0) => Reaction::Refuse,
+            (1, "add", _) => Reaction::Ignore,
+            _ => Reaction::Serve,
+        }
+    });
+    assert_eq!(checked.never_answering(), 1);
+}
