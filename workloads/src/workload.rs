@@ -243,6 +243,14 @@ pub trait Workload: Send {
         true
     }
 
+    /// Returns `true` if the replicas that have not [caught up](Workload::has_caught_up) already
+    /// hold all data, and only further reads can tell stale results from wrong ones. Leaving the
+    /// nodes alone would then only cost evidence.
+    fn needs_more_reads(&self, history: &History) -> bool {
+        let _ = history;
+        false
+    }
+
     /// Returns the nodes that answered reads until the end of recovery, but still lacked data that
     /// other reads had returned in an earlier round. The workload's checker accepts such nodes.
     fn lagging_nodes(&self, history: &History) -> Vec<LaggingNode> {

@@ -32,6 +32,8 @@ pub struct LaggingNode {
     /// the last round, or many polls from its offset were empty. Otherwise the message may just
     /// have arrived, or the polls may have been stale.
     pub is_persistent: bool,
+    /// `true` if the node has returned every message, but not to polls from every offset.
+    pub has_all_messages: bool,
     /// A sentence with the evidence, without a final period.
     pub text: String,
 }
@@ -177,6 +179,7 @@ fn find_lag(
         node,
         since: history.operations[polls.operations[0]].invoked,
         is_persistent,
+        has_all_messages: omitted.is_empty(),
         text: format!(
             "{} answered final polls{}, but {problem}",
             history.nodes[node].name,

@@ -627,6 +627,12 @@ impl Workload for Kafka {
         logs::lagging_nodes(history).is_empty()
     }
 
+    fn needs_more_reads(&self, history: &History) -> bool {
+        let lagging = logs::lagging_nodes(history);
+        lagging.iter().all(|node| node.has_all_messages)
+            && lagging.iter().any(|node| !node.is_persistent)
+    }
+
     fn lagging_nodes(&self, history: &History) -> Vec<LaggingNode> {
         let mut lagging = logs::lagging_nodes(history);
         lagging.retain(|node| node.is_persistent);

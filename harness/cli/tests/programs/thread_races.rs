@@ -6,6 +6,7 @@ use crate::common::project::{Finished, Project};
 use crate::common::{nodes_directory, text};
 
 const RUST_DEBUG: &str = "rustc --edition 2024 -o node $NODES/locks.rs";
+#[cfg(target_arch = "x86_64")]
 const RUST_RELEASE: &str = "rustc --edition 2024 -O -o node $NODES/locks.rs";
 const GO: &str = "go build -o node $NODES/locks.go";
 

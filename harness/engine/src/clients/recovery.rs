@@ -567,6 +567,10 @@ impl RecoveryPhase {
             self.backoff = self.backoff.min(MAX_BACKOFF);
         }
 
+        if is_behind && workload.needs_more_reads(operations.history()) {
+            self.end_of_quick_reads = self.end_of_quick_reads.max(now + MAX_BACKOFF);
+        }
+
         // If a replica is behind after the first round, read again even if the recovery time is
         // over. A single round cannot tell a stale read from a replica that stays behind.
         let needs_second_round = is_behind && self.rounds == 1 && !self.config.fixed;
