@@ -45,7 +45,7 @@ pub(super) fn describe_late_arrival(history: &History, anomaly: &Anomaly) -> Opt
     if !matches!(anomaly.kind, AnomalyKind::Lost | AnomalyKind::Partial) {
         return None;
     }
-    let value = history.values.find(anomaly.value.as_deref()?)?;
+    let value = anomaly.value.as_deref()?;
 
     let mut last_reads = vec![None; history.nodes.len()];
     for (_, read) in history.completed() {
@@ -56,7 +56,10 @@ pub(super) fn describe_late_arrival(history: &History, anomaly: &Anomaly) -> Opt
             last_reads[read.node] = Some(read.invoked);
         } else if read.phase == Phase::Final
             && let Some(lacked) = last_reads[read.node]
-            && diff.added.contains(&value)
+            && diff
+                .added
+                .iter()
+                .any(|&id| history.values.text(id) == value)
         {
             return Some(format!(
                 "{} got the value only after {}, so it may still have been spreading. Pass a \

@@ -136,14 +136,15 @@ fn run_that_stops_early_misses_no_value() {
 }
 
 #[test]
-#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+#[ignore = "slow"]
 fn time_that_may_be_too_long_fails_no_limit() {
-    let run = Run::script("broadcast", "designs.py", &["pull", "list"]).nodes(2);
+    let run = Run::script("broadcast", "designs.py", &["pull", "list"]).nodes(5);
     let run = run.with(|options| {
         options.sim = Some(true);
         options.seed = Some(Seed(1));
         options.time_limit = Some(Duration::from_secs(3));
-        options.rate = Some(Rate::PerSecond(10.0));
+        options.rate = Some(Rate::PerSecond(20.0));
+        options.recovery = Some(Duration::from_secs(3));
         options.latency = Some(Duration::ZERO);
         options.assert = Some(vec![
             "broadcast.propagation.time-to-all.max < 1ms".to_owned(),

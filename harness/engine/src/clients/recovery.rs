@@ -401,6 +401,13 @@ impl RecoveryPhase {
             return;
         }
 
+        // Keep reading from nodes that may be in a storm. They are not idle anyway, and the
+        // detector can count their backlog only while a request is waiting behind it.
+        let timed_out = self.timed_out_nodes(operations);
+        if !timed_out.is_empty() && storm_detector.is_some_and(StormDetector::has_seen_backlog) {
+            self.postpone_quiet_period(now);
+        }
+
         let is_storm = self.ongoing_storm(storm_detector, operations).is_some();
         self.next_reads = if has_final_reads(operations.workload()) {
             self.after_final_reads(now, is_storm, operations)
@@ -408,7 +415,6 @@ impl RecoveryPhase {
             self.after_liveness_round(now, operations, cluster)
         };
 
-        let timed_out = self.timed_out_nodes(operations);
         // Requests cannot have blocked each other if there is only one node, or if the only node
         // that timed out was already being asked after all the others had replied.
         let was_alone =
@@ -498,6 +504,11 @@ impl RecoveryPhase {
         true
     }
 
+    /// Lets the next round follow without a long pause.
+    fn postpone_quiet_period(&mut self, now: Time) {
+        self.end_of_quick_reads = self.end_of_quick_reads.max(now + MAX_BACKOFF);
+    }
+
     /// Returns when to read again from nodes that have not caught up. That is the `planned` time at
     /// the start of the phase and after its deadline, and otherwise the end of a long pause.
     fn after_quiet_period(&self, now: Time, planned: Time) -> Time {
@@ -568,7 +579,7 @@ impl RecoveryPhase {
         }
 
         if is_behind && workload.needs_more_reads(operations.history()) {
-            self.end_of_quick_reads = self.end_of_quick_reads.max(now + MAX_BACKOFF);
+            self.postpone_quiet_period(now);
         }
 
         // If a replica is behind after the first round, read again even if the recovery time is

@@ -167,12 +167,17 @@ impl StormDetector {
         for_few_links.max(self.limit / FULL_LIMIT_LINKS * links)
     }
 
+    /// Returns `true` if some node has replied to a client after reading a backlog of copies.
+    pub(crate) fn has_seen_backlog(&self) -> bool {
+        let mut backlogs = self.backlogs.iter();
+        backlogs.any(|backlog| backlog.answered_peak() >= BUSY_COPIES)
+    }
+
     /// Returns the ongoing storm, if any. There is a storm if one node has over a quarter more
     /// unread copies than ever before and more than 1% of the limit, and some node has replied to a
     /// client after reading a backlog of copies.
     pub(crate) fn ongoing_storm(&self) -> Option<&StormEvidence> {
-        let mut backlogs = self.backlogs.iter();
-        if !backlogs.any(|backlog| backlog.answered_peak() >= BUSY_COPIES) {
+        if !self.has_seen_backlog() {
             return None;
         }
 
