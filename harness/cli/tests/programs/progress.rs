@@ -360,7 +360,6 @@ fn probes_are_not_counted() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn correct_raft_is_never_blamed() {
     let seeds = test_size(1, 20);
     for (spec, latency_ms) in [("raft", 200), ("raft", 1000), ("raft:election=5s", 10)] {

@@ -62,7 +62,7 @@ fn nightly_figure_8_exposes_the_bug_with_more_seeds() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
 fn figure_8_passes_without_the_bug() {
     for seed in 1..=test_size(1, 10) {
         let results = simulate("log-reads", seed);

@@ -128,7 +128,6 @@ fn simulated(
 }
 
 #[test]
-#[ignore = "slow"]
 fn raft_is_linearizable_under_faults() {
     for seed in 0..seed_count() {
         for nemesis in [&["partition", "kill", "pause"][..], &["partition"]] {

@@ -296,7 +296,6 @@ fn check_case(case: &Case) -> Result<(), String> {
 }
 
 #[test]
-#[ignore = "slow"]
 fn random_runs_are_consistent_and_deterministic() {
     let config = ProptestConfig {
         cases: test_size(10, 200),

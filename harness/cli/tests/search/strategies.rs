@@ -197,7 +197,6 @@ fn check_all_strategies(scenario: Scenario, clusters: Clusters) {
 }
 
 #[test]
-#[ignore = "slow"]
 fn delivery_guarantees_are_exact() {
     check_all_strategies(FAULT_FREE, SMALL_CLUSTERS);
 }
