@@ -292,6 +292,13 @@ pub(crate) fn resolve_paths(spec: &mut RunSpec, directory: &Path) {
     }
     for argument in spec.args.iter_mut().flatten() {
         *argument = resolve_argument(argument, directory);
+
+        // If `directory` has no `node.py`, planning would take an unrelated `node.py` from the
+        // current directory. Point to where the file should be instead.
+        if resolve_argument(argument, Path::new("")) != *argument {
+            let expected = spec.cwd.as_deref().unwrap_or(directory).join(&*argument);
+            *argument = std::path::absolute(&expected).unwrap_or(expected).into();
+        }
     }
 }
 

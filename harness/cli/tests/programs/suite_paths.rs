@@ -110,3 +110,23 @@ fn missing_program_is_not_taken_from_the_current_directory() {
     let finished = root.run("suite project/suite.toml --time-limit 1");
     assert_eq!(finished.status, 254, "{finished}");
 }
+
+#[test]
+fn script_in_the_arguments_is_not_taken_from_the_current_directory() {
+    let root = Project::new();
+    let suite = "[defaults]\ncwd = 'data'\n\
+                 [[test]]\nname = 'echo'\nworkload = 'echo'\nbin = 'sh'\nargs = ['node.sh']";
+    let command = "suite project/suite.toml --time-limit 1 --rate 20 --no-report";
+    root.write("project/suite.toml", suite);
+    root.write("project/data/seed", "");
+
+    root.write_node("node.sh", "echo");
+    let finished = root.run(command);
+    assert_eq!(finished.status, 1, "{finished}");
+
+    // The node still finds a script in its own working directory.
+    root.write_script("node.sh", "exit 1");
+    root.write_node("project/data/node.sh", "echo");
+    let finished = root.run(command);
+    assert_eq!(finished.status, 0, "{finished}");
+}
