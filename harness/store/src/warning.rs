@@ -78,6 +78,8 @@ pub enum WarningKind {
     Circulation,
     /// A simulated node never became idle.
     Throttled,
+    /// A simulated node did too much work after its stdin was closed.
+    SlowExit,
     /// The nodes could not be profiled.
     Trace,
     /// A file of the run could not be written.

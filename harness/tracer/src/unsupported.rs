@@ -74,6 +74,12 @@ impl Tracer {
     pub fn record_request(&mut self, _: usize) {
         match self.0 {}
     }
+    pub fn begin_shutdown(&mut self, _: usize) {
+        match self.0 {}
+    }
+    pub fn is_busy(&self, _: usize) -> bool {
+        match self.0 {}
+    }
     pub fn close_stdin(&mut self, _: usize) {
         match self.0 {}
     }

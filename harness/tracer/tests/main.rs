@@ -201,7 +201,17 @@ after a read: 20 20 20 20 20 20 20 20 20 20
 after a write: 20 20 20 20 20 20 20 20 20 20
 created after output: 20 20 20 20 20 20 20 20 20 20
 ";
-    assert_eq!(String::from_utf8_lossy(&output), expected);
+    let output = String::from_utf8_lossy(&output);
+    let [words, expected_words] = [&output, expected].map(str::split_whitespace);
+    assert_eq!(words.clone().count(), expected_words.clone().count());
+    for (word, expected_word) in words.zip(expected_words) {
+        let matches = match (word.parse::<u64>(), expected_word.parse::<u64>()) {
+            // A node wakes up to 2 µs late.
+            (Ok(micros), Ok(least @ 1..)) => (least..=least + 2).contains(&micros),
+            _ => word == expected_word,
+        };
+        assert!(matches, "{word} instead of {expected_word}:\n{output}");
+    }
 }
 
 /// Makes `pidfd_getfd` fail in the calling thread and its descendants, as it does in Docker.

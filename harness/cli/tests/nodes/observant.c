@@ -37,6 +37,12 @@ static void *compute_forever(void *unused) {
     for (;;) compute(1L << 60);
 }
 
+static void *save(void *unused) {
+    usleep(20000);
+    for (int part = 1; part <= 5000; part++) dprintf(STDERR_FILENO, "saved %d\n", part);
+    _exit(0);
+}
+
 // Makes the watchdog find a spin loop, after which it inspects the thread at every tick.
 static void spin_once(void) {
     if (!released) pthread_create(&(pthread_t){0}, 0, release, 0);
@@ -104,6 +110,7 @@ static void work(void) {
 static ssize_t read_input(void *unused, char *target, size_t length) {
     if MODE("backlog") compute(1000000);
     ssize_t result = read(STDIN_FILENO, target, length);
+    if (MODE("silent-no-exit") && result == 0) compute_forever(0);
     note("read", result);
     return result;
 }
@@ -135,5 +142,10 @@ int main(int count, char **arguments) {
 
     if MODE("slow-exit") for (int part = 1; part <= 100; part++) compute(1000000), note("saved", part);
     if MODE("no-exit") compute_forever(0);
+    if MODE("save-in-thread") pthread_create(&(pthread_t){0}, 0, save, 0);
+    if MODE("assert") fputs("{\"assert\":\"reachable\",\"name\":\"eof\"}\n", stderr);
+    if (MODE("reread") || MODE("save-in-thread") || MODE("assert")) for (;;) read_input(0, line, 1);
+    if MODE("complain") for (;;) fputs("closed\n", stderr);
+    if MODE("spin") while (!released) {}
     return 0;
 }

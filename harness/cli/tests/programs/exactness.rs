@@ -118,12 +118,63 @@ fn preemption_is_reported_even_if_the_thread_never_runs_again() {
     assert!(records.warnings.contains("without a system call"));
 }
 
+/// Returns the logs of the first `count` nodes of the latest run in `directory`.
+fn logs(directory: &Path, count: usize) -> Vec<String> {
+    (0..count)
+        .map(|node| directory.join(format!("store/latest/nodes/n{node}.stderr.log")))
+        .map(|path| fs::read_to_string(path).unwrap())
+        .collect()
+}
+
+/// Returns the number of `logs` whose node has read the end of its input.
+fn count_eofs(logs: &[String]) -> usize {
+    logs.iter().filter(|log| log.contains("read 0 ")).count()
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn loop_after_eof_is_cut_short_and_leaves_the_run_exact() {
+    let build = build_node();
+    let directory = build.path();
+    let exiting = simulate(&mut program(), directory, "--node-count 8 exit");
+
+    for mode in ["reread", "complain", "spin"] {
+        let arguments = format!("--node-count 8 {mode}");
+        let normal = simulate(&mut program(), directory, &arguments);
+        assert_eq!(normal.warnings, exiting.warnings, "{mode}");
+        assert!(normal.log.lines().count() < 1_000, "{mode}");
+        assert_eq!(count_eofs(&logs(directory, 8)), 5, "{mode}");
+
+        let fast = simulate(program().env(FAST_TICKS, "1"), directory, &arguments);
+        assert!(normal == fast, "{mode}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(has_tracer), ignore = "needs the tracer")]
+fn loop_after_eof_costs_no_real_work_and_no_assertion() {
+    let build = build_node();
+    let directory = build.path();
+
+    simulate(&mut program(), directory, "--node-count 2 save-in-thread");
+    for log in logs(directory, 2) {
+        assert!(log.contains("saved 5000"));
+    }
+
+    simulate(&mut program(), directory, "--node-count 8 assert");
+    assert_eq!(count_eofs(&logs(directory, 8)), 8);
+}
+
 #[test]
 #[ignore = "slow"]
-fn shutdown_waits_for_only_two_endless_loops() {
-    let directory = build_node();
-    let warnings = simulate(&mut program(), directory.path(), "--node-count 5 no-exit").warnings;
-    assert!(warnings.contains("system call (2 times)"), "{warnings}");
+fn shutdown_waits_for_only_one_endless_computation() {
+    let build = build_node();
+    for (mode, has_written) in [("silent-no-exit", false), ("no-exit", true)] {
+        let warnings = simulate(&mut program(), build.path(), mode).warnings;
+        assert!(warnings.contains("n0 kept working"), "{warnings}");
+        assert_eq!(warnings.contains("system call"), has_written, "{warnings}");
+        assert_eq!(count_eofs(&logs(build.path(), 5)), usize::from(has_written));
+    }
 }
 
 /// Returns a command that runs the copy of Swelkie in `directory` as an ordinary user. The user has

@@ -15,19 +15,21 @@ use crate::programs::Error;
 /// The number of system calls after which a node gets no more time to exit or to print its stacks.
 /// Unlike a limit in real time, this ends the node at the same point in every run.
 const MAX_CALLS: u64 = 100_000;
-/// The number of system calls from which a node that does not exit counts as a runaway.
-const RUNAWAY_CALLS: u64 = 10_000;
-/// The number of runaways after which the remaining nodes are killed at once. Those nodes probably
-/// have the same endless loop, and each would take a second or more of real time.
-const MAX_RUNAWAYS: u32 = 2;
+/// The number of system calls that all nodes together may waste in loops instead of exiting. They
+/// take about a tenth of a second. The remaining nodes probably have the same loop, and are then
+/// killed at once.
+const MAX_WASTED_CALLS: u64 = 3_500;
+/// The least that a busy node counts toward that limit, because a loop without system calls takes
+/// time too. This leaves room for the five nodes of a default test.
+const MIN_WASTED_CALLS: u64 = MAX_WASTED_CALLS / 5;
 
 /// The state of a process at the end of its grace period.
-#[derive(PartialEq, Eq)]
 enum Ending {
-    Exited,
-    /// The process did not exit, but did little work.
-    Idle,
-    /// The process kept working instead of exiting.
+    /// The process has exited, or was only waiting.
+    Quiet,
+    /// The process was still busy when its time was up, and had made this many system calls.
+    Busy { calls: u64 },
+    /// The process did so much work that it did not get all of its time.
     Runaway,
 }
 
@@ -47,7 +49,7 @@ impl Driver<'_> {
 
         let unread_input = self.collect_unread_input();
         let stacks = self.collect_stacks();
-        self.stop_nodes();
+        let runaway = self.stop_nodes();
         self.remove_volatile_files(None);
         self.supervisor
             .shut_down()
@@ -66,7 +68,7 @@ impl Driver<'_> {
                 run_directory: self.layout.run_dir.clone(),
                 left_behind: self.left_behind(),
             },
-            warnings: self.warnings(),
+            warnings: self.warnings(runaway),
             shared_state,
             panics,
             stacks,
@@ -84,17 +86,26 @@ impl Driver<'_> {
     }
 
     /// Gives each node the chance to exit, and then kills it. Leaves the time unchanged.
-    fn stop_nodes(&mut self) {
+    ///
+    /// Returns the first process that ended as a [runaway](Ending::Runaway).
+    fn stop_nodes(&mut self) -> Option<ProcessId> {
         let end = self.now;
-        let mut runaways = 0;
+        let mut wasted_calls = 0;
+        let mut runaway = None;
         for process_id in ProcessId::all(self.nodes.len()) {
             let Some(mut process) = self.nodes[process_id].process.take() else {
                 continue;
             };
-            // Do not wait for a real server, which does not exit when its stdin closes.
-            if !self.is_server(process_id) && runaways < MAX_RUNAWAYS {
-                let ending = self.let_exit(&mut process);
-                runaways += u32::from(ending == Ending::Runaway);
+
+            // Always wait for nodes that make assertions, because one at EOF may decide the verdict.
+            // Never wait for a real server, which does not exit when its stdin closes.
+            let has_patience = runaway.is_none() && wasted_calls < MAX_WASTED_CALLS;
+            if (has_patience || self.engine.has_node_assertions()) && !self.is_server(process_id) {
+                match self.let_exit(&mut process) {
+                    Ending::Quiet => {}
+                    Ending::Busy { calls } => wasted_calls += calls.max(MIN_WASTED_CALLS),
+                    Ending::Runaway => runaway = runaway.or(Some(process_id)),
+                }
             }
             self.tracer.kill(process.tracer_index);
             self.report_output(&mut process);
@@ -103,13 +114,13 @@ impl Driver<'_> {
             // The nodes no longer interact, so each one gets the same grace period in turn.
             self.now = end;
         }
+        runaway
     }
 
     /// Closes a process's stdin, and runs it until it exits or its time is up. Advances the time.
     fn let_exit(&mut self, process: &mut TracedProcess) -> Ending {
         let index = process.tracer_index;
-        self.tracer.close_stdin(index);
-        self.tracer.halt_at_disk_calls(index, &[]);
+        self.tracer.begin_shutdown(index);
 
         let deadline = self.now + self.settings.shutdown_timeout;
         let earlier_preemptions = self.preemptions();
@@ -119,15 +130,17 @@ impl Driver<'_> {
             self.report_output(process);
 
             if self.tracer.exit_status(index).is_some() {
-                return Ending::Exited;
+                return Ending::Quiet;
             }
             if !may_continue || self.preemptions() > earlier_preemptions {
                 return Ending::Runaway;
             }
             match self.tracer.next_wakeup(index).map(Time) {
                 Some(wakeup) if wakeup <= deadline => self.now = self.now.max(wakeup),
-                _ if calls >= RUNAWAY_CALLS => return Ending::Runaway,
-                _ => return Ending::Idle,
+                _ if self.tracer.is_busy(index) || calls >= MAX_WASTED_CALLS => {
+                    return Ending::Busy { calls };
+                }
+                _ => return Ending::Quiet,
             }
         }
     }
@@ -162,10 +175,11 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns the warnings about nondeterminism, about a log that could not be written, and about
-    /// a file that a node wrote outside its data directory. Simulated power failures do not undo
-    /// unsynced changes to such a file, so they cannot reveal a missing sync.
-    fn warnings(&self) -> Vec<Warning> {
+    /// Returns the warnings about nondeterminism, about a `runaway` at the shutdown, about a log that
+    /// could not be written, and about a file that a node wrote outside its data directory. Simulated
+    /// power failures do not undo unsynced changes to such a file, so they cannot reveal a missing
+    /// sync.
+    fn warnings(&self, runaway: Option<ProcessId>) -> Vec<Warning> {
         let mut warnings = Vec::new();
         let sources = self.tracer.nondeterminism();
         let was_halted = sources.contains_key(&Nondeterminism::Watchdog);
@@ -180,6 +194,14 @@ impl Driver<'_> {
             warnings.push(Warning::new(WarningKind::Nondeterminism, text).about(source));
         }
 
+        if let Some(process_id) = runaway {
+            let name = &self.nodes[process_id].files.name;
+            let text = format!(
+                "{name} kept working after the test had ended, so Swelkie killed it. The nodes' \
+                 last lines may be missing from their logs. Let your node exit when its stdin closes"
+            );
+            warnings.push(Warning::new(WarningKind::SlowExit, text));
+        }
         if let Some(text) = &self.outside_file_warning {
             warnings.push(Warning::new(WarningKind::UntestedFile, text));
         }

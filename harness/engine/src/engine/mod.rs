@@ -157,6 +157,12 @@ impl Engine {
         self.count_events(now, 1);
     }
 
+    /// Returns `true` if any process has reported or declared an assertion.
+    #[must_use]
+    pub fn has_node_assertions(&self) -> bool {
+        self.assertions.outcomes().next().is_some()
+    }
+
     /// Records what a process reports about itself, whichever incarnation or stage it is from.
     fn record_observation(&mut self, now: Time, id: IncarnationId, event: &ProcessInput) {
         let node = self.cx.directory.kind(id.process).node();

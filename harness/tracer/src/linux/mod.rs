@@ -179,7 +179,8 @@ impl Tracer {
         }
 
         let start_ns = tracee.start_ns;
-        let mut host = VirtualHost::new(process, tracee);
+        let node = self.nodes.len();
+        let mut host = VirtualHost::new(node, process, tracee);
         self.record_new_directory(&host, start_ns);
         if host.pipes.set_capacities().is_err() {
             self.record_nondeterminism(Nondeterminism::SmallPipes);
@@ -188,7 +189,6 @@ impl Tracer {
         host.pipes.wait_for_copies();
         let start = host.clock.deadline_at(start_ns);
 
-        let node = self.nodes.len();
         self.nodes.push(host);
         self.add_process(process)?;
         self.probe_environment(process);
@@ -398,6 +398,8 @@ impl Tracer {
 
     /// Kills all processes of a node, and waits until they have exited.
     pub fn kill(&mut self, node: usize) {
+        self.end_shutdown(node);
+
         // The CPU time that this node has used must not count against the nodes that remain.
         self.stagnation.reset();
 

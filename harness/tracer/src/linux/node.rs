@@ -14,6 +14,7 @@ use crate::system::machine;
 use crate::system::network::Network;
 use crate::system::program::space;
 use crate::system::scheduler::explore::Explorer;
+use crate::system::scheduler::shutdown::Shutdown;
 use crate::system::scheduler::throttling::Streak;
 use crate::system::stdio::output::OutputMeter;
 use crate::system::stdio::pipes::Pipes;
@@ -26,6 +27,8 @@ pub(crate) struct VirtualHost {
     /// The PID of the node's main process.
     pub(crate) main_pid: Tid,
     pub(crate) exit: Option<Exit>,
+    /// `None` until the test has ended and the node is expected to exit.
+    pub(crate) shutdown: Option<Shutdown>,
     pub(crate) clock: Clock,
     pub(crate) timers: Timers,
     pub(crate) random: RandomSource,
@@ -107,13 +110,14 @@ impl PendingPatch {
 }
 
 impl VirtualHost {
-    /// Creates the state of a node whose main process is `main_pid`, and which has not run yet.
-    pub(crate) fn new(main_pid: Tid, tracee: Tracee) -> VirtualHost {
+    /// Creates the state of `node`, whose main process is `main_pid`, and which has not run yet.
+    pub(crate) fn new(node: usize, main_pid: Tid, tracee: Tracee) -> VirtualHost {
         let watched_texts = tracee.watch.map_or(&[][..], |watch| watch.stderr_texts);
         VirtualHost {
             main_pid,
             exit: None,
-            clock: Clock::new(tracee.start_date_ns),
+            shutdown: None,
+            clock: Clock::new(node, tracee.start_date_ns),
             timers: Timers::default(),
             random: tracee.random,
 

@@ -38,8 +38,8 @@ static void measure(const char *name, void (*sleep)(long), long micros) {
     for (int i = 0; i < 10; i++) {
         int64_t start = nanos();
         sleep(micros * 1000);
-        // Leave out the timer slack of 50 µs, and the 1.1 µs that reading the clock takes.
-        RECORD(" %ld", (nanos() - start - 51100) / 1000);
+        // Leave out the timer slack of 50 µs, and the microsecond that reading the clock takes.
+        RECORD(" %ld", (nanos() - start - 51000) / 1000);
     }
     RECORD("\n");
 }

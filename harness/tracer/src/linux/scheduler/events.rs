@@ -83,7 +83,14 @@ impl Tracer {
         }
 
         self.call_count += 1;
-        self.throttle_if_cyclic(&call);
+        let closes_cycle = self.closes_cycle(&call);
+        if let Some(pause) = self.pause_of_loop(&call, closes_cycle) {
+            self.suspend(id, Resume::Event(StopReason::SyscallEntry), pause);
+            return Flow::Descheduled;
+        }
+        if closes_cycle {
+            self.nodes[call.node].clock.throttle();
+        }
 
         // Count the call as one unit of work. A write to stdout or stderr is left out here, because
         // its handler counts it by the line.

@@ -13,6 +13,7 @@ mod events;
 pub(crate) mod explore;
 pub(crate) mod futexes;
 mod job_control;
+pub(crate) mod shutdown;
 pub(crate) mod spin_loop;
 pub(crate) mod sync_stalls;
 pub(crate) mod thread;
@@ -79,7 +80,12 @@ impl Tracer {
         if fence::take_failure() {
             self.record_nondeterminism(Nondeterminism::InheritedFiles);
         }
-        self.nodes[node].pipes.drain();
+
+        let host = &mut self.nodes[node];
+        host.pipes.drain();
+        if let Some(shutdown) = &mut host.shutdown {
+            shutdown.has_written |= host.pipes.has_output();
+        }
         Stop { halt, time }
     }
 

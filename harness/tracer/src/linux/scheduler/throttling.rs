@@ -11,6 +11,9 @@ use crate::system::scheduler::spin_loop::memory_digest;
 
 /// The number of calls between two searches for a cycle.
 const SEARCH_INTERVAL: u64 = 100_000;
+/// The number of calls before the first search during a [shutdown](super::shutdown), when endless
+/// loops are common.
+const FIRST_SEARCH_AT_SHUTDOWN: u64 = 128;
 /// The maximum number of calls in a cycle. A search may read all memory at each of them.
 const MAX_CYCLE_LEN: u64 = 8;
 
@@ -19,6 +22,8 @@ const MAX_CYCLE_LEN: u64 = 8;
 pub(crate) struct Streak {
     thread: ThreadId,
     len: u64,
+    /// The value of `len` at which the first search starts.
+    first_search: u64,
     /// The state at the start of the latest search.
     sample: Option<ProcessState>,
 }
@@ -59,12 +64,16 @@ impl Streak {
     /// Counts a call. Returns `true` if the process is in the same state as at an earlier one.
     fn closes_cycle(&mut self, call: &Call) -> bool {
         self.len += 1;
-        match self.len % SEARCH_INTERVAL {
-            0 => {
+        match self
+            .len
+            .checked_sub(self.first_search)
+            .map(|len| len % SEARCH_INTERVAL)
+        {
+            Some(0) => {
                 self.sample = ProcessState::at(call);
                 false
             }
-            1..=MAX_CYCLE_LEN => self.sample.as_ref().is_some_and(|sample| {
+            Some(1..=MAX_CYCLE_LEN) => self.sample.as_ref().is_some_and(|sample| {
                 sample.registers == call.registers
                     && ProcessState::at(call).as_ref() == Some(sample)
             }),
@@ -96,8 +105,8 @@ impl Tracer {
         }
     }
 
-    /// Starts to throttle a node whose `call` is part of a loop that changes nothing in its process.
-    pub(super) fn throttle_if_cyclic(&mut self, call: &Call) {
+    /// Counts `call`. Returns `true` if it is part of a loop that changes nothing in its process.
+    pub(super) fn closes_cycle(&mut self, call: &Call) -> bool {
         let host = &mut self.nodes[call.node];
         // Start over if the node is only polling, because such calls already have a growing cost.
         let is_polling = host.poll_streak > MAX_CYCLE_LEN;
@@ -107,10 +116,12 @@ impl Tracer {
         let streak = host.streak.get_or_insert(Streak {
             thread: call.thread,
             len: 0,
+            first_search: match host.shutdown {
+                Some(_) => FIRST_SEARCH_AT_SHUTDOWN,
+                None => SEARCH_INTERVAL,
+            },
             sample: None,
         });
-        if streak.closes_cycle(call) {
-            host.clock.throttle();
-        }
+        streak.closes_cycle(call)
     }
 }

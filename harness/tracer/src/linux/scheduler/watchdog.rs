@@ -57,6 +57,10 @@ const MIN_PROGRESS: u64 = 100 * MILLISECOND;
 /// second.
 const MAX_SPIN_LOOPS: u64 = 100;
 const MAX_SPIN_LOOPS_PER_SECOND: u64 = 30;
+/// During a shutdown, a thread that runs for this many ticks without a stop is searched once for a
+/// loop of up to this many steps. That covers the polling of a channel in an unoptimized program.
+const SHUTDOWN_SEARCH_TICK: u32 = 2;
+const SHUTDOWN_SEARCH_LEN: u32 = 1_024;
 /// The maximum resident set size of a process in bytes.
 const MEMORY_LIMIT: u64 = 2 << 30;
 
@@ -161,7 +165,6 @@ impl Tracer {
 
         let is_asleep = self.observe_thread(id, observation);
         let is_overdue = u64::from(observation.ticks) * sys::tick_period() >= INSPECT_AFTER;
-        let has_spun_before = self.threads[id].longest_spin > 0;
 
         let should_continue = self.ask_caller(keep_running);
         if !should_continue {
@@ -175,10 +178,16 @@ impl Tracer {
             });
         } else if self.stagnation.cpu_time > MAX_STAGNATION {
             observation.interruption = Some(Interruption::Polling);
-        } else if is_overdue || has_spun_before {
-            // A thread that has spun before is likely to spin again, so it is inspected early.
+        } else if is_overdue || self.is_likely_to_spin(id) {
             observation.interruption = self.inspect_computation(id, observation);
         }
+    }
+
+    /// Returns `true` if a thread has spun before, or if its node may not expect the EOF that it has
+    /// just been given. Such a thread is inspected early.
+    fn is_likely_to_spin(&self, id: ThreadId) -> bool {
+        let thread = &self.threads[id];
+        thread.longest_spin > 0 || self.nodes[thread.node].shutdown.is_some()
     }
 
     /// Interrupts the running thread if its `observation` asks for that.
@@ -201,11 +210,12 @@ impl Tracer {
 
     /// Lets a thread run until its next ptrace event.
     ///
-    /// A thread that has spun before also stops at the exit of its current system call. The next
+    /// A thread that is likely to spin also stops at the exit of its current system call. The next
     /// tick may start a search for a spin loop, and must know whether the call is over.
     pub(super) fn resume_watched(&mut self, id: ThreadId) {
+        let is_likely_to_spin = self.is_likely_to_spin(id);
         let thread = &mut self.threads[id];
-        thread.is_in_watched_call = thread.longest_spin > 0 && sys::is_at_syscall_entry(thread.tid);
+        thread.is_in_watched_call = is_likely_to_spin && sys::is_at_syscall_entry(thread.tid);
         let until = if thread.is_in_watched_call {
             Until::SyscallExit
         } else {
@@ -260,9 +270,12 @@ impl Tracer {
         // it waits until the thread has computed for a while. Until then, a thread that has spun
         // before is searched only for loops as short as its earlier ones. The longer those were,
         // the less often it is searched.
+        let is_shutting_down = self.nodes[thread.node].shutdown.is_some();
         let interval = thread.longest_spin.div_ceil(INITIAL_SEARCH_LEN);
         let max_len = if computed >= CPU_TIME_SLICE / 10 {
             MAX_LOOP_LEN
+        } else if is_shutting_down && observation.ticks == SHUTDOWN_SEARCH_TICK {
+            SHUTDOWN_SEARCH_LEN
         } else if observation.ticks.is_multiple_of(interval) {
             thread.longest_spin
         } else {
@@ -271,7 +284,9 @@ impl Tracer {
 
         // Do not search during a system call, which the interrupt could cut short or restart.
         let is_in_call = thread.is_in_watched_call || thread.continuation.is_some();
-        let may_spin = !is_in_call && !thread.is_computing && self.has_concurrency(thread.node);
+        // During the test, a loop that nothing can end must be reported, so it is not parked.
+        let may_park = is_shutting_down || self.has_concurrency(thread.node);
+        let may_spin = may_park && !is_in_call && !thread.is_computing;
 
         if proc::resident_bytes(thread.tid) > MEMORY_LIMIT {
             Some(Interruption::MemoryLimit)

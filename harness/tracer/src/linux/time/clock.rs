@@ -11,6 +11,10 @@
 //! because .NET calibrates a loop by doubling its length until two reads of the clock are that far
 //! apart.
 //!
+//! Many programs take their random numbers from the clock, so its last digits must be as irregular
+//! as those of a real clock. A node therefore [wakes slightly late](Clock::wakeup_time), and a read
+//! costs a prime number of nanoseconds.
+//!
 //! Other operations that a program could repeat forever count as units of *work*. Work is free up
 //! to an allowance that exceeds what most programs need to start. Beyond that, a unit takes a
 //! microsecond, which is about the native cost of a system call. An infinite loop would take hours to
@@ -20,7 +24,9 @@
 //! A node that is [`Clock::MAX_LEAD`] ahead of the run must stop until the other nodes have caught
 //! up.
 
+use rand::RngExt as _;
 use rustix::io::{Errno, Result};
+use swelkie_protocol::Seed;
 
 use crate::Load;
 
@@ -34,6 +40,8 @@ const PPM: i64 = 1_000_000;
 /// The clocks of one node. Times are in nanoseconds on the node's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock {
+    /// The index of the node in the tracer.
+    node: usize,
     /// The time excluding the cost of `reads`.
     pub(crate) base: u64,
     /// The number of clock reads since the node was last woken.
@@ -125,8 +133,9 @@ impl Clock {
     pub(crate) const START: u64 = 1_000_000_000_000;
     /// The maximum time by which a node may be ahead of the run.
     const MAX_LEAD: u64 = 1_000_000;
-    /// The time that one clock read takes. The assembly in `arch` duplicates this value.
-    const READ_COST: u64 = 1_100;
+    /// The time that one clock read takes. It is prime, so that consecutive reads go through all
+    /// remainders of an expression such as `nanos % 4`.
+    pub(crate) const READ_COST: u64 = 1_163;
     /// The units of work that are free during startup, and after startup.
     const FREE_STARTUP_WORK: i64 = 100_000;
     const FREE_WORK: i64 = 30_000;
@@ -139,14 +148,15 @@ impl Clock {
     const CREDIT_PER_BYTE: i64 = 20;
     const TYPICAL_REQUEST_BYTES: usize = 250;
 
-    /// Creates a clock whose run starts at `start_date`, in nanoseconds since 1970.
-    pub(crate) fn new(start_date: u64) -> Clock {
+    /// Creates the clock of `node` for a run that starts at `start_date`, in nanoseconds since 1970.
+    pub(crate) fn new(node: usize, start_date: u64) -> Clock {
         let rate = Rate {
             run: 0,
             node: Clock::START,
             drift_ppm: 0,
         };
         Clock {
+            node,
             base: Clock::START,
             reads: 0,
             work: 0,
@@ -280,10 +290,30 @@ impl Clock {
                 self.work = 0;
                 self.throttled_from = None;
             }
-            self.idle_time += time - self.now();
-            self.base = time;
+
+            let wakeup = self.wakeup_time(time);
+            self.idle_time += wakeup - self.now();
+            self.base = wakeup;
             self.reads = 0;
         }
+    }
+
+    /// Returns the time at which the node wakes if it is due at `due`. It is less than 2 µs late.
+    ///
+    /// The node wakes during the next whole microsecond, whose nanoseconds are dealt out to the nodes
+    /// at random. Nodes that are due together thus read the same microsecond, as they may on a real
+    /// machine, but never the same nanosecond. Independent random delays would not do, because two
+    /// of 25 nodes would get the same delay in every fourth wakeup.
+    fn wakeup_time(&self, due: u64) -> u64 {
+        /// The largest prime below 1,000. Modulo a prime, every stride gives a permutation, so this
+        /// many nodes get different nanoseconds.
+        const SLOTS: u64 = 997;
+
+        let microsecond = due.next_multiple_of(MICROSECOND);
+        let mut rng = Seed(microsecond ^ self.start_date).rng();
+        let first = rng.random_range(0..SLOTS);
+        let stride = rng.random_range(1..SLOTS);
+        microsecond + (first + stride * self.node as u64) % SLOTS
     }
 
     /// Like [`Clock::catch_up`], for a node with a thread that has used the CPU in a spin loop.
@@ -384,20 +414,57 @@ impl Clock {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     const START_DATE: u64 = 2_000_000_000_000_000_000;
 
     #[test]
     fn each_read_advances_the_clock() {
-        let mut clock = Clock::new(START_DATE);
+        let mut clock = Clock::new(0, START_DATE);
         let reads: Vec<u64> = (0..1_000).map(|_| clock.read()).collect();
         assert!(reads.windows(2).all(|pair| pair[0] + 1_000 < pair[1]));
     }
 
     #[test]
+    fn nodes_wake_slightly_late_and_never_at_the_same_nanosecond() {
+        for millisecond in 1..100 {
+            let mut wakeups = BTreeSet::new();
+            for node in 0..500 {
+                // Some nodes are due together, and others almost together.
+                let due = millisecond * MILLISECOND + node as u64 / 10 * 37;
+                let mut clock = Clock::new(node, START_DATE);
+                clock.catch_up(due, true);
+
+                assert!((due..due + 2 * MICROSECOND).contains(&clock.current_run_time()));
+                assert!(wakeups.insert(clock.now()));
+            }
+        }
+    }
+
+    #[test]
+    fn last_digits_are_evenly_distributed() {
+        const SAMPLES_PER_REMAINDER: u64 = 400;
+
+        for pause in [0, 100 * MILLISECOND] {
+            for modulus in [2, 3, 4, 5, 24, 100] {
+                let mut clock = Clock::new(0, START_DATE);
+                let mut counts = vec![0; modulus as usize];
+                for sample in 0..SAMPLES_PER_REMAINDER * modulus {
+                    clock.catch_up(sample * pause, true);
+                    counts[(clock.read() % modulus) as usize] += 1;
+                }
+                // The bounds are five standard deviations from the mean.
+                let is_even = counts.iter().all(|count| (300..500).contains(count));
+                assert!(is_even, "every {pause} ns: {counts:?}");
+            }
+        }
+    }
+
+    #[test]
     fn polling_the_clock_reaches_the_limit() {
-        let mut clock = Clock::new(START_DATE);
+        let mut clock = Clock::new(0, START_DATE);
         clock.catch_up(0, true);
         while !clock.is_ahead() {
             clock.read();
@@ -407,7 +474,7 @@ mod tests {
 
     #[test]
     fn only_excess_work_takes_time() {
-        let mut clock = Clock::new(START_DATE);
+        let mut clock = Clock::new(0, START_DATE);
         clock.charge_work(Clock::FREE_STARTUP_WORK as u64 - 1);
         assert_eq!(clock.now(), Clock::START);
         for _ in 0..1_000_000 {
@@ -427,14 +494,15 @@ mod tests {
         assert!(steps < 100_000, "{steps}");
         assert_eq!(clock.peak_load, Load::Throttled);
         clock.catch_up(70_000_000_000, true);
+        let woken_at = clock.now();
         clock.charge_work(1);
-        assert_eq!(clock.now(), Clock::START + 70_000_000_000);
+        assert_eq!(clock.now(), woken_at);
     }
 
     #[test]
     fn large_request_earns_more_credit() {
         for (bytes, load) in [(80, Load::Busy), (8_000, Load::Normal)] {
-            let mut clock = Clock::new(START_DATE);
+            let mut clock = Clock::new(0, START_DATE);
             clock.mark_started();
             clock.credit_request(bytes);
             clock.charge_work(100_000);
@@ -444,16 +512,17 @@ mod tests {
 
     #[test]
     fn clock_is_monotonic() {
-        let mut clock = Clock::new(START_DATE);
+        let mut clock = Clock::new(0, START_DATE);
         clock.catch_up(100, true);
         clock.advance(50);
+        let before = clock.now();
         clock.catch_up(120, true);
-        assert_eq!(clock.now(), Clock::START + 150);
+        assert_eq!(clock.now(), before);
     }
 
     #[test]
     fn slow_clock_reaches_its_deadlines() {
-        let mut clock = Clock::new(START_DATE);
+        let mut clock = Clock::new(0, START_DATE);
         clock.set_skew(0, -5_000, -999_999);
         assert_eq!(clock.run_time(clock.after(u64::MAX / 2)), u64::MAX);
         let deadline = clock.after(7);
@@ -464,8 +533,8 @@ mod tests {
 
     #[test]
     fn skew_and_drift_move_deadlines() {
-        let mut clock = Clock::new(START_DATE);
-        clock.catch_up(1_000, true);
+        let mut clock = Clock::new(0, START_DATE);
+        clock.advance(1_000);
         let monotonic = clock.after(2_000_000);
         let wall = Deadline {
             time: clock.now() + clock.wall_offset + 2_000_000,
@@ -480,8 +549,8 @@ mod tests {
             [monotonic, wall].map(|deadline| clock.run_time(deadline)),
             [1_001_000, 751_000]
         );
-        clock.catch_up(1_001_000, true);
-        assert_eq!(clock.now(), monotonic.time);
+        assert_eq!(clock.deadline_at(1_001_000), monotonic);
+        clock.advance(2_000_000);
         clock.set_skew(1_001_000, 0, 0);
         assert_eq!(clock.run_time(clock.after(5)), 1_001_005);
     }

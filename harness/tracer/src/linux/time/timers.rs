@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn expires_in_order_and_keeps_period() {
-        let mut clock = Clock::new(2_000_000_000_000_000_000);
+        let mut clock = Clock::new(0, 2_000_000_000_000_000_000);
         let mut timers = Timers::default();
         for (tag, delay, interval) in [(1, 50, 20), (2, 40, 0), (3, 45, 0), (3, 95, 0)] {
             timers.arm(ArmedTimer {

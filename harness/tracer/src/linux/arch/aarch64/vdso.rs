@@ -2,6 +2,7 @@
 
 use std::arch::global_asm;
 
+use crate::system::time::clock::Clock;
 use crate::system::time::vdso::Function;
 
 /// The address of the code page in every tracee. It must meet these conditions:
@@ -14,8 +15,7 @@ pub(crate) const CODE_ADDRESS: u64 = 0x1_0000_0000;
 /// The address of the clock page, which leaves room for a code page of the largest size.
 pub(crate) const DATA_ADDRESS: u64 = CODE_ADDRESS + (64 << 10);
 
-// The offsets from x9 are those of the words in the clock page. The constant 1100 is
-// `Clock::READ_COST`.
+// The offsets from x9 are those of the words in the clock page.
 global_asm!(
     r#"
     .globl swelkie_clock_begin, swelkie_clock_end
@@ -29,7 +29,7 @@ swelkie_clock_begin:
     add x11, x11, #1
     str x11, [x9, #8]
 3:  ldr x12, [x9]
-    mov x13, #1100
+    mov x13, #{read_cost}
     madd x12, x11, x13, x12
     ldr x13, [x9, #24]
     cmp x12, x13
@@ -101,6 +101,7 @@ swelkie_random_device:
     ret
 swelkie_clock_end:
 "#,
+    read_cost = const Clock::READ_COST,
     data_high = const DATA_ADDRESS >> 32,
     data_middle = const (DATA_ADDRESS >> 16) & 0xffff,
 );

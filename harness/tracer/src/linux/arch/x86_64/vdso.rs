@@ -2,6 +2,7 @@
 
 use std::arch::global_asm;
 
+use crate::system::time::clock::Clock;
 use crate::system::time::vdso::Function;
 
 /// The address of the clock page in every tracee. ThreadSanitizer aborts if anything is mapped
@@ -11,8 +12,7 @@ pub(crate) const DATA_ADDRESS: u64 = 0x5500_0000_0000;
 /// The address of the code page, which follows the clock page.
 pub(crate) const CODE_ADDRESS: u64 = DATA_ADDRESS + (4 << 10);
 
-// The offsets from r9 are those of the words in the clock page. The constant 1100 is
-// `Clock::READ_COST`.
+// The offsets from r9 are those of the words in the clock page.
 global_asm!(
     r#"
     .globl swelkie_clock_begin, swelkie_clock_end
@@ -24,7 +24,7 @@ swelkie_clock_begin:
     mov rax, [r9 + 8]
     inc rax
     mov [r9 + 8], rax
-3:  imul rax, rax, 1100
+3:  imul rax, rax, {read_cost}
     add rax, [r9]
     cmp rax, [r9 + 24]
     jbe 4f
@@ -111,6 +111,7 @@ swelkie_random_device:
     ret
 swelkie_clock_end:
 "#,
+    read_cost = const Clock::READ_COST,
     data = const DATA_ADDRESS,
 );
 
