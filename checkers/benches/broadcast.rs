@@ -88,7 +88,9 @@ fn check(bencher: Bencher, shape: Shape) {
     let is_broken = shape.empty_node.is_some() || shape.flapping;
     bencher.bench_local(|| {
         let verdict = set::check(&history, &Rules::BROADCAST);
-        let verdict = verdict.merge(availability::check(&history, &[]));
+        let verdict = verdict.merge(availability::check(&history, &[], |operation| {
+            operation.outcome == Outcome::Ok
+        }));
         assert_eq!(verdict.validity == Validity::Invalid, is_broken);
         stats::metrics(&history)
     });

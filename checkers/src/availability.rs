@@ -1,6 +1,6 @@
 //! Checks that enough operations succeed.
 //!
-//! The `availability` metric is the fraction of completed main-phase operations that were `ok`.
+//! The `availability` metric is the fraction of completed main-phase operations that were served.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +9,7 @@ use swelkie_protocol::text::short;
 use swelkie_protocol::units::{UnitError, parse_fraction};
 
 use crate::catalog::{MetricCatalog, MetricKind};
-use crate::history::{History, Outcome, Phase};
+use crate::history::{History, Operation, Outcome, Phase};
 use crate::kinds::{AnomalyKind, CauseKind};
 use crate::metrics::Metric;
 use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
@@ -72,13 +72,20 @@ impl fmt::Display for Availability {
 
 /// Measures the `availability` metric and checks it against the strictest of `required`.
 ///
+/// `is_served` says whether an operation succeeded. It may accept an error that is the correct answer,
+/// such as `key-does-not-exist`.
+///
 /// Reports `unavailable` (invalid) if too few operations succeeded, and `no-operations` (unknown)
 /// if there is a requirement but no operation completed.
 #[must_use]
-pub fn check(history: &History, required: &[Availability]) -> Verdict {
+pub fn check(
+    history: &History,
+    required: &[Availability],
+    is_served: impl Fn(&Operation) -> bool,
+) -> Verdict {
     let fractions = required.iter().filter_map(|each| each.fraction());
     let required = fractions.reduce(f64::max);
-    let tally = Tally::new(history);
+    let tally = Tally::new(history, is_served);
     let mut verdict = Verdict::valid();
     if tally.completed() == 0 {
         if required.is_some() {
@@ -104,21 +111,21 @@ pub fn check(history: &History, required: &[Availability]) -> Verdict {
 #[derive(Default)]
 struct Tally {
     ok: usize,
-    /// The indices of the operations that completed as `fail` or `info`.
+    /// The indices of the operations that were not served.
     failed: Findings<usize>,
 }
 
 impl Tally {
-    fn new(history: &History) -> Tally {
+    fn new(history: &History, is_served: impl Fn(&Operation) -> bool) -> Tally {
         let mut tally = Tally::default();
         for (index, operation) in history.operations.iter().enumerate() {
-            if operation.phase != Phase::Main {
+            if operation.phase != Phase::Main || operation.outcome == Outcome::Pending {
                 continue;
             }
-            match operation.outcome {
-                Outcome::Ok => tally.ok += 1,
-                Outcome::Fail | Outcome::Info => tally.failed.push(index),
-                Outcome::Pending => {}
+            if is_served(operation) {
+                tally.ok += 1;
+            } else {
+                tally.failed.push(index);
             }
         }
         tally
@@ -177,6 +184,12 @@ pub fn register_metrics(catalog: &mut MetricCatalog) {
 mod tests {
     use super::*;
     use crate::testing::{HistoryBuilder, fail, info, ok, pending};
+
+    fn check(history: &History, required: &[Availability]) -> Verdict {
+        super::check(history, required, |operation| {
+            operation.outcome == Outcome::Ok
+        })
+    }
 
     fn history(oks: u64, fails: u64) -> History {
         let mut builder = HistoryBuilder::new(1);

@@ -22,7 +22,7 @@ use swelkie_protocol::text::list;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Operation, Outcome, Phase, Value};
-use crate::kinds::AnomalyKind;
+use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
 use crate::metrics::{Metric, Metrics};
 use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
@@ -324,7 +324,7 @@ fn check_agreement(history: &History, prefix: &str, verdict: &mut Verdict) {
     distinct.retain(|(_, sum)| earlier.contains(sum));
     let [(first, _), (second, _), ..] = distinct[..] else {
         let text = format!("{difference}; an indeterminate add may have taken effect between them");
-        verdict.warn("different-sums", text);
+        verdict.warn(CaveatKind::DifferentSums, text);
         return;
     };
 

@@ -1,7 +1,7 @@
-//! The kinds of anomalies, and of the errors that end an operation.
+//! The kinds of anomalies, of warnings, and of the errors that end an operation.
 //!
 //! Each kind has a stable name, which is its serialized and displayed form. Names also come from
-//! outside, such as from a user's checker or an imported history, so both enums have a variant for
+//! outside, such as from a user's checker or an imported history, so the enums have a variant for
 //! unknown names. Converting a known name always gives its own variant.
 
 use std::cmp::Ordering;
@@ -475,6 +475,81 @@ impl CycleKind {
         itertools::iproduct!(CycleOrder::ALL, Phenomenon::ALL)
             .map(|(order, phenomenon)| CycleKind { order, phenomenon })
             .find(|kind| kind.as_str() == name)
+    }
+}
+
+named_kinds! {
+    /// The kind of a [`Warning`](crate::Warning).
+    pub enum CaveatKind {
+        /// the final reads of a counter disagree.
+        DifferentSums = "different-sums",
+        /// a read was marked as final before the last write had ended.
+        EarlyFinalRead = "early-final-read",
+        /// a node did not return an offset that had been committed.
+        ForgottenCommits = "forgotten-commits",
+        /// the checker could not search for every kind of anomaly.
+        IncompleteCheck = "incomplete-check",
+        /// transfers with an unknown outcome weakened the check of the final reads.
+        IndeterminateTransfers = "indeterminate-transfers",
+        /// a transaction did not see its own write, which the model allows.
+        Internal = "internal",
+        /// an acknowledged append vanished, which the model allows.
+        LostAppend = "lost-append",
+        /// a node wrote an assertion that cannot be read.
+        MalformedAssertion = "malformed-assertion",
+        /// some items were never dequeued, but are not known to be lost.
+        MissingItems = "missing-items",
+        /// no operations overlapped.
+        NoContention = "no-contention",
+        /// the history does not say which node served an operation.
+        NoNodes = "no-nodes",
+        /// no transaction read a write of another.
+        NoReadDependencies = "no-read-dependencies",
+        /// no node returned a write of another node.
+        NoReplication = "no-replication",
+        /// the history marks no final reads.
+        PooledReads = "pooled-reads",
+        /// the final polls of a node omitted messages.
+        StalePolls = "stale-polls",
+        /// the model did not check the operations that failed.
+        UncheckedErrors = "unchecked-errors",
+        /// the initial balances are unknown.
+        UnknownBalances = "unknown-balances",
+        /// the nodes used too many names for their assertions.
+        UnlistedAssertions = "unlisted-assertions",
+        /// some nodes have no final read.
+        UnreadNodes = "unread-nodes",
+    }
+}
+
+impl CaveatKind {
+    /// Returns `true` if warnings of this kind point to a defect of the nodes. The others say what a
+    /// history could not show, such as `no-replication` in a test that is too short for it.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn is_defect(&self) -> bool {
+        match self {
+            Self::ForgottenCommits
+            | Self::Internal
+            | Self::LostAppend
+            | Self::MalformedAssertion
+            | Self::StalePolls
+            | Self::UnlistedAssertions
+            | Self::Other(_) => true,
+            Self::DifferentSums
+            | Self::EarlyFinalRead
+            | Self::IncompleteCheck
+            | Self::IndeterminateTransfers
+            | Self::MissingItems
+            | Self::NoContention
+            | Self::NoNodes
+            | Self::NoReadDependencies
+            | Self::NoReplication
+            | Self::PooledReads
+            | Self::UncheckedErrors
+            | Self::UnknownBalances
+            | Self::UnreadNodes => false,
+        }
     }
 }
 

@@ -133,7 +133,7 @@ pub mod visibility;
 
 pub use builder::HistoryBuilder;
 pub use history::{History, Nanos, TieRule};
-pub use kinds::{AnomalyKind, CauseKind};
+pub use kinds::{AnomalyKind, CauseKind, CaveatKind};
 pub use metrics::{Metric, Metrics};
 pub use verdict::{Anomaly, Validity, Verdict, Warning};
 

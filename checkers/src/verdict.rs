@@ -9,7 +9,7 @@ use crate::counterexample::Counterexample;
 use crate::crash::Crash;
 use crate::excuses::{CircumstanceKind, Class, Scope};
 use crate::history::{History, Nanos, Operation};
-use crate::kinds::AnomalyKind;
+use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::metrics::Metrics;
 use crate::set::Whereabouts;
 use crate::value_table::ValueId;
@@ -265,7 +265,7 @@ pub struct MetricExample {
     /// A sentence with the evidence, without a final period.
     pub text: String,
     /// The kind of the warning that reports these events if no assertion does.
-    pub warning: Option<&'static str>,
+    pub warning: Option<CaveatKind>,
     /// The kind of the protocol violation that reports these events if no assertion does.
     pub violation: Option<ViolationKind>,
 }
@@ -274,26 +274,9 @@ pub struct MetricExample {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
     /// A stable identifier, such as `no-replication`.
-    pub kind: &'static str,
+    pub kind: CaveatKind,
     /// A human-readable explanation.
     pub text: String,
-}
-
-impl Warning {
-    /// Returns `true` if warnings of this `kind` point to a defect of the nodes. The others say what
-    /// a history could not show, such as `no-replication` in a test that is too short for it.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn is_defect(kind: &str) -> bool {
-        matches!(
-            kind,
-            "forgotten-commits"
-                | "internal"
-                | "lost-append"
-                | "malformed-assertion"
-                | "stale-polls"
-        )
-    }
 }
 
 impl fmt::Display for Warning {
@@ -414,7 +397,7 @@ impl Verdict {
     }
 
     /// Adds a warning.
-    pub fn warn(&mut self, kind: &'static str, text: impl Into<String>) {
+    pub fn warn(&mut self, kind: CaveatKind, text: impl Into<String>) {
         let text = text.into();
         self.warnings.push(Warning { kind, text });
     }

@@ -11,8 +11,8 @@ use rand::RngExt;
 use swelkie_checkers::catalog::MetricCatalog;
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::{
-    AnomalyKind, History, Operation, Outcome, Phase, TieRule, Value, ValueTable, Verdict, counter,
-    stats,
+    AnomalyKind, CaveatKind, History, Operation, Outcome, Phase, TieRule, Value, ValueTable,
+    Verdict, counter, stats,
 };
 use swelkie_protocol::Body;
 
@@ -173,6 +173,13 @@ impl Workload for Counter {
         counter::final_reads_agree(history)
     }
 
+    fn needs_more_reads(&self, history: &History) -> bool {
+        let warnings = counter::check(history, self.name).warnings;
+        warnings
+            .iter()
+            .any(|warning| warning.kind == CaveatKind::DifferentSums)
+    }
+
     fn role(&self, operation: &Operation) -> Role {
         if operation.f == READ.f {
             Role::Read
@@ -235,7 +242,7 @@ impl Workload for Counter {
 
         if !self.fresh_reads {
             verdict.warn(
-                "pooled-reads",
+                CaveatKind::PooledReads,
                 "the history marks no final reads, so reads were pooled, as Maelstrom does for \
                  sets: only the last read in the history must return the sum",
             );

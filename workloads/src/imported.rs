@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashSet;
-use swelkie_checkers::{History, Phase, Verdict};
+use swelkie_checkers::{CaveatKind, History, Phase, Verdict};
 use swelkie_protocol::text::list;
 
 use crate::recorded::Schema;
@@ -84,7 +84,7 @@ impl ImportedHistory<'_> {
         }
         if any_demoted {
             verdict.warn(
-                "early-final-read",
+                CaveatKind::EarlyFinalRead,
                 "final-read markers before the end of the last write were ignored",
             );
         }
@@ -97,7 +97,7 @@ impl ImportedHistory<'_> {
     fn check_nodes_without_final_read(&mut self, verdict: &mut Verdict) {
         if self.nodes.is_empty() {
             verdict.warn(
-                "no-nodes",
+                CaveatKind::NoNodes,
                 "the history names no nodes, so the final reads of all processes were pooled: \
                  a node that served no final read was not checked",
             );
@@ -124,7 +124,7 @@ impl ImportedHistory<'_> {
                 "the final state of {} was not checked: there is no final read",
                 list(&unread, MAX_NAMES)
             );
-            verdict.warn("unread-nodes", text);
+            verdict.warn(CaveatKind::UnreadNodes, text);
         }
     }
 }

@@ -233,6 +233,22 @@ pub fn is_success(operation: &Operation, workload: &dyn Workload) -> bool {
 /// The node may still be starting, or looking for its leader.
 pub const REJECTION_GRACE: Duration = Duration::from_secs(10);
 
+/// Returns how much of the [`REJECTION_GRACE`] a node has used up with these `requests`, which are
+/// in the order of their invocations. Time in which nobody was asking the node does not count.
+#[must_use]
+pub fn time_asked(requests: &[&Operation]) -> Duration {
+    /// The most that the time between two requests counts, unless they are retries.
+    const MAX_GAP: Duration = Duration::from_millis(500);
+
+    let mut total = Duration::ZERO;
+    for pair in requests.windows(2) {
+        let gap = Duration::from_nanos(pair[1].invoked.saturating_sub(pair[0].invoked));
+        let is_retry = pair.iter().all(|request| request.phase == Phase::Progress);
+        total += if is_retry { gap } else { gap.min(MAX_GAP) };
+    }
+    total
+}
+
 /// Removes the operations of the progress phase from the history of a workload that
 /// [has a final state](crate::Properties::final_state), and returns the violations that they
 /// revealed.

@@ -22,7 +22,8 @@ use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
 use swelkie_checkers::coverage::Role;
 use swelkie_checkers::set::{self, Audiences, Duplicates, Rules};
 use swelkie_checkers::{
-    History, Metrics, Operation, Outcome, ReadTracker, Value, ValueId, ValueTable, Verdict, stats,
+    CaveatKind, History, Metrics, Operation, Outcome, ReadTracker, Value, ValueId, ValueTable,
+    Verdict, stats,
 };
 use swelkie_protocol::Body;
 
@@ -269,7 +270,7 @@ impl Workload for SetWorkload {
             return verdict.merge(pooled).merge(fresh);
         }
         verdict.warn(
-            "pooled-reads",
+            CaveatKind::PooledReads,
             "the history marks no final reads, so Maelstrom's pooled rule was applied: only the \
              last read in the history must be complete",
         );

@@ -243,9 +243,8 @@ pub trait Workload: Send {
         true
     }
 
-    /// Returns `true` if the replicas that have not [caught up](Workload::has_caught_up) already
-    /// hold all data, and only further reads can tell stale results from wrong ones. Leaving the
-    /// nodes alone would then only cost evidence.
+    /// Returns `true` if only further reads can tell whether a replica has not
+    /// [caught up](Workload::has_caught_up), or has merely returned stale results.
     fn needs_more_reads(&self, history: &History) -> bool {
         let _ = history;
         false

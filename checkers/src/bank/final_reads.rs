@@ -9,7 +9,7 @@ use swelkie_protocol::text::{counted, excerpt, list};
 
 use super::{BALANCES_CHARS, Balances, FinalReads, Read, Rules, TRANSFER, Transfer};
 use crate::history::{History, Operation, Outcome, Phase, TieRule};
-use crate::kinds::AnomalyKind;
+use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
 use crate::verdict::{Anomaly, Findings, MAX_EXAMPLES, Validity, Verdict};
 
@@ -66,7 +66,7 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
         }
     } else if !final_reads.is_empty() {
         verdict.warn(
-            "unknown-balances",
+            CaveatKind::UnknownBalances,
             "the final reads were not compared with the transfers, because the initial balances \
              are unknown; pass them with --initial-value",
         );
@@ -96,7 +96,7 @@ pub(super) fn check(history: &History, rules: &Rules, reads: &[Read], verdict: &
             "{indeterminate} transfers are indeterminate, so the final balances may hide lost or \
              repeated ones; use fewer faults or clients, or a longer --rpc-timeout"
         );
-        verdict.warn("indeterminate-transfers", text);
+        verdict.warn(CaveatKind::IndeterminateTransfers, text);
     }
 
     let metric = "bank.anomalies.wrong-balances";
@@ -157,7 +157,7 @@ fn report_unread_nodes(history: &History, final_reads: &[&Read], verdict: &mut V
             "the final balances of {} were not checked: no final read succeeded there",
             list(&unread, MAX_EXAMPLES)
         );
-        verdict.warn("unread-nodes", text);
+        verdict.warn(CaveatKind::UnreadNodes, text);
     }
 }
 

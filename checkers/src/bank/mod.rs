@@ -34,7 +34,7 @@ use swelkie_protocol::text::{excerpt, list, short};
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Operation, Outcome, Phase, Value};
 use crate::index::Index;
-use crate::kinds::AnomalyKind;
+use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
 use crate::verdict::{Anomaly, MAX_EXAMPLES, Validity, Verdict};
 
@@ -511,7 +511,7 @@ fn check_exercised(history: &History, rules: &Rules, reads: &[Read], verdict: &m
         verdict.add_anomaly(Validity::Unknown, anomaly);
     } else if concurrent == 0 {
         verdict.warn(
-            "no-contention",
+            CaveatKind::NoContention,
             "no successful transfer overlapped another operation, so isolation was not tested; \
              use a higher rate, more latency or more clients",
         );

@@ -238,7 +238,7 @@ fn bounds_apply_if_there_are_too_many_subsets() {
         final_read(&mut builder, 0, ok(10, 11), &balances);
         let verdict = check(&builder.build(), &rules);
         assert_eq!(verdict.validity == Validity::Valid, is_possible, "{moved}");
-        let mut warnings = verdict.warnings.iter().map(|warning| warning.kind);
+        let mut warnings = verdict.warnings.iter().map(|warning| warning.kind.as_str());
         assert_eq!(
             warnings.any(|kind| kind == "indeterminate-transfers"),
             is_possible
@@ -265,7 +265,7 @@ fn final_reads_must_agree_and_one_must_succeed() {
         let verdict = check(&builder.build(), &rules(FinalReads::UntilAgreement));
         let mut found = verdict.anomalies.iter().map(|anomaly| &anomaly.kind);
         assert_eq!(found.join(" "), kinds, "{reads:?}");
-        let mut found = verdict.warnings.iter().map(|warning| warning.kind);
+        let mut found = verdict.warnings.iter().map(|warning| warning.kind.as_str());
         assert_eq!(found.join(" "), warnings, "{reads:?}");
 
         let verdict = check(&builder.build(), &rules(FinalReads::Once));

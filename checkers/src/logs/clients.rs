@@ -135,6 +135,9 @@ pub(super) fn check(
                 // the next poll need not continue from them.
                 let entries = parser.entries_of(index);
                 consumer.forget_unrequested(start.as_ref(), entries);
+                if let Some(start) = &start {
+                    checker.check_start(start, entries, consumer);
+                }
                 checker.check_poll(index, entries, consumer);
                 consumer.forget_unrequested(start.as_ref(), entries);
 
@@ -176,6 +179,45 @@ impl ClientChecker<'_> {
         if distance.is_some_and(|distance| distance < 1) {
             let sends = succession(record.key, previous, sent);
             self.findings.add(Finding::NonmonotonicSend(sends));
+        }
+    }
+
+    /// Checks that the `entries` of a poll begin at the offsets that it asked for in `start`.
+    fn check_start(
+        &mut self,
+        start: &BTreeMap<Key, i64>,
+        entries: &[LogEntry],
+        consumer: &Consumer,
+    ) {
+        for log in entries.chunk_by(|left, right| left.key == right.key) {
+            // A reply that is merely out of order is reported as such, so use its lowest offset.
+            let first = *log.iter().min().expect("a chunk is not empty");
+            let Some(&requested) = start.get(&first.key) else {
+                continue;
+            };
+            // If the poll continues an earlier one, `check_poll` compares the two.
+            if consumer.last.contains_key(&first.key) {
+                continue;
+            }
+
+            let skipped = self
+                .order
+                .first_in(first.key, requested..first.offset)
+                .copied();
+            if skipped.is_none() && first.offset >= requested {
+                continue;
+            }
+            let finding = Finding::WrongStart {
+                first,
+                requested,
+                skipped,
+            };
+            if self
+                .reported
+                .insert((finding.kind(), first.key, first.value, first.value))
+            {
+                self.findings.add(finding);
+            }
         }
     }
 

@@ -67,6 +67,13 @@ pub(super) enum Finding {
     Premature { polled: LogEntry, send: usize },
     /// The second of two sends does not follow the first in the log.
     NonmonotonicSend(Succession),
+    /// A poll does not begin at the offset that it asked for. It skipped an entry or, if `skipped` is
+    /// `None`, began too early.
+    WrongStart {
+        first: LogEntry,
+        requested: i64,
+        skipped: Option<LogEntry>,
+    },
     /// Two consecutively polled values are not consecutive in the log. The consumer skipped an
     /// entry or, if `skipped` is `None`, repeated a value or went backward.
     PollOutOfOrder {
@@ -86,6 +93,8 @@ impl Finding {
             Finding::AbortedRead { .. } => AnomalyKind::G1a,
             Finding::Unexpected(_) | Finding::Premature { .. } => AnomalyKind::Unexpected,
             Finding::NonmonotonicSend(_) => AnomalyKind::NonmonotonicSend,
+            Finding::WrongStart { skipped: None, .. } => AnomalyKind::NonmonotonicPoll,
+            Finding::WrongStart { .. } => AnomalyKind::PollSkip,
             Finding::PollOutOfOrder { polls, skipped } => {
                 match (polls.is_within_one_operation(), skipped) {
                     (true, None) => AnomalyKind::InternalNonmonotonicPoll,
@@ -106,6 +115,7 @@ impl Finding {
             | Finding::InconsistentOffsets(entry, _)
             | Finding::AbortedRead { polled: entry, .. }
             | Finding::Premature { polled: entry, .. }
+            | Finding::WrongStart { first: entry, .. }
             | Finding::Unexpected(entry) => entry.key,
             Finding::NonmonotonicSend(pair) | Finding::PollOutOfOrder { polls: pair, .. } => {
                 pair.key
@@ -126,6 +136,9 @@ impl Finding {
             }
             Finding::Unseen(entry) | Finding::NotPolled(entry) | Finding::Unexpected(entry) => {
                 (entry.operation(), entry.operation())
+            }
+            Finding::WrongStart { first, skipped, .. } => {
+                (skipped.unwrap_or(*first).operation(), first.operation())
             }
             Finding::AbortedRead { polled, send } | Finding::Premature { polled, send } => {
                 (*send, polled.operation())
@@ -281,6 +294,11 @@ impl EvidenceWriter<'_> {
                 self.parser.describe_record(polled.record()),
                 self.operation(send),
             ),
+            Finding::WrongStart {
+                first,
+                requested,
+                skipped,
+            } => self.wrong_start(first, requested, skipped),
             Finding::NonmonotonicSend(sends) => self.nonmonotonic_send(sends),
             Finding::PollOutOfOrder { polls, skipped } => self.poll_out_of_order(polls, skipped),
         }
@@ -331,6 +349,23 @@ impl EvidenceWriter<'_> {
             self.operation(sends.first_operation),
             self.parser.key_name(sends.key),
         )
+    }
+
+    fn wrong_start(&self, first: LogEntry, requested: i64, skipped: Option<LogEntry>) -> String {
+        let start = format!(
+            "{} asked for key {} from offset {requested}, but its reply began at offset {}",
+            self.operation(first.operation()),
+            self.parser.key_name(first.key),
+            first.offset,
+        );
+        match skipped {
+            Some(skipped) => format!(
+                "{start}, and skipped value {} at offset {}",
+                self.parser.value_text(skipped.value),
+                skipped.offset
+            ),
+            None => start,
+        }
     }
 
     /// Describes two consecutive values that a consumer polled. Either it `skipped` an entry

@@ -18,7 +18,7 @@
 //! | `unexpected` | a value was polled, but was sent only later or never |
 //! | `nonmonotonic-send` | a value does not follow one that the same process sent earlier |
 //! | `int-nonmonotonic-poll`, `int-poll-skip` | a single poll goes backward, or skips values |
-//! | `nonmonotonic-poll`, `poll-skip` | the same, between consecutive polls of one process |
+//! | `nonmonotonic-poll`, `poll-skip` | the same, relative to the previous poll of the process, or else to the requested offset |
 //!
 //! The metrics are `kafka.sent` (acknowledged sends), `kafka.unseen` (those never polled),
 //! `kafka.lag.*` (from acknowledgment to first poll) and `kafka.anomalies.<anomaly>`.
@@ -39,7 +39,7 @@ use crate::verdict::Verdict;
 use checker::Analysis;
 
 pub use parse::PollResult;
-pub use replicas::{LaggingNode, STALE_POLLS, lagging_nodes};
+pub use replicas::{LaggingNode, lagging_nodes};
 
 /// Checks a history of `send`, `poll` and `assign` operations.
 ///

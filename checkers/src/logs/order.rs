@@ -1,5 +1,7 @@
 //! The order of each key's log, reconstructed from all offsets that clients observed.
 
+use std::ops::Range;
+
 use rustc_hash::FxHashMap;
 
 use super::parse::{Key, LogEntry, Record};
@@ -83,6 +85,23 @@ impl LogOrder {
     pub(super) fn between(&self, key: Key, from: ValueId, to: ValueId) -> Option<&LogEntry> {
         let next = self.rank(key, from)? + 1;
         (next < self.rank(key, to)?).then(|| &self.entries[self.heads[next]])
+    }
+
+    /// Returns the first entry of `key` whose offset is in the range `offsets`. A duplicated value
+    /// does not count, because its position in the log is unknown.
+    pub(super) fn first_in(&self, key: Key, offsets: Range<i64>) -> Option<&LogEntry> {
+        let start = self
+            .entries
+            .partition_point(|entry| (entry.key, entry.offset) < (key, offsets.start));
+        self.entries[start..]
+            .iter()
+            .take_while(|entry| entry.key == key && entry.offset < offsets.end)
+            .find(|entry| !self.is_duplicated(entry.record()))
+    }
+
+    /// Returns `true` if `record` was observed at several offsets.
+    pub(super) fn is_duplicated(&self, record: Record) -> bool {
+        self.duplicates.binary_search(&record).is_ok()
     }
 
     /// Returns two conflicting entries for each offset that has several values.

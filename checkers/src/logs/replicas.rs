@@ -12,13 +12,9 @@ use swelkie_protocol::text::counted;
 use super::parse::{Key, LogEntry, LogParser};
 use crate::history::{History, Nanos, Outcome, Phase};
 
-/// The kind of the warning about a [`LaggingNode`].
-pub const STALE_POLLS: &str = "stale-polls";
-
 /// If this many polls start at the offset of one message and return nothing, staleness is no longer
 /// a plausible explanation. Even if half of all polls were stale, the odds of so many empty ones
-/// would be one in a million. The number cannot be much higher, because a recovery of 10 s has at
-/// most about 25 rounds of final polls.
+/// would be one in a million.
 const MIN_EMPTY_POLLS: usize = 20;
 
 /// A node whose final polls succeeded, but omitted messages that other final polls returned.
@@ -32,8 +28,6 @@ pub struct LaggingNode {
     /// the last round, or many polls from its offset were empty. Otherwise the message may just
     /// have arrived, or the polls may have been stale.
     pub is_persistent: bool,
-    /// `true` if the node has returned every message, but not to polls from every offset.
-    pub has_all_messages: bool,
     /// A sentence with the evidence, without a final period.
     pub text: String,
 }
@@ -179,7 +173,6 @@ fn find_lag(
         node,
         since: history.operations[polls.operations[0]].invoked,
         is_persistent,
-        has_all_messages: omitted.is_empty(),
         text: format!(
             "{} answered final polls{}, but {problem}",
             history.nodes[node].name,

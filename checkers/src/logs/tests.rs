@@ -1,3 +1,4 @@
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
@@ -194,6 +195,31 @@ fn poll_without_offsets_starts_after_the_commit() {
         );
         log.poll(1, &json!({}));
         assert_eq!(log.kinds(), kinds([kind]));
+    }
+}
+
+#[test]
+fn first_poll_begins_at_the_first_message_from_the_requested_offset() {
+    let messages = [[0, 1], [4, 2], [5, 3]];
+    for requested in 0..=6 {
+        for first in 0..messages.len() {
+            let mut log = Log::default();
+            for [offset, value] in messages {
+                log.send(0, "9", value as u64, offset);
+            }
+            log.poll(1, &json!({"9": messages}));
+            let input = json!([["poll", {"9": requested}]]);
+            let output = json!([["poll", {"9": messages[first..]}]]);
+            log.push(2, "poll", input, Outcome::Ok, output);
+
+            let correct = messages.partition_point(|[offset, _]| *offset < requested);
+            let expected = match first.cmp(&correct) {
+                Ordering::Less => kinds(["nonmonotonic-poll"]),
+                Ordering::Equal => kinds([]),
+                Ordering::Greater => kinds(["poll-skip"]),
+            };
+            assert_eq!(log.kinds(), expected, "{requested}, {first}");
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use swelkie_protocol::text::{counted, excerpt};
 use super::search::{Call, Conclusion, Search};
 use super::{OperationText, Specification, evidence};
 use crate::history::{History, Outcome};
-use crate::kinds::{AnomalyKind, CauseKind};
+use crate::kinds::{AnomalyKind, CauseKind, CaveatKind};
 use crate::verdict::{Anomaly, Validity, Verdict};
 
 /// The steps per operation that a key gets in the first round.
@@ -231,7 +231,7 @@ fn warn_about_unchecked_errors(
                 counted(count as u64, "operation", "operations"),
                 error
             );
-            verdict.warn("unchecked-errors", text);
+            verdict.warn(CaveatKind::UncheckedErrors, text);
         }
     }
 }

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use swelkie_protocol::text::{excerpt, grouped};
 
-use crate::{Anomaly, AnomalyKind, MAX_EXAMPLES, Metric, Validity, Verdict};
+use crate::{Anomaly, AnomalyKind, CaveatKind, MAX_EXAMPLES, Metric, Validity, Verdict};
 use parse::{Claim, Report};
 use scan::Found;
 
@@ -409,10 +409,10 @@ impl NodeAssertions {
         }
 
         if let Some(text) = self.malformed.describe() {
-            verdict.warn("malformed-assertion", text);
+            verdict.warn(CaveatKind::MalformedAssertion, text);
         }
         if let Some(text) = self.unlisted.describe() {
-            verdict.warn("unlisted-assertions", text);
+            verdict.warn(CaveatKind::UnlistedAssertions, text);
         }
         if !self.entries.is_empty() {
             verdict

@@ -29,7 +29,7 @@ use swelkie_protocol::text::{counted, list, short};
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Operation, Outcome, Phase, TieRule, Value};
-use crate::kinds::AnomalyKind;
+use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
 use crate::set::Duplicates;
 use crate::value_table::ValueId;
@@ -150,7 +150,7 @@ pub fn check(history: &History, duplicates: Duplicates) -> Verdict {
             list_items(history, &missing),
             if missing.len() == 1 { "it" } else { "them" },
         );
-        verdict.warn("missing-items", text);
+        verdict.warn(CaveatKind::MissingItems, text);
     }
     verdict
 }

@@ -71,7 +71,7 @@ use itertools::Itertools as _;
 
 use crate::catalog::{MetricCatalog, MetricKind};
 use crate::history::{History, Outcome, Phase};
-use crate::kinds::AnomalyKind;
+use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::liveness;
 use crate::verdict::{Anomaly, Validity, Verdict};
 use analysis::Analysis;
@@ -301,7 +301,7 @@ fn warn_if_incomplete(incomplete: &[Model], verdict: &mut Verdict) {
          Shorter histories can be checked completely",
         list_names(incomplete)
     );
-    verdict.warn("incomplete-check", text);
+    verdict.warn(CaveatKind::IncompleteCheck, text);
 }
 
 /// Reports a history in which no transaction read the write of another.
@@ -327,7 +327,7 @@ fn check_read_dependencies(
     let misses = analysis.count_misses_if_unshared(committed, |id| id);
     if misses < MIN_MISSES {
         verdict.warn(
-            "no-read-dependencies",
+            CaveatKind::NoReadDependencies,
             format!("{observation}, {conclusion}"),
         );
         return;
@@ -361,7 +361,7 @@ fn warn_if_unreplicated(
             "no transaction read a value that was written on another node, although {misses} reads \
              followed such a write of their key; nodes that never communicate behave the same way"
         );
-        verdict.warn("no-replication", text);
+        verdict.warn(CaveatKind::NoReplication, text);
     }
 }
 

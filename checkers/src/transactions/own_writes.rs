@@ -9,6 +9,7 @@ use super::MIN_MISSES;
 use super::analysis::Analysis;
 use super::log::{DataType, TransactionId};
 use crate::history::History;
+use crate::kinds::CaveatKind;
 use crate::verdict::Verdict;
 
 /// Adds a warning if several reads of the `committed` transactions missed their own writes.
@@ -50,7 +51,7 @@ pub(super) fn warn_if_missed(
         log.format_value(write),
         log.format_key(read),
     );
-    verdict.warn("internal", text);
+    verdict.warn(CaveatKind::Internal, text);
 }
 
 /// Returns `true` if `read` returned a value that may have been stored while `reader` was running.

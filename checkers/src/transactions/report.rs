@@ -10,7 +10,7 @@ use super::models::{Model, is_forbidden};
 use super::{diagram, lost};
 use crate::counterexample::Counterexample;
 use crate::history::{History, Outcome, Value};
-use crate::kinds::AnomalyKind;
+use crate::kinds::{AnomalyKind, CaveatKind};
 use crate::verdict::{Anomaly, Findings, Validity, Verdict};
 
 /// The number of an anomaly's transactions that are shown in full.
@@ -31,7 +31,7 @@ impl Reporter<'_> {
     pub(super) fn add_lost_appends(&self, verdict: &mut Verdict) {
         let losses = lost::find(self.history, self.analysis, self.models);
         if let Some(text) = losses.warning {
-            verdict.warn("lost-append", text);
+            verdict.warn(CaveatKind::LostAppend, text);
         }
         for (kind, findings) in &losses.forbidden.by_kind {
             verdict.metrics.count(metric_name(kind), findings.count);

@@ -10,6 +10,7 @@ use swelkie_report::ci::{self, Case};
 use swelkie_report::export::maelstrom::{results_line, verdict_line};
 use swelkie_report::summary::{Detail, wrapped_summary};
 use swelkie_store::store;
+use swelkie_workloads::FinalState;
 
 use crate::arguments::TestArguments;
 use crate::error::{error_message, exit_status};
@@ -40,7 +41,7 @@ fn run_and_report(
     harness: &Harness,
     reporter: &mut Reporter,
 ) -> Result<ExitStatus> {
-    let spec = arguments.runner.with_seed(&arguments.flags.spec)?;
+    let mut spec = arguments.runner.with_seed(&arguments.flags.spec)?;
     for warning in &arguments.maelstrom.warnings {
         terminal::warn(warning);
     }
@@ -48,6 +49,13 @@ fn run_and_report(
         maelstrom_files: maelstrom::is_alias(&harness.program),
         ..harness.clone()
     };
+
+    // Scripts compare `msgs-per-op` with a limit, so count messages for as long as Maelstrom does.
+    // In the other workloads, Maelstrom has no final reads, or repeats them.
+    let reads_once = spec.workload_properties().final_state == Some(FinalState::PerNode);
+    if harness.maelstrom_files && reads_once {
+        spec.recovery_fixed.get_or_insert(true);
+    }
 
     let result = match arguments.sweep_seeds(spec.seed().0, 1) {
         Some(seeds) => sweep::run(arguments, &spec, seeds, &harness, reporter),

@@ -231,14 +231,21 @@ impl fmt::Display for Rate {
 /// the workload for [`Config::agreement`], or when it times out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// The time for which rounds of reads are normally repeated, counted from when the last node is
-    /// up.
+    /// The time for which nodes that have not caught up are left alone.
     pub timeout: Duration,
     /// `true` to wait for the whole timeout and then read once, as Maelstrom does.
     pub fixed: bool,
-    /// The time for which the nodes must be read frequently, because the user has set a limit on a
-    /// time that these reads measure. Zero without such a limit.
-    pub measured_period: Duration,
+    /// The user's limits on times that the reads measure, if there are any.
+    pub limits: Option<MeasuredLimits>,
+}
+
+/// The period after the main phase in which limits such as `time.recovery < 5s` can expire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MeasuredLimits {
+    /// The time before which no limit expires.
+    pub earliest: Duration,
+    /// The time by which all limits have expired.
+    pub latest: Duration,
 }
 
 /// The behavior of the network in the absence of scheduled faults.

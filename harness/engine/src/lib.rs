@@ -143,7 +143,8 @@ pub use clients::{
     Hang, LastAnswer, LateConvergence, ProgressRecord, StuckMember, TimedOutRequest,
 };
 pub use config::{
-    Config, EngineOptions, Interface, JournalConfig, NetworkConfig, NodeConfig, Rate, Recovery,
+    Config, EngineOptions, Interface, JournalConfig, MeasuredLimits, NetworkConfig, NodeConfig,
+    Rate, Recovery,
 };
 pub use engine::{Engine, EventCount, MajorityObstacle, MajorityRecord, MajorityRound};
 pub use io::{Exit, ExitReport, Input, Output, ProcessInput};

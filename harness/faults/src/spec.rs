@@ -75,6 +75,18 @@ impl ScheduleSpec {
         })
     }
 
+    /// Returns the highest `at` of the `[[fault]]` tables, or zero if there are none.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn last_start(&self) -> std::time::Duration {
+        let starts = self
+            .entries()
+            .faults
+            .iter()
+            .map(|entry| *entry.at.get_ref());
+        starts.max().unwrap_or_default()
+    }
+
     /// Returns the tables of the schedule.
     #[must_use]
     #[doc(hidden)]

@@ -145,7 +145,7 @@ fn config(workload: Box<dyn Workload>, nodes: usize, plan: &Plan) -> Config {
             // Keep the timeout short. Rounds of final reads would otherwise take most of the time.
             timeout: Duration::from_millis(200),
             fixed: false,
-            measured_period: Duration::ZERO,
+            limits: None,
         },
         agreement: Duration::ZERO,
         network: NetworkConfig {

@@ -467,7 +467,9 @@ impl Cell {
             services: Vec::new(),
             time_limit: self.horizon,
         };
-        let plan = faults::resolve(&file.spec, &participants, seed.child("faults"))?;
+        let mut plan = faults::resolve(&file.spec, &participants, seed.child("faults"))?;
+        // The plan has a warning for each fault that would start too late.
+        plan.schedule.faults.retain(|fault| fault.at < self.horizon);
 
         if !plan.schedule.operations.is_empty() {
             return Err(CellError::ListedOperations(file.name.clone()));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use swelkie_checkers::assertion::{Assertion, Operand};
 use swelkie_checkers::availability::Availability;
 use swelkie_checkers::transactions::REPLICATED;
-use swelkie_engine::{EngineOptions, Rate, Recovery};
+use swelkie_engine::{EngineOptions, MeasuredLimits, Rate, Recovery};
 use swelkie_faults::{DEFAULT_INTERVAL, FaultKind};
 use swelkie_network::{Latency, LatencyShape, node_names};
 use swelkie_protocol::Seed;
@@ -326,24 +326,30 @@ impl RunSpec {
         Recovery {
             timeout: self.recovery.unwrap_or(Duration::from_secs(10)),
             fixed: self.recovery_fixed == Some(true) || must_wait,
-            measured_period: self.longest_limit_measured_by_reads(),
+            limits: self.limits_measured_by_reads(),
         }
     }
 
-    /// Returns the longest time that an assertion compares with a metric that the reads of the
-    /// recovery phase measure, or zero if there is none. If the reads paused before that time, a
-    /// node that meets the limit could appear to miss it.
-    fn longest_limit_measured_by_reads(&self) -> Duration {
-        let mut longest = Duration::ZERO;
+    /// Returns the limits on the metrics that the reads of the recovery phase measure.
+    fn limits_measured_by_reads(&self) -> Option<MeasuredLimits> {
+        let mut expiries = Vec::new();
         for assertion in self.parsed_assertions() {
+            let Operand::Time(nanos) = assertion.limit().operand() else {
+                continue;
+            };
+            let limit = Duration::from_nanos(nanos as u64);
             let name = assertion.name();
-            let is_measured_by_reads = matches!(name, "time.recovery" | "time.first-success")
-                || matches!(name.split('.').nth(1), Some("visibility" | "lag"));
-            if is_measured_by_reads && let Operand::Time(nanos) = assertion.limit().operand() {
-                longest = longest.max(Duration::from_nanos(nanos as u64));
+            if matches!(name, "time.recovery" | "time.first-success") {
+                expiries.push(limit);
+            } else if matches!(name.split('.').nth(1), Some("visibility" | "lag")) {
+                // These times count from a write, which can be anywhere in the main phase.
+                expiries.extend([limit.saturating_sub(self.time_limit()), limit]);
             }
         }
-        longest
+        Some(MeasuredLimits {
+            earliest: *expiries.iter().min()?,
+            latest: *expiries.iter().max()?,
+        })
     }
 
     /// Returns the requirements on availability, all of which must hold.

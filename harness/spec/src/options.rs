@@ -61,6 +61,10 @@ macro_rules! options {
                 #[doc = "</p>"]
                 pub $field: Option<$type>,
             )+
+            /// `true` if the files in `args` have been looked up, for example in the directory of a
+            /// suite. Otherwise, planning looks them up in the current directory.
+            #[doc(hidden)]
+            pub has_resolved_args: bool,
         }
 
         /// An option of a [`RunSpec`]. It is displayed as its flag, such as `--time-limit`.
@@ -154,6 +158,10 @@ macro_rules! options {
             /// Takes each option that is not set from `defaults`.
             pub(crate) fn fill(self, defaults: RunSpec) -> RunSpec {
                 RunSpec {
+                    has_resolved_args: match self.args {
+                        Some(_) => self.has_resolved_args,
+                        None => defaults.has_resolved_args,
+                    },
                     $($field: self.$field.or(defaults.$field),)+
                 }
             }

@@ -370,6 +370,10 @@ pub struct RunInfo {
     /// `true` if `builtin` names a node that the user registered, and not one of Swelkie's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub custom_node: bool,
+    /// `true` if the nodes got their arguments exactly as recorded, so that a replay must not look
+    /// for files of those names.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_resolved_args: bool,
     /// `true` if `builtin` names a node that ignores the topology of the run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ignores_topology: bool,

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use swelkie_checkers::CaveatKind;
 
 /// A caveat about a run. It is displayed as its text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +56,8 @@ pub enum WarningKind {
     Unanswered,
     /// The nodes converged too late for Maelstrom's single final read.
     LateConvergence,
+    /// The nodes converged only because they were read repeatedly.
+    NeededReads,
     /// No operation succeeded for a long time, although a majority was up and connected.
     Outage,
     /// The workload's checker has a caveat.
@@ -116,19 +119,42 @@ impl WarningKind {
         match self {
             WarningKind::Outage
             | WarningKind::Unanswered
+            | WarningKind::NeededReads
             | WarningKind::FailedJoin
             | WarningKind::FailedLeave
             | WarningKind::Circulation
-            | WarningKind::Throttled => true,
-            WarningKind::Checker => subject.is_some_and(swelkie_checkers::Warning::is_defect),
-            _ => false,
+            | WarningKind::Throttled
+            | WarningKind::SlowExit
+            | WarningKind::UnreachableAddress => true,
+            WarningKind::Checker => subject.is_some_and(|name| CaveatKind::from(name).is_defect()),
+            // A test may allow more time than Maelstrom does, so using that time is no defect.
+            WarningKind::LateConvergence | WarningKind::SlowRecovery => false,
+            WarningKind::Schedule
+            | WarningKind::Option
+            | WarningKind::IneffectiveFaults
+            | WarningKind::MissingFault
+            | WarningKind::UnstartedFaults
+            | WarningKind::UntestedRecovery
+            | WarningKind::UntestedFile
+            | WarningKind::HarnessStalled
+            | WarningKind::DistortedLatency
+            | WarningKind::TruncatedJournal
+            | WarningKind::OperationLimit
+            | WarningKind::EventLimit
+            | WarningKind::PendingOperations
+            | WarningKind::Propagation
+            | WarningKind::Nondeterminism
+            | WarningKind::UndeliveredMessages
+            | WarningKind::WrittenOff
+            | WarningKind::Trace
+            | WarningKind::Storage => false,
         }
     }
 }
 
 impl From<&swelkie_checkers::Warning> for Warning {
     fn from(warning: &swelkie_checkers::Warning) -> Warning {
-        Warning::new(WarningKind::Checker, warning.to_string()).about(warning.kind)
+        Warning::new(WarningKind::Checker, warning.to_string()).about(&warning.kind)
     }
 }
 

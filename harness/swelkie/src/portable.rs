@@ -14,6 +14,7 @@ pub(crate) fn portable(spec: &RunSpec, project: &Path) -> RunSpec {
     let mut spec = spec.reproducible();
     spec.store = None;
     spec.no_store = None;
+    spec.has_resolved_args = false;
     embed_inputs(&mut spec);
     make_relative(&mut spec, project, project);
     spec
@@ -55,7 +56,10 @@ pub(crate) fn make_relative(spec: &mut RunSpec, project: &Path, checkout: &Path)
     // run in other directories, and planning makes a relative word absolute again only if it names
     // a file.
     let wrapper_program = spec.wrap.iter_mut().flatten().take(1);
-    let node_arguments = spec.args.iter_mut().flatten();
+    let node_arguments = match &mut spec.args {
+        Some(arguments) if !spec.has_resolved_args => arguments.as_mut_slice(),
+        _ => &mut [],
+    };
     for word in wrapper_program.chain(node_arguments) {
         if let Some(relative) = relative_path(Path::new(word), project)
             && checkout.join(&relative).is_file()

@@ -104,6 +104,7 @@ pub fn changed_initial_data(run: &Archive) -> Result<Vec<PathBuf>, MissingInitia
 #[must_use]
 pub fn stored_spec(run: &Archive) -> RunSpec {
     let mut spec = run.report.spec.clone();
+    spec.has_resolved_args = run.report.run.has_resolved_args;
     let project = project_directory(run);
     if let Some(recorded) = &run.report.run.working_directory
         && *recorded != project
@@ -290,16 +291,22 @@ pub(crate) fn resolve_paths(spec: &mut RunSpec, directory: &Path) {
     if let Some(wrapper) = spec.wrap.iter_mut().flatten().next() {
         *wrapper = OsString::from(resolve_bare_name(wrapper.as_ref(), directory));
     }
-    for argument in spec.args.iter_mut().flatten() {
-        *argument = resolve_argument(argument, directory);
-
-        // If `directory` has no `node.py`, planning would take an unrelated `node.py` from the
-        // current directory. Point to where the file should be instead.
-        if resolve_argument(argument, Path::new("")) != *argument {
-            let expected = spec.cwd.as_deref().unwrap_or(directory).join(&*argument);
-            *argument = std::path::absolute(&expected).unwrap_or(expected).into();
-        }
+    if spec.args.is_some() {
+        spec.args = Some(resolved_args(spec, directory));
+        spec.has_resolved_args = true;
     }
+}
+
+/// Returns the nodes' arguments, with absolute paths for the files in `directory`. Arguments that
+/// have been resolved before stay as they are, so that only one directory decides what they mean.
+pub(crate) fn resolved_args(spec: &RunSpec, directory: &Path) -> Vec<OsString> {
+    if spec.has_resolved_args {
+        return spec.args().to_vec();
+    }
+    spec.args()
+        .iter()
+        .map(|argument| resolve_argument(argument, directory))
+        .collect()
 }
 
 /// Returns the program that a name without a slash refers to in `directory`. A file in that directory

@@ -5,13 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use swelkie_checkers::{History, MetricExample, Outcome, Verdict, ViolationKind};
+use swelkie_checkers::{CaveatKind, History, MetricExample, Outcome, Verdict, ViolationKind};
 use swelkie_protocol::text::short;
 
 use super::{ASSIGN, FORGOTTEN_COMMITS, INVENTED_COMMITS, Offsets, POLL, parse, polled_offsets};
 use crate::workload::Inconsistency;
-
-const FORGOTTEN_WARNING: &str = "forgotten-commits";
 
 /// The number of replies that must lack an acknowledged commit to cause a warning. A single such
 /// reply may just be stale.
@@ -78,11 +76,11 @@ pub(super) fn check(history: &History, verdict: &mut Verdict) {
         .min_by_key(|each| each.is_of_other_client(history))
     {
         let text = example.describe(history);
-        verdict.warn(FORGOTTEN_WARNING, &text);
+        verdict.warn(CaveatKind::ForgottenCommits, &text);
         verdict.examples.push(MetricExample {
             metric: FORGOTTEN_COMMITS,
             text,
-            warning: Some(FORGOTTEN_WARNING),
+            warning: Some(CaveatKind::ForgottenCommits),
             violation: None,
         });
     }

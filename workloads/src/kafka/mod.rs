@@ -29,8 +29,8 @@ use swelkie_checkers::catalog::{MetricCatalog, MetricKind};
 use swelkie_checkers::coverage::{Requests, Role};
 use swelkie_checkers::logs::{self, LaggingNode, PollResult};
 use swelkie_checkers::{
-    History, MetricExample, Operation, Outcome, Phase, Value, ValueTable, Verdict, ViolationKind,
-    liveness, stats,
+    CaveatKind, History, MetricExample, Operation, Outcome, Phase, Value, ValueTable, Verdict,
+    ViolationKind, liveness, stats,
 };
 use swelkie_protocol::Body;
 
@@ -629,8 +629,7 @@ impl Workload for Kafka {
 
     fn needs_more_reads(&self, history: &History) -> bool {
         let lagging = logs::lagging_nodes(history);
-        lagging.iter().all(|node| node.has_all_messages)
-            && lagging.iter().any(|node| !node.is_persistent)
+        lagging.iter().any(|node| !node.is_persistent)
     }
 
     fn lagging_nodes(&self, history: &History) -> Vec<LaggingNode> {
@@ -675,12 +674,12 @@ impl Workload for Kafka {
             verdict.examples.push(MetricExample {
                 metric: LAGGING_NODES,
                 text: node.text.clone(),
-                warning: Some(logs::STALE_POLLS),
+                warning: Some(CaveatKind::StalePolls),
                 violation: Some(ViolationKind::NotServing),
             });
         }
         for node in lagging {
-            verdict.warn(logs::STALE_POLLS, node.text);
+            verdict.warn(CaveatKind::StalePolls, node.text);
         }
 
         commits::check(history, &mut verdict);

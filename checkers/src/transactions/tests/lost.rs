@@ -170,7 +170,7 @@ fn append_that_the_only_final_read_lacks_is_a_warning() {
     ] {
         let verdict = verdict(transactions, "snapshot-isolation");
         assert_eq!(verdict.validity, Validity::Valid, "{transactions}");
-        let warnings = verdict.warnings.iter().map(|warning| warning.kind);
+        let warnings = verdict.warnings.iter().map(|warning| warning.kind.as_str());
         let expected = Vec::from_iter(is_suspicious.then_some("lost-append"));
         assert_eq!(warnings.collect_vec(), expected, "{transactions}");
         if is_suspicious {

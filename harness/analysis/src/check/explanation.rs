@@ -4,8 +4,7 @@
 use std::fmt::Write as _;
 
 use swelkie_checkers::excuses::Assessment;
-use swelkie_checkers::logs::STALE_POLLS;
-use swelkie_checkers::{Anomaly, AnomalyKind, Class, Validity, Verdict};
+use swelkie_checkers::{Anomaly, AnomalyKind, CaveatKind, Class, Validity, Verdict};
 use swelkie_engine::FinishedRun;
 use swelkie_store::report::Cause;
 use swelkie_workloads::FinalReads;
@@ -66,7 +65,9 @@ pub(super) fn explain(
         ..Verdict::valid()
     };
     if violations::blames_all_lagging_nodes(run, &observed.circumstances) {
-        verdict.warnings.retain(|each| each.kind != STALE_POLLS);
+        verdict
+            .warnings
+            .retain(|each| each.kind != CaveatKind::StalePolls);
     }
 
     let records = Records {

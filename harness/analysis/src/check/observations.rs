@@ -114,7 +114,7 @@ impl Observations {
             if failed_metrics.any(|metric| metric == example.metric) {
                 found
                     .warnings
-                    .retain(|each| Some(each.kind) != example.warning);
+                    .retain(|each| Some(&each.kind) != example.warning.as_ref());
                 quoted_violations.extend(example.violation);
             }
         }

@@ -22,7 +22,7 @@ use swelkie_protocol::text::{excerpt, grouped, list, short};
 use swelkie_store::NEVER_ANSWERING;
 use swelkie_store::report::{Warning, WarningKind};
 use swelkie_workloads::FinalState;
-use swelkie_workloads::progress::{REJECTION_GRACE, is_success};
+use swelkie_workloads::progress::{REJECTION_GRACE, is_success, time_asked};
 
 /// The number of requests of one type that a node must ignore or reject to count for
 /// [`NEVER_ANSWERING`].
@@ -369,6 +369,7 @@ fn find_rejected(run: &FinishedRun) -> Vec<Rejected<'_>> {
         if requests.len() >= MIN_UNSERVED
             && let Some(last) = requests.last()
             && Time(last.invoked) >= first_success + REJECTION_GRACE
+            && time_asked(requests) >= REJECTION_GRACE
         {
             found.push(rejected);
         }

@@ -381,20 +381,24 @@ fn late_convergence(run: &FinishedRun) -> Option<Warning> {
     if run.workload.properties().final_state != Some(FinalState::PerNode) {
         return None;
     }
-    let observation = match run.late_convergence? {
-        LateConvergence::NeededReads => {
+    let (kind, observation) = match run.late_convergence? {
+        LateConvergence::NeededReads => (
+            WarningKind::NeededReads,
             "the first final reads were wrong, and the nodes caught up only while they were being \
              read again"
-                .to_owned()
-        }
-        LateConvergence::NeededTime(time) => format!(
-            "the reads were still wrong after {} of recovery",
-            short_duration(time)
+                .to_owned(),
+        ),
+        LateConvergence::NeededTime(time) => (
+            WarningKind::LateConvergence,
+            format!(
+                "the reads were still wrong after {} of recovery",
+                short_duration(time)
+            ),
         ),
     };
     let text = format!(
         "{observation}. Maelstrom reads only once, after 10 s; to see whether your node passes \
          that test, run it with --recovery-fixed and without --recovery"
     );
-    Some(Warning::new(WarningKind::LateConvergence, text))
+    Some(Warning::new(kind, text))
 }

@@ -8,6 +8,7 @@ use swelkie_checkers::{
     AnomalyKind, Class, Validity, Verdict, availability, coverage, set_full, stats,
 };
 use swelkie_engine::{EndReason, FinishedRun};
+use swelkie_workloads::progress::is_success;
 use swelkie_workloads::progress::with_revealed;
 
 use super::{Requirements, circumstances, progress, stuck};
@@ -29,7 +30,9 @@ pub(super) fn check(run: &FinishedRun, requirements: &Requirements) -> WorkloadC
     end_with_recovery(run, &mut checked);
     let own_count = checked.anomalies.len();
 
-    let mut counted = availability::check(&run.history, &requirements.availability);
+    let mut counted = availability::check(&run.history, &requirements.availability, |operation| {
+        is_success(operation, &*run.workload)
+    });
     if run.end_reason == EndReason::SafetyViolated {
         counted.anomalies.clear();
     } else if !run.has_skipped_progress {

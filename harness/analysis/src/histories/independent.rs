@@ -155,7 +155,7 @@ pub(super) fn check(
             combined.anomalies.push(anomaly);
         }
         for warning in verdict.warnings {
-            if warned.insert(warning.kind) {
+            if warned.insert(warning.kind.clone()) {
                 let text = format!("first for key {key}: {}", warning.text);
                 combined.warn(warning.kind, text);
             }

@@ -642,7 +642,7 @@ fn sets_use_nodes_and_markers_where_present() {
         let warned: Vec<_> = verdict
             .warnings
             .iter()
-            .map(|warning| warning.kind)
+            .map(|warning| warning.kind.clone())
             .collect();
         assert_eq!(
             [found.join(" "), warned.join(" ")],
@@ -757,7 +757,7 @@ fn warns_without_read_dependencies() {
         let kinds: Vec<_> = verdict
             .warnings
             .iter()
-            .map(|warning| warning.kind)
+            .map(|warning| warning.kind.clone())
             .collect();
         let has_warning = kinds.contains(&"no-read-dependencies");
         assert_eq!(has_warning, warns, "{transactions}");

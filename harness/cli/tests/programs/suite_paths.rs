@@ -130,3 +130,19 @@ fn script_in_the_arguments_is_not_taken_from_the_current_directory() {
     let finished = root.run(command);
     assert_eq!(finished.status, 0, "{finished}");
 }
+
+#[test]
+fn file_in_the_current_directory_does_not_change_an_argument() {
+    let root = Project::new();
+    let suite = "[[test]]\nname = 'echo'\nworkload = 'echo'\nbin = './check'\nargs = ['state.db']";
+    root.write("project/suite.toml", suite);
+    root.write_node("project/node", "echo");
+    root.write_script(
+        "project/check",
+        r#"[ "$1" = state.db ] && exec "${0%/*}/node""#,
+    );
+    root.write("state.db", "");
+
+    let finished = root.run("suite project/suite.toml --time-limit 1 --rate 20 --no-report");
+    assert_eq!(finished.status, 0, "{finished}");
+}

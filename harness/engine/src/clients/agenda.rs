@@ -158,11 +158,13 @@ fn readiness_trials(main: &Trial, operations: &Operations) -> Vec<Trial> {
             continue;
         };
 
-        let goal = Goal::MemberBecomesReady(Time(first_success.end_time()) + REJECTION_GRACE);
         for &node in &main.nodes {
-            if failed.iter().any(|write| write.node == node)
-                && !served.iter().any(|write| write.node == node)
-            {
+            let mut rejected = failed.clone();
+            rejected.retain(|write| write.node == node);
+            if !rejected.is_empty() && !served.iter().any(|write| write.node == node) {
+                rejected.retain(|write| write.invoked >= first_success.end_time());
+                let asked = progress::time_asked(&rejected);
+                let goal = Goal::MemberBecomesReady(REJECTION_GRACE.saturating_sub(asked));
                 trials.extend(Trial::new(goal, vec![*probe], vec![node]));
             }
         }

@@ -363,6 +363,13 @@ impl Answers<'_> {
             || (has_late_reply && self.recent(probe, node).working_at > since)
     }
 
+    /// Returns `true` if `node` has replied to some request after the client's timeout.
+    pub(super) fn has_replied_late(&self, node: usize) -> bool {
+        self.timeouts.requests.iter().any(|(&op, request)| {
+            request.late_reply.is_some() && self.history.operations[op].node == node
+        })
+    }
+
     /// Returns `true` if a request like `probe` has succeeded through `node`.
     pub(super) fn has_served(&self, probe: &Probe, node: usize) -> bool {
         self.history.operations.iter().any(|operation| {

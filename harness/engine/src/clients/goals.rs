@@ -6,8 +6,9 @@
 //! succeeds or gives up. The [`agenda`](super::agenda) decides which goals a run needs, and
 //! [`progress`](super::progress) carries out their rules.
 
+use std::time::Duration;
+
 use swelkie_checkers::liveness;
-use swelkie_protocol::Time;
 
 use super::prober::Persistence;
 
@@ -26,8 +27,8 @@ pub(super) enum Goal {
     SilentMemberReplies,
     /// Does a member serve the operations that all members served before the faults?
     MemberServes,
-    /// Does a member that has rejected every write begin to serve writes by this time?
-    MemberBecomesReady(Time),
+    /// Does a member that has rejected every write begin to serve writes if it is asked for this long?
+    MemberBecomesReady(Duration),
     /// Does a member answer a kind of request that all members have answered?
     MemberAnswers,
     /// Does the request that a member has ignored succeed through another member?
@@ -80,8 +81,8 @@ pub(super) enum RetryPeriod {
     /// What is left of one timeout that starts when the cluster works. The members share it, so that
     /// the length of the phase does not grow with the number of members that are stuck.
     Shared,
-    /// What is left until this time.
-    Until(Time),
+    /// This much time.
+    Exactly(Duration),
 }
 
 /// What happens when every probe of a trial has met the demand.
@@ -207,9 +208,9 @@ impl Goal {
                 on_give_up: OnGiveUp::ReportNotServing,
                 on_hang: OnHang::SkipMember,
             },
-            Goal::MemberBecomesReady(deadline) => Rules {
+            Goal::MemberBecomesReady(period) => Rules {
                 demand: Demand::SuccessOnThisNode,
-                patience: Patience::new(RetryPeriod::Until(deadline), Persistence::Sweeps(3)),
+                patience: Patience::new(RetryPeriod::Exactly(period), Persistence::Sweeps(3)),
                 on_success: OnSuccess::Continue,
                 on_give_up: OnGiveUp::Continue,
                 on_hang: OnHang::KeepTrying,

@@ -27,6 +27,7 @@ mod recovery;
 mod responsiveness;
 mod script;
 mod slots;
+mod timetable;
 
 pub use answers::{Hang, LastAnswer, StuckMember, TimedOutRequest};
 pub use convergence::LateConvergence;

@@ -122,7 +122,7 @@ impl ProgressConfig {
             RetryPeriod::Zero => Duration::ZERO,
             RetryPeriod::Own => self.timeout(cluster),
             RetryPeriod::Shared => shared_deadline.since(now),
-            RetryPeriod::Until(deadline) => deadline.since(now),
+            RetryPeriod::Exactly(period) => period,
         };
         let Trial { probes, nodes, .. } = trial.clone();
         Prober::new(now, probes, nodes, timeout, patience.persistence)

@@ -1,39 +1,34 @@
 //! The recovery phase, which gives the nodes time to catch up and then takes their final reads.
 //!
 //! The phase starts once the faults have ended, no operation is in flight, and the killed nodes are
-//! up again. Clients read from every node in *rounds*, with growing pauses in between. After each
-//! round, the workload says whether the reads are correct. The phase ends when the reads have
-//! stayed correct for the *agreement* time, or when the recovery time has run out:
+//! up again. Clients read from every node in *rounds*, at the times that the [`Timetable`] chooses:
+//!
+//! 1. They first read quickly, so that the run can end early if the nodes have caught up.
+//! 2. If the nodes have not, the clients leave them alone for the whole recovery time.
+//! 3. Then they read as often as the evidence needs.
 //!
 //! ```text
-//!   reads correct?   no   yes   no   yes   yes      yes
-//!                                     ├── agreement ──┤ the phase ends
+//!   rounds   ▪▪▪ ▪ ▪ ▪                              ▪ ▪ ▪
+//!            ├ quick ┼──────── recovery time ───────┼ evidence
 //! ```
 //!
-//! One correct round would prove little, because a retry that is still in flight may apply an
-//! operation a second time. Waiting until the nodes fall silent would not work either, because a
-//! node may gossip only every 5 s, or never stop.
-//!
-//! Our reads must not keep a node from catching up. A node may gossip only when it has received
-//! nothing for a while, which works under Maelstrom, because Maelstrom sends no request for 10 s.
-//! Wrong reads are therefore repeated quickly only at first. After that, the nodes are left alone:
-//!
-//! ```text
-//!   rounds   ▪▪▪ ▪ ▪ ▪                  ▪                           ▪
-//!            0 s    2.5 s              10 s                        20 s, if the recovery is longer
-//! ```
+//! A *fixed* recovery leaves out the first step, and reads once in the third, as Maelstrom does.
 //!
 //! The reads of the last round are the final reads. Earlier rounds stay in the history as
 //! [`Phase::Recovery`], and do not count in the statistics.
 //!
-//! # Special cases
-//! - If a read returns an error, that read alone is retried, as part of the same round.
-//! - If a node exits and is restarted automatically during a round, the round is repeated.
-//! - Some workloads have no final reads. A round then sends an ordinary request to each node that
-//!   has left a request unanswered, until the node replies or the recovery time runs out.
-//! - Simultaneous requests can block each other forever, as two Paxos proposers do. Once a request
-//!   to a node has timed out in this phase, the node therefore gets its later requests at a
-//!   different moment than the other nodes. See [`RetrySpacing`].
+//! # Evidence
+//! A read that returns an error is retried within its round. A whole round is repeated if it leaves
+//! one of these questions open:
+//!
+//! - Is a replica behind, or were its reads only stale? See [`Workload::needs_more_reads`].
+//! - Is a node that timed out in a [storm](crate::storm)?
+//! - Did our requests block each other, as two Paxos proposers can? See [`RetrySpacing`].
+//! - What does the cluster return now that a node has been restarted or written off?
+//!
+//! # Workloads without final reads
+//! These have no state that must converge. A round sends an ordinary request to each node that has
+//! left a request unanswered, until the node replies or the recovery time runs out.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -45,6 +40,7 @@ use swelkie_workloads::{Invocation, Workload};
 
 use super::convergence::ConvergenceMonitor;
 use super::operations::Operations;
+use super::timetable::{INITIAL_BACKOFF, MAX_BACKOFF, Timetable};
 use crate::circumstances::is_failing;
 use crate::cluster::Cluster;
 use crate::config::Recovery;
@@ -52,37 +48,20 @@ use crate::context::{Context, Effect};
 use crate::storm::{StormDetector, StormEvidence};
 use crate::violations::ViolationKind;
 
-const INITIAL_BACKOFF: Duration = Duration::from_millis(5);
-/// The maximum backoff between the quick reads at the start of the phase.
-const MAX_BACKOFF: Duration = Duration::from_millis(500);
-/// The time for which wrong reads are repeated quickly, unless a quarter of the phase is shorter.
-const QUICK_PERIOD: Duration = Duration::from_millis(2500);
-/// The shortest time for which the nodes are left alone after that, unless the phase ends sooner.
-/// Together, the two periods make up the default recovery time.
-const MIN_QUIET_PERIOD: Duration = Duration::from_millis(7500);
 /// The maximum time by which messages in flight can extend recovery.
 const MAX_EXTENSION: Duration = Duration::from_secs(60);
-/// Number of retries that a failed final read gets even after recovery has ended (about 2 s).
+/// Number of retries that a failed read gets in any round (about 2 s).
 const MIN_RETRIES: u32 = 10;
 
 /// The state of the recovery phase.
 pub(crate) struct RecoveryPhase {
-    config: Recovery,
+    is_fixed: bool,
     is_simulated: bool,
-    /// The time for which the final reads must stay correct.
-    agreement: Duration,
-    start: Time,
-    /// The end of the recovery time. A new round starts after it only in special cases, such as
-    /// after a restart.
-    deadline: Time,
-    /// The time from which nodes that have not caught up are left alone for long periods.
-    end_of_quick_reads: Time,
+    timetable: Timetable,
     /// The client slot of each node.
     readers: Vec<usize>,
     /// The time of the next round or retry. `None` while reads are in flight.
     next_reads: Option<Time>,
-    /// The pause after the current round.
-    backoff: Duration,
     /// Number of rounds started.
     rounds: u32,
     round: Round,
@@ -112,8 +91,6 @@ struct Round {
     operations: Vec<usize>,
     /// The next step of the workload's final phase.
     step: usize,
-    /// The time at which the latest step began.
-    step_start: Time,
     /// The requests of the current step that wait for their turn, with their client slots.
     queued: VecDeque<(usize, Invocation)>,
     /// The time at which the first of `queued` stops waiting for the requests in flight.
@@ -122,8 +99,6 @@ struct Round {
     rejected: Vec<usize>,
     /// Number of retries since the last step without errors.
     retries: u32,
-    /// `true` if any read has been retried.
-    is_delayed: bool,
 }
 
 impl RecoveryPhase {
@@ -147,17 +122,18 @@ impl RecoveryPhase {
         }
 
         let deadline = deadline(now, config.timeout, operations, cluster);
-        let quick_period = QUICK_PERIOD.min(deadline.since(now) / 4);
+        let end_of_load = cluster.nemesis.time_limit();
+        let mut timetable = Timetable::new(now..deadline, agreement, config.limits, end_of_load);
         Some(RecoveryPhase {
-            config,
+            is_fixed: config.fixed,
             is_simulated,
-            agreement,
-            start: now,
-            deadline,
-            end_of_quick_reads: now + quick_period.max(config.measured_period),
+            next_reads: Some(if config.fixed {
+                timetable.skip_to_end()
+            } else {
+                now
+            }),
+            timetable,
             readers: operations.add_clients(cx),
-            next_reads: Some(if config.fixed { deadline } else { now }),
-            backoff: INITIAL_BACKOFF,
             rounds: 0,
             round: Round::default(),
             silent: BTreeSet::new(),
@@ -193,7 +169,7 @@ impl RecoveryPhase {
 
     /// Returns `true` if the nodes have had their full time to recover by `time`.
     pub(crate) fn has_expired(&self, time: Time) -> bool {
-        self.deadline <= time
+        self.timetable.deadline() <= time
     }
 
     /// Returns the monitor that must see the messages of the phase.
@@ -289,7 +265,6 @@ impl RecoveryPhase {
                 continue;
             };
 
-            self.round.step_start = now;
             if self.silent.contains(&node) {
                 self.round.queued.push_back((slot, invocation));
             } else {
@@ -329,22 +304,28 @@ impl RecoveryPhase {
         };
     }
 
-    /// Returns the ongoing message storm, if any.
-    ///
-    /// A storm is a message that multiplies without bound. None is reported if any read of the
-    /// round succeeded: a healthy node may consult its peers before it replies, and receive a lot
-    /// of gossip in the meantime.
+    /// Returns the ongoing message storm, if any. A storm is a message that multiplies without bound.
     pub(crate) fn ongoing_storm<'a>(
         &self,
         detector: Option<&'a StormDetector>,
         operations: &Operations,
     ) -> Option<&'a StormEvidence> {
+        let overwhelmed = self.overwhelmed_nodes(operations);
+        detector?.ongoing_storm(|node| overwhelmed.contains(&node))
+    }
+
+    /// Returns the nodes whose requests of this round may have timed out behind a backlog.
+    ///
+    /// If other nodes have answered, a node counts only if it has ever replied late. Otherwise it
+    /// may have dropped the request, and be reading its gossip as fast as that arrives.
+    fn overwhelmed_nodes(&self, operations: &Operations) -> BTreeSet<usize> {
         let history = operations.history();
+        let mut nodes = self.timed_out_nodes(operations);
         let mut reads = self.round.operations.iter();
         if reads.any(|&op| history.operations[op].outcome == Outcome::Ok) {
-            return None;
+            nodes.retain(|&node| operations.answers().has_replied_late(node));
         }
-        detector?.ongoing_storm()
+        nodes
     }
 
     /// Continues the round once its reads have completed. Returns `true` if the phase is over.
@@ -401,16 +382,10 @@ impl RecoveryPhase {
             return;
         }
 
-        // Keep reading from nodes that may be in a storm. They are not idle anyway, and the
-        // detector can count their backlog only while a request is waiting behind it.
         let timed_out = self.timed_out_nodes(operations);
-        if !timed_out.is_empty() && storm_detector.is_some_and(StormDetector::has_seen_backlog) {
-            self.postpone_quiet_period(now);
-        }
-
         let is_storm = self.ongoing_storm(storm_detector, operations).is_some();
         self.next_reads = if has_final_reads(operations.workload()) {
-            self.after_final_reads(now, is_storm, operations)
+            self.after_final_reads(now, storm_detector, operations)
         } else {
             self.after_liveness_round(now, operations, cluster)
         };
@@ -423,7 +398,7 @@ impl RecoveryPhase {
         self.silent.extend(timed_out);
 
         // A fixed recovery reads only once, so it cannot try again.
-        let may_repeat = !(self.config.fixed && has_final_reads(operations.workload()));
+        let may_repeat = !(self.is_fixed && has_final_reads(operations.workload()));
         let gives_up = self.next_reads.is_none() && self.recovered.is_none();
         let can_try_alone =
             self.is_simulated && may_repeat && self.spacing == RetrySpacing::Staggered;
@@ -476,56 +451,17 @@ impl RecoveryPhase {
             return false;
         }
 
-        // A fixed recovery starts reading at the deadline, and retries for one more timeout.
-        let deadline = if self.config.fixed {
-            self.deadline + self.config.timeout
-        } else {
-            self.deadline
-        };
-
         // When the retries run out, the round continues with the errors as its results. The
         // count is not reset, so that the following steps do not each get `MIN_RETRIES` more.
-        if now >= deadline && round.retries >= MIN_RETRIES {
+        if round.retries >= MIN_RETRIES && !self.timetable.is_last_chance(now) {
             round.rejected.clear();
             return false;
         }
 
         let backoff = INITIAL_BACKOFF * 2_u32.saturating_pow(round.retries);
-        let mut next_retry = now + backoff.min(MAX_BACKOFF);
         round.retries += 1;
-        round.is_delayed = true;
-
-        // The first retries are always quick, because an error may only mean that two reads were in
-        // conflict. A node that keeps failing may be waiting to catch up.
-        if round.retries > MIN_RETRIES {
-            next_retry = self.after_quiet_period(now, next_retry);
-        }
-        self.next_reads = Some(next_retry);
+        self.next_reads = Some(now + backoff.min(MAX_BACKOFF));
         true
-    }
-
-    /// Lets the next round follow without a long pause.
-    fn postpone_quiet_period(&mut self, now: Time) {
-        self.end_of_quick_reads = self.end_of_quick_reads.max(now + MAX_BACKOFF);
-    }
-
-    /// Returns when to read again from nodes that have not caught up. That is the `planned` time at
-    /// the start of the phase and after its deadline, and otherwise the end of a long pause.
-    fn after_quiet_period(&self, now: Time, planned: Time) -> Time {
-        if planned <= self.end_of_quick_reads || planned >= self.deadline {
-            return planned;
-        }
-
-        // The pauses grow, so that a longer recovery also helps a node with a longer timer.
-        let pause = MIN_QUIET_PERIOD.max(now.since(self.start));
-        let end_of_pause = now.max(self.end_of_quick_reads) + pause;
-
-        // Skip a round that would leave only a short pause before the last round.
-        if end_of_pause + MIN_QUIET_PERIOD > self.deadline {
-            self.deadline
-        } else {
-            end_of_pause
-        }
     }
 
     /// Evaluates a round of requests to silent nodes. Returns the start of the next round, if any.
@@ -547,7 +483,7 @@ impl RecoveryPhase {
         // Keep going until a round's first request times out at or after the deadline. Otherwise
         // the node that was asked first would get less than the full recovery time.
         let first_timeout = self.round.start + operations.timeout();
-        if is_conclusive && now.min(first_timeout) >= self.deadline {
+        if is_conclusive && self.has_expired(now.min(first_timeout)) {
             return None;
         }
         Some(now.max(self.round.start + INITIAL_BACKOFF))
@@ -557,10 +493,11 @@ impl RecoveryPhase {
     fn after_final_reads(
         &mut self,
         now: Time,
-        is_storm: bool,
+        storm_detector: Option<&StormDetector>,
         operations: &Operations,
     ) -> Option<Time> {
         let workload = operations.workload();
+        let is_storm = self.ongoing_storm(storm_detector, operations).is_some();
         let is_correct = !is_storm && workload.recovered(operations.history());
         let is_behind = is_correct && !workload.has_caught_up(operations.history());
 
@@ -568,57 +505,26 @@ impl RecoveryPhase {
         // replica that is merely behind, and a read that failed has no result.
         let is_wrong = !is_correct && self.has_all_results(operations);
         self.convergence.on_round_end(self.round.start, is_wrong);
+
         if is_correct && !is_behind {
-            self.recovered.get_or_insert(now);
-        } else {
-            self.recovered = None;
-
-            // Cap the backoff, which doubles after every round. The cap applies only while the
-            // nodes have not converged, so earlier correct rounds may have left it far higher.
-            self.backoff = self.backoff.min(MAX_BACKOFF);
+            let since = *self.recovered.get_or_insert(now);
+            return self.timetable.after_correct_round(now, since);
+        }
+        self.recovered = None;
+        if let Some(next_round) = self.timetable.after_wrong_round(self.round.start..now) {
+            return Some(next_round);
         }
 
-        if is_behind && workload.needs_more_reads(operations.history()) {
-            self.postpone_quiet_period(now);
+        // The detector can count a node's backlog only while a request is waiting behind it.
+        let may_be_storm = storm_detector.is_some_and(|detector| {
+            let overwhelmed = self.overwhelmed_nodes(operations);
+            !is_storm && overwhelmed.iter().any(|&node| detector.is_suspect(node))
+        });
+        let may_be_stale = is_behind && workload.needs_more_reads(operations.history());
+        if (may_be_storm || may_be_stale) && !self.is_fixed {
+            return self.timetable.after_inconclusive_round(now);
         }
-
-        // If a replica is behind after the first round, read again even if the recovery time is
-        // over. A single round cannot tell a stale read from a replica that stays behind.
-        let needs_second_round = is_behind && self.rounds == 1 && !self.config.fixed;
-        self.schedule_round(now)
-            .or(needs_second_round.then_some(now))
-    }
-
-    /// Returns the start of the next round of final reads, or `None` if the phase is over.
-    ///
-    /// The phase is over once the reads have stayed correct for `agreement`, or at the deadline.
-    fn schedule_round(&mut self, now: Time) -> Option<Time> {
-        let stable_at = match self.recovered {
-            Some(since) => since + self.agreement,
-            None => Time::MAX,
-        };
-        if now >= stable_at {
-            return None;
-        }
-
-        // Allow one more round after the deadline if this round's reads are too old to show the
-        // state at the deadline. That is the case if some reads had to be retried. It is also the
-        // case if a round with several steps was not correct, because what its first steps missed
-        // may have arrived during the later ones.
-        let round = &self.round;
-        let may_have_missed = self.recovered.is_none() && round.step_start > round.start;
-        let is_outdated = (round.is_delayed || may_have_missed) && round.start < self.deadline;
-        if now >= self.deadline && !is_outdated {
-            return None;
-        }
-
-        let latest_start = stable_at.min(self.deadline).max(now);
-        let mut next_round = (now + self.backoff).min(latest_start);
-        if self.recovered.is_none() {
-            next_round = self.after_quiet_period(now, next_round);
-        }
-        self.backoff *= 2;
-        Some(next_round)
+        None
     }
 }
 

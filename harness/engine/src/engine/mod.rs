@@ -333,7 +333,8 @@ impl Engine {
                 // A process that is never idle may be healthy, so end the run only if there is also
                 // a message storm.
                 let detector = self.router.storm_detector();
-                if let Some(storm) = detector.and_then(|detector| detector.ongoing_storm()) {
+                if let Some(storm) = detector.and_then(|detector| detector.ongoing_storm(|_| true))
+                {
                     self.finish(now, EndReason::Storm(storm.clone()));
                 }
             }

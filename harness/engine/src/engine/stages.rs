@@ -489,7 +489,7 @@ impl Engine {
         let detector = self.router.storm_detector();
         match &self.stages.recovery {
             Some(recovery) => recovery.ongoing_storm(detector, &self.operations),
-            None => detector?.ongoing_storm(),
+            None => detector?.ongoing_storm(|_| true),
         }
     }
 

@@ -7,6 +7,7 @@
 use swelkie_faults::{FaultKind, Members, Schedule, Trigger, TriggerEvent};
 use swelkie_network::Endpoint;
 use swelkie_protocol::text::{counted, excerpt};
+use swelkie_protocol::units::exact_duration;
 use swelkie_protocol::{CallPhase, CrashPoint, Time};
 
 use super::matching::Fields;
@@ -455,7 +456,7 @@ impl Nemesis {
 
     /// Returns the faults with a condition that was never met, such as a trigger, a target or a
     /// file to damage. A fault that depends only on the clock is not included merely because the
-    /// run ended before its start. Call this after the final heal.
+    /// run ended before its time limit. Call this after the final heal.
     pub(super) fn unfired(&self) -> Vec<UnfiredFault> {
         let faults = self.schedule.faults.iter().enumerate();
         faults
@@ -487,8 +488,16 @@ impl Nemesis {
 
     /// Returns the first condition of a fault that was never met, if there is one.
     fn explain_unfired(&self, index: usize) -> Option<String> {
-        let reactive = &self.schedule.faults[index].reactive;
+        let fault = &self.schedule.faults[index];
+        let reactive = &fault.reactive;
         let state = &self.states[index];
+        if !state.is_armed && fault.at >= self.cluster.time_limit && reactive.after.is_none() {
+            return Some(format!(
+                "it would start at {}, but the time limit is {}",
+                exact_duration(fault.at),
+                exact_duration(self.cluster.time_limit)
+            ));
+        }
         if let Some(note) = self.explain_harmless(index) {
             return Some(note.to_string());
         }

@@ -167,23 +167,27 @@ impl StormDetector {
         for_few_links.max(self.limit / FULL_LIMIT_LINKS * links)
     }
 
-    /// Returns `true` if some node has replied to a client after reading a backlog of copies.
-    pub(crate) fn has_seen_backlog(&self) -> bool {
-        let mut backlogs = self.backlogs.iter();
-        backlogs.any(|backlog| backlog.answered_peak() >= BUSY_COPIES)
+    /// Returns `true` if `node` has answered a request that waited behind copies, so that its next
+    /// requests may reveal a storm.
+    pub(crate) fn is_suspect(&self, node: usize) -> bool {
+        self.backlogs[node].answered_peak() >= BUSY_COPIES
     }
 
-    /// Returns the ongoing storm, if any. There is a storm if one node has over a quarter more
-    /// unread copies than ever before and more than 1% of the limit, and some node has replied to a
-    /// client after reading a backlog of copies.
-    pub(crate) fn ongoing_storm(&self) -> Option<&StormEvidence> {
-        if !self.has_seen_backlog() {
+    /// Returns the ongoing storm at any node for which `is_judged` holds. There is a storm if that
+    /// node has over a quarter more unread copies than ever before and more than 1% of the limit,
+    /// and some node has replied to a client after reading a backlog of copies.
+    pub(crate) fn ongoing_storm(
+        &self,
+        is_judged: impl Fn(usize) -> bool,
+    ) -> Option<&StormEvidence> {
+        if !(0..self.backlogs.len()).any(|node| self.is_suspect(node)) {
             return None;
         }
 
         self.backlogs
             .iter()
             .filter_map(|backlog| backlog.grown_peak(self.limit / 100))
+            .filter(|evidence| is_judged(evidence.dest.index()))
             .max_by_key(|evidence| evidence.copies)
     }
 }

@@ -16,8 +16,8 @@
 //!
 //! - More copies than the limit end the run immediately, before they exhaust memory.
 //! - A lower threshold applies during recovery. If a node has more unread copies than 1% of the
-//!   limit, and over a quarter more than ever before, the nodes have not recovered, unless one of
-//!   them answers its final read in time. If that still holds at the end, the run is reported as a
+//!   limit, and over a quarter more than ever before, the nodes have not recovered, unless that
+//!   node answers its final read in time. If that still holds at the end, the run is reported as a
 //!   storm. In a simulation, a node that never becomes idle triggers this check early.
 //!
 //! Heartbeats and gossip do not qualify because they are read as they arrive, and neither does a

@@ -61,7 +61,7 @@ impl Fixture {
     }
 
     fn has_storm(&self) -> bool {
-        self.detector.ongoing_storm().is_some()
+        self.detector.ongoing_storm(|_| true).is_some()
     }
 }
 

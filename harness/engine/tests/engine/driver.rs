@@ -102,7 +102,7 @@ pub(crate) fn config(node_count: usize, schedule: &str) -> Config {
         recovery: Recovery {
             timeout: Duration::from_secs(10),
             fixed: false,
-            measured_period: Duration::ZERO,
+            limits: None,
         },
         agreement: Duration::ZERO,
         network: NetworkConfig {

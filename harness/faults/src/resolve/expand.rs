@@ -40,9 +40,10 @@ impl Resolver<'_> {
         // The first occurrence is resolved even if it never starts, to validate the table.
         let first = self.resolve_occurrence(entry, name, dependencies, seed, 0)?;
 
-        // Drop a fault that cannot start before the time limit, unless it depends on events of the
-        // run or another fault waits for it. If it is kept, the run reports that it never fired.
-        let must_stay = !first.reactive.is_static() || dependencies.awaited.contains(name);
+        // Keep a fault that cannot start before the time limit, so that the run reports that it never
+        // fired. Drop it only if it is optional, and nothing else in the run depends on it.
+        let must_stay =
+            !entry.optional || !first.reactive.is_static() || dependencies.awaited.contains(name);
         if count == 0 && !must_stay {
             return Ok(());
         }
@@ -128,7 +129,7 @@ impl Resolver<'_> {
             let message = format!("`{name}` would start after operations have ended");
             let warning = warning_at(entry.at.span(), message)
                 .with_label(format!("the time limit is {}", exact_duration(limit)))
-                .with_help("this fault is skipped");
+                .with_help("start the fault earlier, or raise --time-limit");
             self.warn(warning);
             return Ok(0);
         }

@@ -83,16 +83,18 @@ pub(crate) fn facts(report: &Report) -> Vec<SummaryLine> {
 }
 
 /// Returns the lines of a brief summary. Those about performance are included only if the run is
-/// valid.
+/// valid, or if they may explain its timeouts.
 pub(crate) fn brief_facts(report: &Report) -> Vec<SummaryLine> {
     let metrics = &report.metrics;
     let mut facts = Vec::from_iter(early_stop(report));
     add_outcomes(&mut facts, report);
     add_assertions(&mut facts, report);
 
-    if report.validity == Validity::Valid {
+    // Too many messages are a common reason for timeouts.
+    if report.validity == Validity::Valid || has_timeouts(metrics) {
         facts.extend(messages_per_operation(report).map(|text| ("network", text)));
-
+    }
+    if report.validity == Validity::Valid {
         let mut convergence = Vec::new();
         let suffix = format!(" to reach {}", report.describe_recipients());
         add_spreading(&mut convergence, report, &suffix);
@@ -104,6 +106,10 @@ pub(crate) fn brief_facts(report: &Report) -> Vec<SummaryLine> {
     add_fault_counts(&mut facts, &report.faults);
     add_exits(&mut facts, metrics);
     facts
+}
+
+fn has_timeouts(metrics: &Metrics) -> bool {
+    metrics.count_of("ops.fail.timeout") + metrics.count_of("ops.info.timeout") > 0
 }
 
 /// Returns the line that says that a violation has cut the run short, if one has.
@@ -308,11 +314,16 @@ fn messages_per_operation(report: &Report) -> Option<String> {
         return None;
     }
 
-    let ratio = metrics.get(MESSAGES_PER_OPERATION)?.as_f64();
+    // A run that was cut short has no such metric, so show what it had sent until then.
+    let measured = metrics.get(MESSAGES_PER_OPERATION);
+    let ratio = measured.map_or(messages as f64 / operations as f64, Metric::as_f64);
     let text = format!(
         "{} between nodes per operation",
         quantity(ratio, "message", "messages")
     );
+    if measured.is_none() {
+        return has_timeouts(metrics).then(|| format!("{text}, until the run was stopped"));
+    }
     if report.still_sending {
         return Some(format!(
             "at least {text} (pass --recovery-fixed to count all)"

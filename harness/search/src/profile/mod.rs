@@ -72,6 +72,8 @@ pub(super) struct Profile {
     pub longest_period: Duration,
     /// The mean latency of the slowest link in the user's schedule, or zero if it sets none.
     pub scheduled_latency: Duration,
+    /// The latest start of a fault in the user's schedule, or zero.
+    pub last_scheduled_fault: Duration,
     /// `true` if the user's schedule overrides `--latency`.
     pub overrides_latency: bool,
     /// The time from the first operation until the cluster serves its clients.
@@ -142,6 +144,7 @@ impl Default for Profile {
             latency: None,
             longest_period: Duration::ZERO,
             scheduled_latency: Duration::ZERO,
+            last_scheduled_fault: Duration::ZERO,
             overrides_latency: false,
             startup_time: Duration::ZERO,
             has_failover: false,
@@ -188,6 +191,7 @@ impl Profile {
     pub(super) fn unmeasured(given: &RunSpec) -> Result<Profile, UsageError> {
         let delays = Delays::read(given)?;
         Ok(Profile {
+            last_scheduled_fault: given.read_schedule()?.last_start(),
             scheduled_latency: delays.longest_latency(),
             overrides_latency: delays.overrides_latency(),
             ..Profile::default()

@@ -145,6 +145,8 @@ impl Swarm<'_> {
 
         // Add the startup time with a margin, because it varies from run to run.
         let mut time_limit = length + 1.5 * self.profile.startup_time.as_secs_f64();
+        // Leave time for the user's own faults to start, and to have an effect.
+        time_limit = time_limit.max(1.25 * self.profile.last_scheduled_fault.as_secs_f64());
         let mut rate = operations / time_limit;
         if let Some(limit) = self.given.time_limit {
             time_limit = limit.as_secs_f64();

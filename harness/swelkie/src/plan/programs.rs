@@ -8,7 +8,7 @@ use itertools::Itertools as _;
 use swelkie_drivers::builtin;
 use swelkie_drivers::checker::Checker;
 use swelkie_drivers::programs::{
-    NodeCommand, NodeSettings, ProgramError, resolve_argument, resolve_program, resolve_wrapped,
+    NodeCommand, NodeSettings, ProgramError, resolve_program, resolve_wrapped,
 };
 use swelkie_engine::Interface;
 use swelkie_nodes::registry::{NodeEntry, ParsedSpec, SpecError};
@@ -16,6 +16,7 @@ use swelkie_protocol::NodeId;
 use swelkie_spec::{Key, RunSpec, UsageError, Variable};
 
 use crate::harness::Harness;
+use crate::stored::resolved_args;
 
 /// The way in which nodes are instantiated.
 pub(crate) enum Nodes {
@@ -312,15 +313,10 @@ fn program_command(
         given_path.clone()
     };
 
-    let args = spec
-        .args()
-        .iter()
-        .map(|argument| resolve_argument(argument, &current_dir))
-        .collect();
     Ok(NodeCommand {
         program,
         arg0: Some(given_path),
-        args,
+        args: resolved_args(spec, &current_dir),
         env: variables(spec),
         cwd: working_directory(spec)?,
         home: spec.home(),

@@ -266,6 +266,7 @@ fn placeholder(resolved: &Resolved, spec: &RunSpec, store: &Store, started: Syst
             .custom_program()
             .map(|program| program.to_string_lossy().into_owned()),
         custom_node: harness.tests_custom_node(spec),
+        has_resolved_args: spec.has_resolved_args,
         ignores_topology: crate::plan::ignores_topology(spec, &harness.registry),
         link_conditions: permanent
             .iter()

@@ -97,8 +97,8 @@ impl<const SECONDS: u64, const REJECTS: bool> Node for Idle<SECONDS, REJECTS> {
 fn node_that_gossips_when_idle_catches_up() {
     for report in [
         simulate::<Idle<1>>(options("recovery = 2")),
-        simulate::<Idle<7>>(options("")),
-        simulate::<Idle<7, true>>(options("")),
+        simulate::<Idle<9>>(options("")),
+        simulate::<Idle<9, true>>(options("")),
         simulate::<Idle<8>>(options("recovery = 11")),
         simulate::<Idle<19>>(options("recovery = 40")),
     ] {
@@ -107,9 +107,77 @@ fn node_that_gossips_when_idle_catches_up() {
 }
 
 #[test]
-fn pause_does_not_move_the_deadline() {
+fn silence_lasts_no_longer_than_the_recovery_time() {
     let report = simulate::<Idle<11>>(options(""));
     assert_eq!(report.validity, Validity::Invalid);
+}
+
+/// A node that gossips to its neighbors whenever it has received nothing for some `MILLIS`.
+#[derive(Default)]
+struct Relay<const MILLIS: u64> {
+    replica: Replica,
+    neighbors: Vec<NodeId>,
+    timer: Option<Timer>,
+}
+
+impl<const MILLIS: u64> Node for Relay<MILLIS> {
+    fn init(&mut self, members: &[NodeId], cx: &mut Context) {
+        // Without a topology, the nodes form a ring.
+        let position = members.iter().position(|id| id == cx.id()).unwrap();
+        self.neighbors = vec![members[(position + 1) % members.len()].clone()];
+    }
+
+    fn receive(&mut self, message: &Message, cx: &mut Context) {
+        let body: Value = message.body.parse().unwrap();
+        if let Some(neighbors) = body["topology"].get(cx.id().as_str()) {
+            self.neighbors = serde_json::from_value(neighbors.clone()).unwrap();
+        }
+        self.replica.handle(message, cx);
+        self.timer = Some(cx.set_timer(Duration::from_millis(MILLIS)));
+    }
+
+    fn timeout(&mut self, timer: Timer, cx: &mut Context) {
+        if self.timer == Some(timer) {
+            for peer in &self.neighbors {
+                cx.send(peer, &json!({"type": "gossip", "gossip": self.replica.0}));
+            }
+        }
+    }
+}
+
+#[test]
+fn whatever_passes_a_fixed_recovery_passes_the_usual_one() {
+    let nodes = [
+        simulate::<Relay<600>>,
+        simulate::<Relay<1_000>>,
+        simulate::<Relay<2_200>>,
+        simulate::<Relay<4_500>>,
+        simulate::<Relay<9_500>>,
+    ];
+    let clusters = [
+        "workload = 'broadcast'\ntopology = 'grid'\nnode-count = 9",
+        "workload = 'broadcast'\ntopology = 'line'\nnode-count = 3",
+        "workload = 'broadcast'\ntopology = 'tree2'\nnode-count = 7",
+        "workload = 'broadcast'\ntopology = 'total'\nnode-count = 3",
+        "workload = 'g-set'\nnode-count = 5",
+    ];
+
+    let mut compared = 0;
+    for (simulate, cluster) in itertools::iproduct!(nodes, clusters) {
+        let run = |keys: &str| {
+            let text = format!("{cluster}\ntime-limit = 1\nrate = 30\n{keys}");
+            simulate(toml::from_str(&text).unwrap())
+        };
+        if run("recovery-fixed = true").validity != Validity::Valid {
+            continue;
+        }
+        for keys in ["", "assert = ['time.recovery < 15s']"] {
+            let report = run(keys);
+            assert_eq!(report.validity, Validity::Valid, "{}", report.run.command);
+        }
+        compared += 1;
+    }
+    assert!(compared >= 12, "{compared}");
 }
 
 /// A node that gossips once, to n0 only, after some `SECONDS`.
